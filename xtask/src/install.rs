@@ -16,7 +16,7 @@ struct SystemPackage {
 }
 
 /// System packages for the scenarios with real peers. The builds of the peers fetch their own Java,
-/// Maven, Go and Python packages.
+/// Maven, Go, Python and JavaScript packages.
 const PEERS: &[SystemPackage] = &[
     SystemPackage {
         what: "Apache ZooKeeper",
@@ -67,6 +67,16 @@ const PEERS: &[SystemPackage] = &[
         what: "Python's venv",
         is_installed: || runs("python3", &["-c", "import ensurepip, venv"]),
         package: "python3-venv",
+    },
+    SystemPackage {
+        what: "Node.js",
+        is_installed: || runs("node", &["--version"]),
+        package: "nodejs",
+    },
+    SystemPackage {
+        what: "its package manager",
+        is_installed: || runs("npm", &["--version"]),
+        package: "npm",
     },
 ];
 

@@ -142,7 +142,7 @@ fn steps(selection: Selection<'_>, length: Length) -> Result<Vec<Step>> {
     let mut rows = rows::with_needs(|row| selection.selects(row, length));
     // The build of r-nacos takes minutes. Scenarios that do not use it skip it.
     if let Selection::Interop(Some(name)) = selection
-        && !scenarios::mention(name, "rnacos")
+        && !scenarios::mention(name, "nacos_server")
     {
         rows.retain(|row| row.name != "r-nacos");
     }

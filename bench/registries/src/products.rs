@@ -7,10 +7,9 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use orana_interop::eureka::EurekaServer;
+use orana_interop::nacos_server::{self, NacosServer};
 use orana_interop::program::JavaProgram;
 use orana_interop::redis::RedisProcess;
-use orana_interop::rnacos::RnacosServer;
-use orana_interop::shared_server::RestartableServer;
 use orana_interop::test_server::{self, ServerSetup, TestServer};
 use orana_interop::{TestScenario, ports};
 
@@ -222,14 +221,14 @@ impl ProductServer for RedisProduct {
 }
 
 struct NacosProduct {
-    rnacos: RnacosServer,
+    rnacos: NacosServer,
     scenario: TestScenario,
 }
 
 fn nacos() -> Result<Box<dyn ProductServer>> {
     let scenario = TestScenario::start("bench-nacos", 0)?;
     Ok(Box::new(NacosProduct {
-        rnacos: RnacosServer::start(&scenario)?,
+        rnacos: NacosServer::start_product(&scenario, nacos_server::NacosProduct::Rnacos)?,
         scenario,
     }))
 }

@@ -9,8 +9,10 @@ use clap::Args;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
+use hyper::header::HeaderName;
 use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
+use orana_wire::instance_api::Problem;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -22,10 +24,10 @@ use crate::registry::block_on;
 use crate::tls_args::TlsArgs;
 
 /// Time-out for a question.
-const QUESTION_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const QUESTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time-out for a change. The server reports earlier that no majority has confirmed it.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time-out for each part of a download. The server waits up to ten seconds for a majority before the first
 /// one.
@@ -33,6 +35,8 @@ const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum size of a response.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
+
+const JSON: &[(HeaderName, &str)] = &[(header::CONTENT_TYPE, "application/json")];
 
 /// Arguments that select the server.
 #[derive(Args)]
@@ -49,6 +53,9 @@ pub(crate) struct AdminClient {
     admin: String,
     #[command(flatten)]
     tls: TlsArgs,
+    /// Whether the server is another product.
+    #[arg(skip)]
+    is_foreign: bool,
 }
 
 /// A connection with TLS or without it.
@@ -62,6 +69,20 @@ fn default_address() -> String {
 }
 
 impl AdminClient {
+    /// A client for the HTTP port of another product: `HOST:PORT`, or `https://HOST:PORT`.
+    pub(crate) fn foreign(address: String) -> AdminClient {
+        AdminClient {
+            admin: address,
+            tls: TlsArgs::default(),
+            is_foreign: true,
+        }
+    }
+
+    /// The arguments for TLS, for other ports of the same server.
+    pub(crate) fn tls(&self) -> &TlsArgs {
+        &self.tls
+    }
+
     /// Gets the JSON document at `path`.
     pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CommandError> {
         self.exchange(Method::GET, path, Bytes::new(), QUESTION_TIMEOUT)
@@ -81,7 +102,7 @@ impl AdminClient {
     ) -> Result<(), CommandError> {
         let url = self.url(path);
         block_on(async {
-            let request = self.send(Method::GET, &url, Bytes::new());
+            let request = self.send(Method::GET, &url, JSON, Bytes::new());
             let response = self.limit(DOWNLOAD_TIMEOUT, request).await?;
             let status = response.status();
             if !status.is_success() {
@@ -106,16 +127,50 @@ impl AdminClient {
         body: Bytes,
         limit: Duration,
     ) -> Result<T, CommandError> {
+        let (status, body) = block_on(self.request(method, path, body, limit))?;
+        self.decode(path, status, &body)
+    }
+
+    /// Sends a request and returns the status and the body of the response.
+    pub(crate) async fn request(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+        limit: Duration,
+    ) -> Result<(StatusCode, Bytes), CommandError> {
+        self.request_with(method, path, JSON, body, limit).await
+    }
+
+    /// The same with other headers than the one for JSON.
+    pub(crate) async fn request_with(
+        &self,
+        method: Method,
+        path: &str,
+        headers: &[(HeaderName, &str)],
+        body: Bytes,
+        limit: Duration,
+    ) -> Result<(StatusCode, Bytes), CommandError> {
         let url = self.url(path);
         let exchange = async {
-            let response = self.send(method, &url, body).await?;
+            let response = self.send(method, &url, headers, body).await?;
             Ok((response.status(), self.read_body(response).await?))
         };
-        let (status, body) = block_on(self.limit(limit, exchange))?;
+        self.limit(limit, exchange).await
+    }
+
+    /// Decodes the JSON document of a response, or the error.
+    pub(crate) fn decode<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        status: StatusCode,
+        body: &[u8],
+    ) -> Result<T, CommandError> {
+        let url = self.url(path);
         if !status.is_success() {
-            return Err(refusal(&url, status, &body));
+            return Err(refusal(&url, status, body));
         }
-        serde_json::from_slice(&body).map_err(|error| {
+        serde_json::from_slice(body).map_err(|error| {
             let message = format!("unexpected response from `{url}`: {error}");
             CommandError::new(FailureKind::Failed, message)
         })
@@ -142,15 +197,21 @@ impl AdminClient {
         })
     }
 
-    async fn send(&self, method: Method, url: &str, body: Bytes) -> Result<Response<Incoming>, CommandError> {
+    async fn send(
+        &self,
+        method: Method,
+        url: &str,
+        headers: &[(HeaderName, &str)],
+        body: Bytes,
+    ) -> Result<Response<Incoming>, CommandError> {
         let uri: Uri = url.parse().map_err(|error| self.failure(FailureKind::Usage, error))?;
         let target = uri.path_and_query().map_or("/", |target| target.as_str());
         let host = uri.authority().map_or("", |authority| authority.as_str());
-        let request = Request::builder()
-            .method(method)
-            .uri(target)
-            .header(header::HOST, host)
-            .header(header::CONTENT_TYPE, "application/json")
+        let mut request = Request::builder().method(method).uri(target).header(header::HOST, host);
+        for (name, value) in headers {
+            request = request.header(name, *value);
+        }
+        let request = request
             .body(Full::new(body))
             .map_err(|error| self.failure(FailureKind::Usage, error))?;
         let unreachable = |error: hyper::Error| {
@@ -159,9 +220,16 @@ impl AdminClient {
         };
         let stream = TokioIo::new(self.connect(&uri).await?);
         let (mut sender, connection) = http1::handshake(stream).await.map_err(unreachable)?;
-        // Ends with the response. Its errors are those of the request, too.
-        tokio::spawn(connection);
-        sender.send_request(request).await.map_err(unreachable)
+        // Ends with the response.
+        let connection = tokio::spawn(connection);
+        match sender.send_request(request).await {
+            // The connection ended before the request was sent, and knows the reason.
+            Err(error) if error.is_canceled() => match connection.await {
+                Ok(Err(reason)) => Err(unreachable(reason)),
+                _ => Err(unreachable(error)),
+            },
+            response => response.map_err(unreachable),
+        }
     }
 
     async fn connect(&self, uri: &Uri) -> Result<Box<dyn ServerStream>, CommandError> {
@@ -192,6 +260,9 @@ impl AdminClient {
     }
 
     fn unreachable(&self, cause: impl Display) -> CommandError {
+        if self.is_foreign {
+            return self.failure(FailureKind::Unreachable, cause);
+        }
         let why = format_args!("{cause}; check that `orana server` is running there");
         self.failure(FailureKind::Unreachable, why)
     }
@@ -203,6 +274,9 @@ impl AdminClient {
     }
 
     fn failure(&self, kind: FailureKind, why: impl Display) -> CommandError {
+        if self.is_foreign {
+            return CommandError::new(kind, format_args!("cannot reach `{}`: {why}", self.admin));
+        }
         CommandError::new(
             kind,
             format_args!("cannot reach the admin API at `{}`: {why}", self.admin),
@@ -211,7 +285,16 @@ impl AdminClient {
 }
 
 /// The error for a status other than success.
-fn refusal(url: &str, status: StatusCode, body: &[u8]) -> CommandError {
+pub(crate) fn refusal(url: &str, status: StatusCode, body: &[u8]) -> CommandError {
+    if let Ok(problem) = serde_json::from_slice::<Problem>(body) {
+        let kind = match status {
+            StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY => FailureKind::Usage,
+            StatusCode::NOT_FOUND => FailureKind::NotFound,
+            StatusCode::SERVICE_UNAVAILABLE => FailureKind::Unreachable,
+            _ => FailureKind::Failed,
+        };
+        return CommandError::new(kind, problem.detail);
+    }
     let text = String::from_utf8_lossy(body);
     let kind = match status {
         // The reason is about the cluster, not about the request.

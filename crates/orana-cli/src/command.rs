@@ -7,6 +7,8 @@ mod cluster;
 mod consumers;
 mod explain;
 mod get;
+mod import;
+mod instance;
 mod ls;
 mod providers;
 mod registries;
@@ -36,6 +38,8 @@ pub(crate) enum CliCommand {
     Backup(backup::BackupCommand),
     /// Create a data directory from a backup
     Restore(restore::RestoreCommand),
+    /// Copy everything from another registry, to replace it
+    Import(import::ImportCommand),
     /// Create certificates for TLS: for the members of a cluster, and for clients
     Certificates(certificates::CertificatesCommand),
     /// List the services of a server or registry
@@ -44,6 +48,8 @@ pub(crate) enum CliCommand {
     Providers(providers::ProvidersCommand),
     /// List the consumers of a service
     Consumers(consumers::ConsumersCommand),
+    /// Register, renew, list and watch instances of any service on a server
+    Instance(instance::InstanceCommand),
     /// List the supported registries and their URL parameters
     Registries(registries::RegistriesCommand),
     /// Print changes of the providers of a service until interrupted
@@ -69,10 +75,12 @@ impl CliCommand {
             CliCommand::Cluster(command) => command.run(),
             CliCommand::Backup(command) => command.run(),
             CliCommand::Restore(command) => command.run(),
+            CliCommand::Import(command) => command.run(),
             CliCommand::Certificates(command) => command.run(),
             CliCommand::Services(command) => command.run(),
             CliCommand::Providers(command) => command.run(),
             CliCommand::Consumers(command) => command.run(),
+            CliCommand::Instance(command) => command.run(),
             CliCommand::Registries(command) => command.run(),
             CliCommand::Watch(command) => command.run(),
             CliCommand::Call(command) => command.run(),

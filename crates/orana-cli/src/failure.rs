@@ -48,6 +48,14 @@ impl CommandError {
         CommandError::Message(kind, message.to_string())
     }
 
+    /// The message, without the exit code.
+    pub(crate) fn message(&self) -> &str {
+        match self {
+            CommandError::Message(_, message) => message,
+            CommandError::OutputClosed => "standard output was closed",
+        }
+    }
+
     /// Prints the message to standard error and returns the exit code.
     pub(crate) fn report(self) -> ExitCode {
         match self {

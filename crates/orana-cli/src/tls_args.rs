@@ -8,7 +8,7 @@ use orana_tls::{TlsClient, TlsClientFiles};
 use crate::failure::{CommandError, FailureKind};
 
 /// The files for TLS. Each of them switches TLS on.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(crate) struct TlsArgs {
     /// Connect with TLS
     #[arg(long, global = true)]

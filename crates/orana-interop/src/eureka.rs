@@ -1,5 +1,5 @@
-//! The Eureka server of Spring Cloud with short intervals, and direct HTTP requests to it, as an
-//! operator or another application would send them.
+//! A server for Eureka clients: that of Spring Cloud with short intervals, or Orana. And direct HTTP requests to it,
+//! as an operator or another application would send them.
 
 use std::{
     fs,
@@ -12,8 +12,8 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use crate::{
-    JavaProgram, PeerProcess, PeerProgram, TestScenario, process::LogFile, scenario::eventually,
-    shared_server::RestartableServer,
+    JavaProgram, PeerProcess, PeerProgram, ServerProduct, ServerSetup, TestScenario, TestServer, process::LogFile,
+    scenario::eventually, shared_server::RestartableServer,
 };
 
 /// How often the server removes expired leases.
@@ -31,8 +31,20 @@ const PROGRAM: JavaProgram = JavaProgram {
     with_sources_of: &[],
 };
 
-/// A Spring Cloud Eureka server. As a Java program it needs a JVM permit of the scenario.
+/// A server for Eureka clients.
 pub struct EurekaServer {
+    port: u16,
+    process: EurekaProcess,
+}
+
+enum EurekaProcess {
+    /// As a Java program, it needs a JVM permit of the scenario.
+    Spring(SpringServer),
+    Orana(Box<TestServer>),
+}
+
+/// The server of Spring Cloud.
+struct SpringServer {
     dir: PathBuf,
     port: u16,
     extra_arguments: Vec<String>,
@@ -40,17 +52,61 @@ pub struct EurekaServer {
 }
 
 impl EurekaServer {
-    /// Starts the server with short caches and leases, and without self-preservation. With its default
-    /// settings, Eureka needs minutes to react.
+    /// Starts the server of Spring Cloud with short caches and leases, and without self-preservation. With its
+    /// default settings, it needs minutes to react.
     pub fn launch(scenario: &TestScenario, more: &[&str]) -> Result<EurekaServer> {
-        let mut server = EurekaServer {
+        let port = scenario.reserve_port()?;
+        let mut server = SpringServer {
             dir: scenario.dir().to_owned(),
-            port: scenario.reserve_port()?,
+            port,
             extra_arguments: more.iter().map(|argument| (*argument).to_owned()).collect(),
             peer: None,
         };
         server.start()?;
-        Ok(server)
+        Ok(EurekaServer {
+            port,
+            process: EurekaProcess::Spring(server),
+        })
+    }
+
+    /// Starts Orana.
+    pub fn launch_orana(scenario: &TestScenario) -> Result<EurekaServer> {
+        let port = scenario.reserve_port()?;
+        let setup = ServerSetup::new(ServerProduct::Orana);
+        let setup = setup.setting(ServerProduct::Orana, "eureka", &format!("127.0.0.1:{port}"));
+        Ok(EurekaServer {
+            port,
+            process: EurekaProcess::Orana(Box::new(scenario.start_server(setup)?)),
+        })
+    }
+
+    /// Starts the server that `SUBJECT` names: Orana, or with any other value the original, that of Spring Cloud.
+    pub fn launch_subject(scenario: &TestScenario) -> Result<EurekaServer> {
+        match ServerProduct::from_environment()? {
+            ServerProduct::Orana => EurekaServer::launch_orana(scenario),
+            ServerProduct::Zookeeper => EurekaServer::launch(scenario, &[]),
+        }
+    }
+
+    /// The port on 127.0.0.1.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Orana, to use its other protocols.
+    pub fn orana(&self) -> Option<&TestServer> {
+        match &self.process {
+            EurekaProcess::Orana(server) => Some(server),
+            EurekaProcess::Spring(_) => None,
+        }
+    }
+
+    /// Orana, to look at its process.
+    pub fn orana_mut(&mut self) -> Option<&mut TestServer> {
+        match &mut self.process {
+            EurekaProcess::Orana(server) => Some(server),
+            EurekaProcess::Spring(_) => None,
+        }
     }
 
     /// `host:port`.
@@ -60,26 +116,45 @@ impl EurekaServer {
 
     /// The URL for clients of Spring and Netflix.
     pub fn service_url(&self) -> String {
-        format!("http://{}/eureka/", self.address())
+        service_url(self.port)
     }
 
     /// Sends a request as an operator would. `body` is JSON. Returns the body of the response, which
     /// must have a status of 20x.
     pub fn request(&self, method: &str, path: &str, body: &str) -> Result<String> {
-        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))?;
-        stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-        write!(
-            stream,
-            "{method} /eureka/{path} HTTP/1.0\r\nHost: localhost\r\nAccept: application/json\r\nContent-Type: application/json\r\n\
-             Content-Length: {}\r\n\r\n{body}",
-            body.len()
-        )?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        let (head, body) = answer.split_once("\r\n\r\n").context("a response without a header")?;
-        ensure!(head.starts_with("HTTP/1.1 20"), "{method} {path}: {head}");
-        Ok(body.to_owned())
+        request(self.port, method, path, body)
     }
+
+    /// Sends a request. `headers` are lines that end with `\r\n`. Returns the status and the body.
+    pub fn send(&self, method: &str, path: &str, headers: &str, body: &str) -> Result<(u16, String)> {
+        send(self.port, method, path, headers, body)
+    }
+}
+
+fn service_url(port: u16) -> String {
+    format!("http://127.0.0.1:{port}/eureka/")
+}
+
+fn request(port: u16, method: &str, path: &str, body: &str) -> Result<String> {
+    let headers = "Accept: application/json\r\nContent-Type: application/json\r\n";
+    let (status, body) = send(port, method, path, headers, body)?;
+    ensure!(status / 10 == 20, "{method} {path}: {status} {body}");
+    Ok(body)
+}
+
+fn send(port: u16, method: &str, path: &str, headers: &str, body: &str) -> Result<(u16, String)> {
+    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
+    stream.set_read_timeout(Some(Duration::from_secs(10)))?;
+    write!(
+        stream,
+        "{method} /eureka/{path} HTTP/1.0\r\nHost: localhost\r\n{headers}Content-Length: {}\r\n\r\n{body}",
+        body.len()
+    )?;
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer)?;
+    let (head, body) = answer.split_once("\r\n\r\n").context("a response without a header")?;
+    let status = head.split(' ').nth(1).context("a response without a status")?;
+    Ok((status.parse()?, body.to_owned()))
 }
 
 impl RestartableServer for EurekaServer {
@@ -88,16 +163,40 @@ impl RestartableServer for EurekaServer {
     }
 
     fn kill(&mut self) -> Result<()> {
-        self.peer.take().context("the server is not running")?.process().kill()
+        match &mut self.process {
+            EurekaProcess::Spring(server) => server
+                .peer
+                .take()
+                .context("the server is not running")?
+                .process()
+                .kill(),
+            EurekaProcess::Orana(server) => server.kill(),
+        }
     }
 
     fn data(&self) -> PathBuf {
-        // Eureka stores nothing on disk. The directory only holds its logs.
+        match &self.process {
+            EurekaProcess::Spring(server) => server.home(),
+            EurekaProcess::Orana(server) => server.data(),
+        }
+    }
+
+    fn start(&mut self) -> Result<()> {
+        match &mut self.process {
+            EurekaProcess::Spring(server) => server.start(),
+            EurekaProcess::Orana(server) => server.restart().map(drop),
+        }
+    }
+}
+
+impl SpringServer {
+    /// Eureka stores nothing on disk. The directory only holds its logs.
+    fn home(&self) -> PathBuf {
         self.dir.join(format!("eureka-{}", self.port))
     }
 
     fn start(&mut self) -> Result<()> {
-        let home = self.data();
+        let home = self.home();
         fs::create_dir_all(&home)?;
         let mut command = PROGRAM.command(&home)?;
         command.current_dir(&home);
@@ -107,7 +206,7 @@ impl RestartableServer for EurekaServer {
         command.arg("--eureka.instance.hostname=127.0.0.1");
         command.arg(format!(
             "--eureka.client.service-url.defaultZone={}",
-            self.service_url()
+            service_url(self.port)
         ));
         command.arg(format!(
             "--eureka.server.eviction-interval-timer-in-ms={}",
@@ -134,6 +233,6 @@ impl RestartableServer for EurekaServer {
         let mut peer = PeerProcess::start(command, "eureka", log)?;
         peer.wait_for("READY", START_TIMEOUT)?;
         self.peer = Some(peer);
-        eventually(START_TIMEOUT, || self.request("GET", "apps/", "").map(drop))
+        eventually(START_TIMEOUT, || request(self.port, "GET", "apps/", "").map(drop))
     }
 }

@@ -1,5 +1,5 @@
 //! Test infrastructure for scenarios with real peers. Starts the server under test (Orana, or the
-//! original Apache ZooKeeper), builds and runs peer programs in Java, Go and Python, and keeps their
+//! original Apache ZooKeeper), builds and runs peer programs in Java, Go, Python and JavaScript, and keeps their
 //! output for failure messages. The scenarios themselves are in `tests/`.
 
 pub mod cli_check;
@@ -15,7 +15,9 @@ pub mod jvm_permits;
 pub mod latency_probe;
 pub mod live_rules;
 pub mod malformed;
+pub mod nacos_config_peer;
 pub mod nacos_sdk;
+pub mod nacos_server;
 pub mod network;
 pub mod node_writer;
 pub mod paths;
@@ -29,7 +31,6 @@ pub mod raw_connection;
 pub mod redis;
 pub mod registry_client;
 pub mod requests;
-pub mod rnacos;
 pub mod scenario;
 pub mod sdk;
 pub mod sdk_drill;
@@ -41,7 +42,7 @@ pub mod test_server;
 pub mod tree;
 
 pub use peer::PeerProcess;
-pub use program::{GoProgram, JavaProgram, PeerProgram, PythonProgram};
+pub use program::{GoProgram, JavaProgram, NodeProgram, PeerProgram, PythonProgram};
 pub use scenario::{TestScenario, run_scenario};
 pub use test_cluster::TestCluster;
 pub use test_server::{ServerProduct, ServerSetup, TestServer};

@@ -1,11 +1,11 @@
-//! The Go and the Python client of Nacos as peers. A test controls them with the commands in
+//! The clients of Nacos as peers. A test controls them with the commands in
 //! `interop/go/nacos/main.go`.
 
 use std::{fmt::Write, time::Duration};
 
 use anyhow::{Context, Result, bail};
 
-use crate::{GoProgram, PeerProcess, PythonProgram, TestScenario, program::PeerProgram};
+use crate::{GoProgram, JavaProgram, PeerProcess, PythonProgram, TestScenario, program::PeerProgram};
 
 /// Limit for the start of a client on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -21,6 +21,29 @@ pub const PYTHON: PythonProgram = PythonProgram {
     project: "nacos",
     script: "client.py",
 };
+
+/// `nacos-sdk-python` 0.1.14, which speaks HTTP.
+pub const PYTHON_HTTP: PythonProgram = PythonProgram {
+    project: "nacos1",
+    script: "client.py",
+};
+
+/// `nacos-client` 1.4.7, which speaks HTTP.
+pub const JAVA_1: JavaProgram = java("nacos1");
+
+/// `nacos-client` 2.5.1.
+pub const JAVA_2: JavaProgram = java("nacos2");
+
+/// `nacos-client` 3.0.3.
+pub const JAVA_3: JavaProgram = java("nacos3");
+
+const fn java(project: &'static str) -> JavaProgram {
+    JavaProgram {
+        project,
+        main: "org.orana.interop.NacosPeer",
+        with_sources_of: &["nacosclient"],
+    }
+}
 
 /// A running client.
 #[derive(Debug)]

@@ -49,6 +49,15 @@ pub struct PythonProgram {
     pub script: &'static str,
 }
 
+/// A JavaScript program in `interop/node/<project>`, run with the packages of the `package.json` beside it.
+#[derive(Debug, Clone, Copy)]
+pub struct NodeProgram {
+    /// The name of the folder.
+    pub project: &'static str,
+    /// The file to run.
+    pub script: &'static str,
+}
+
 /// Java packages that Hessian and other libraries read by reflection.
 const OPENED_PACKAGES: &[&str] = &[
     "lang",
@@ -146,6 +155,27 @@ impl PeerProgram for PythonProgram {
         )?;
         let mut command = Command::new(built.join("venv/bin/python"));
         command.arg("-u").arg(source.join(self.script)).env("HOME", home);
+        Ok(command)
+    }
+}
+
+impl PeerProgram for NodeProgram {
+    fn command(&self, home: &Path) -> Result<Command> {
+        let source = paths::sources().join("node").join(self.project);
+        let packages = source.join("package.json");
+        let built = build(
+            &Path::new("node").join(self.project),
+            std::slice::from_ref(&packages),
+            |built, log| {
+                fs::copy(&packages, built.join("package.json"))?;
+                let mut install = Command::new("npm");
+                install.args(["install", "--omit=dev", "--no-audit", "--no-fund"]);
+                run(install.current_dir(built), log)
+            },
+        )?;
+        let mut command = Command::new("node");
+        command.arg(source.join(self.script));
+        command.env("NODE_PATH", built.join("node_modules")).env("HOME", home);
         Ok(command)
     }
 }

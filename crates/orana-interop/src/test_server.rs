@@ -291,14 +291,29 @@ impl TestServer {
 
     /// The document `/v1/status` (Orana only).
     pub fn status(&self) -> Result<serde_json::Value> {
+        Ok(serde_json::from_str(&self.http_request("GET", "/v1/status", "")?)?)
+    }
+
+    /// Sends a request with a JSON body to the HTTP API (Orana only). Returns the body of the response, which must
+    /// have a status of 20x.
+    pub fn http_request(&self, method: &str, path: &str, body: &str) -> Result<String> {
         let timeout = Duration::from_secs(5);
         let mut stream = TcpStream::connect_timeout(&self.admin(), timeout)?;
         stream.set_read_timeout(Some(timeout))?;
-        write!(stream, "GET /v1/status HTTP/1.0\r\nHost: {}\r\n\r\n", self.admin())?;
+        write!(
+            stream,
+            "{method} {path} HTTP/1.0\r\nHost: {}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+            self.admin(),
+            body.len()
+        )?;
         let mut response = String::new();
         stream.read_to_string(&mut response)?;
-        let (_, body) = response.split_once("\r\n\r\n").context("a response without a header")?;
-        Ok(serde_json::from_str(body)?)
+        let (head, body) = response.split_once("\r\n\r\n").context("a response without a header")?;
+        ensure!(
+            head.starts_with("HTTP/1.0 20") || head.starts_with("HTTP/1.1 20"),
+            "{method} {path}: {response}"
+        );
+        Ok(body.to_owned())
     }
 
     /// The term of the server, if it leads a cluster.

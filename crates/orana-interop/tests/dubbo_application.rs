@@ -13,7 +13,7 @@ use orana::{Application, Reference};
 use orana_interop::{
     TestScenario, TreeClient, cli_check,
     dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports},
-    rnacos::RnacosServer,
+    nacos_server::NacosServer,
     run_scenario,
     scenario::eventually,
     sdk::peers::BuiltProgram,
@@ -87,7 +87,7 @@ fn our_sdk_and_dubbo_find_each_other_through_their_instances() {
 #[test]
 fn our_sdk_and_dubbo_find_each_other_through_their_instances_in_nacos() {
     run_scenario("dubbo33-instances-of-rust-nacos", 2, |scenario| {
-        let server = RnacosServer::start(scenario)?;
+        let server = NacosServer::start(scenario)?;
         let registry = format!("nacos://{}", server.address());
         check_both_directions(scenario, &registry, "instance", "remote")
     });

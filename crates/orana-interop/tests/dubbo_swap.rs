@@ -1,13 +1,14 @@
-//! Replaces a running ZooKeeper: applications use the original server, which is stopped, and Orana takes
-//! over its port with an empty tree. No call fails, and within a minute all applications are registered.
+//! Replaces a running ZooKeeper: Orana imports its tree on another port, the original server is stopped, and Orana
+//! takes over its port. No call fails, rules stay in force, and within a minute all applications are registered.
 //!
-//! Dubbo Java creates each directory of the registry only once and remembers that, so it registers below
-//! directories that the new server does not have. dubbo-go creates them each time, so it must not run in
-//! the scenario of the Java applications.
+//! The applications written in Go meet an empty tree instead. Dubbo Java creates each directory of the registry only
+//! once and remembers that, so it may register below directories that the new server does not have. dubbo-go creates
+//! them each time, so it must not run in the scenario of the Java applications.
 
 #![cfg(feature = "peers")]
 
 use std::{
+    process::Command,
     thread,
     time::{Duration, Instant},
 };
@@ -18,9 +19,10 @@ use orana_interop::{
     dubbo::{
         ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE, instance_ports, wait_registered,
     },
-    run_scenario,
+    paths, run_scenario,
     scenario::eventually,
 };
+use serde_json::Value;
 
 /// Time in which all applications must have registered again.
 const TIME_LIMIT: Duration = Duration::from_secs(60);
@@ -36,7 +38,9 @@ fn a_zookeeper_is_replaced_under_java_applications_with_default_settings() {
         // Dubbo 3 registers both ways by default. Dubbo 2.7 ignores the argument.
         let application = |release| DubboApplication::new(scenario, release, original.address()).argument("mode=all");
         let (java33, java27) = (application(DubboRelease::Java33), application(DubboRelease::Java27));
-        let (first, second) = (java33.start_provider("shop-33")?, java27.start_provider("shop-27")?);
+        let near = java33.clone().argument("region=near");
+        let far = java27.clone().argument("region=far");
+        let (first, second) = (near.start_provider("shop-33")?, far.start_provider("shop-27")?);
         let (first, second) = (first.ready()?, second.ready()?);
         let ports = [first.port, second.port];
         wait_registered(&tree, &ports, TIME_LIMIT)?;
@@ -48,18 +52,33 @@ fn a_zookeeper_is_replaced_under_java_applications_with_default_settings() {
         // Dubbo 3 prefers providers that are registered by application.
         consumer33.wait_answered_by(&ports[..1])?;
         consumer27.wait_answered_by(&ports)?;
+        let rule = format!("/dubbo/config/dubbo/{SERVICE}::.condition-router");
+        tree.put(&rule, &near_rule())?;
+        consumer27.wait_answered_by(&ports[..1])?;
         for consumer in [&mut consumer33, &mut consumer27] {
             consumer.take_totals()?;
         }
 
+        let successor = import_server(scenario, &original)?;
         let swapped = Instant::now();
-        let _successor = replace_server(scenario, &mut original)?;
+        let successor = take_place(scenario, &mut original, successor)?;
         wait_all_registered(&tree, &ports, 2, swapped)?;
+        wait_own_registrations(&successor, swapped)?;
         eventually(TIME_LIMIT.saturating_sub(swapped.elapsed()), || {
             let instances = instance_ports(&tree, "shop-33")?;
             ensure!(instances == ports[..1], "the instances are {instances:?}");
             Ok(())
         })?;
+
+        // The rule has come along, and the applications follow its changes.
+        ensure!(
+            tree.data(&rule)? == Some(near_rule().into_bytes()),
+            "the rule is missing"
+        );
+        consumer27.take_totals()?;
+        consumer27.wait_answered_by(&ports[..1])?;
+        tree.delete(&rule)?;
+        consumer27.wait_answered_by(&ports)?;
 
         // Running consumers use a provider that starts now. It is another instance of the first application.
         let late = java33
@@ -95,6 +114,61 @@ fn a_zookeeper_is_replaced_under_go_applications() {
         eprintln!("{}", consumer.ensure_no_failures()?);
         Ok(())
     });
+}
+
+/// Keeps consumers to the first provider.
+fn near_rule() -> String {
+    format!(
+        "configVersion: v3.0\nscope: service\nkey: {SERVICE}\nforce: true\nruntime: true\nenabled: true\nconditions:\n\
+         - '=> region=near'\n"
+    )
+}
+
+/// Starts Orana on another port and imports everything.
+fn import_server(scenario: &TestScenario, original: &TestServer) -> Result<TestServer> {
+    let data = scenario.dir().join("successor");
+    let successor = scenario.start_server(ServerSetup::new(ServerProduct::Orana).data(&data))?;
+    let mut import = Command::new(paths::orana_binary()?);
+    import.args(["import", "--from", &format!("zookeeper://{}", original.address())]);
+    import.args([
+        "--zookeeper",
+        &successor.address(),
+        "--http",
+        &successor.admin().to_string(),
+    ]);
+    let output = import.output()?;
+    let (text, error) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+    ensure!(output.status.success(), "{text}{error}");
+    eprint!("{text}");
+    Ok(successor)
+}
+
+/// Stops both servers, and starts Orana on the port of the original with what it has imported.
+fn take_place(scenario: &TestScenario, original: &mut TestServer, mut successor: TestServer) -> Result<TestServer> {
+    let data = successor.data();
+    successor.terminate()?;
+    original.terminate()?;
+    let setup = ServerSetup::new(ServerProduct::Orana).data(&data);
+    scenario.start_server(setup.port(original.port()))
+}
+
+/// Waits until each application has replaced the imported copies of its registrations.
+fn wait_own_registrations(server: &TestServer, swapped: Instant) -> Result<()> {
+    for category in ["providers", "consumers"] {
+        let path = format!("/v1/instances/%2Fdubbo%2F{SERVICE}%2F{category}");
+        eventually(TIME_LIMIT.saturating_sub(swapped.elapsed()), || {
+            let list: Value = serde_json::from_str(&server.http_request("GET", &path, "")?)?;
+            let mut instances = list["instances"].as_array().into_iter().flatten();
+            let is_own = instances.all(|instance| instance["registered_through"] == "zookeeper");
+            ensure!(is_own, "some {category} have not registered: {list}");
+            Ok(())
+        })?;
+    }
+    eprintln!(
+        "all applications have registered themselves after {:.1?}",
+        swapped.elapsed()
+    );
+    Ok(())
 }
 
 /// Stops the original server and starts Orana with an empty directory on its port.

@@ -12,7 +12,7 @@ use anyhow::{Context, Result, ensure};
 use orana_interop::cli_check::{self, ExpectedService};
 use orana_interop::{
     dubbo::{ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE},
-    rnacos::RnacosServer,
+    nacos_server::NacosServer,
     run_scenario,
     scenario::eventually,
     sdk::peers::BuiltProgram,
@@ -30,7 +30,7 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Providers and consumers of all implementations with one server.
 struct NacosApplications {
-    server: RnacosServer,
+    server: NacosServer,
     providers: Vec<ProviderProcess>,
     consumers: Vec<ConsumerProcess>,
 }
@@ -39,7 +39,7 @@ struct NacosApplications {
 fn java_and_rust_applications_call_each_other_through_nacos() {
     run_scenario("nacos-fleet", 4, |scenario| {
         let rust = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
-        let server = RnacosServer::start(scenario)?;
+        let server = NacosServer::start(scenario)?;
         let url = format!("nacos://{}", server.address());
         let applications = [
             DubboApplication::new(scenario, DubboRelease::Java33, &url).argument("region=near"),
@@ -60,13 +60,13 @@ fn java_and_rust_applications_call_each_other_through_nacos() {
         for (index, application) in applications.iter().enumerate().filter(|(index, _)| *index != 1) {
             all.check_killed_provider(index, application)?;
         }
-        all.check_server_restart("restart", RnacosServer::restart)?;
-        all.check_server_restart("wipe", RnacosServer::restart_empty)
+        all.check_server_restart("restart", NacosServer::restart)?;
+        all.check_server_restart("wipe", NacosServer::restart_empty)
     });
 }
 
 impl NacosApplications {
-    fn start(server: RnacosServer, applications: &[DubboApplication<'_>]) -> Result<NacosApplications> {
+    fn start(server: NacosServer, applications: &[DubboApplication<'_>]) -> Result<NacosApplications> {
         let named = |role: &'static str| (1..).map(move |number| format!("{role}-{number}"));
         let providers: Vec<_> = applications
             .iter()
@@ -173,7 +173,7 @@ impl NacosApplications {
     fn check_server_restart(
         &mut self,
         what: &str,
-        operation: impl FnOnce(&mut RnacosServer) -> Result<()>,
+        operation: impl FnOnce(&mut NacosServer) -> Result<()>,
     ) -> Result<()> {
         for consumer in &mut self.consumers {
             consumer.take_totals()?;

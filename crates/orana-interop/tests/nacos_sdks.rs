@@ -13,7 +13,7 @@ use orana_core::ServiceUrl;
 use orana_interop::{
     dubbo::{DubboApplication, DubboRelease},
     nacos_sdk::{GO, NacosSdk, PYTHON},
-    rnacos::RnacosServer,
+    nacos_server::NacosServer,
     run_scenario,
 };
 use orana_registry::{Registry, RegistryErrorKind, Subscription};
@@ -28,7 +28,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 #[test]
 fn our_client_and_the_go_and_python_clients_see_each_other() {
     run_scenario("nacos-sdks", 0, |scenario| {
-        let server = RnacosServer::start(scenario)?;
+        let server = NacosServer::start(scenario)?;
         let mut go = NacosSdk::start(scenario, &GO, "go", &server.address(), None)?;
         let mut python = NacosSdk::start(scenario, &PYTHON, "python", &server.address(), None)?;
         let runtime = runtime()?;
@@ -119,7 +119,7 @@ fn our_client_and_the_go_and_python_clients_see_each_other() {
 #[test]
 fn a_wrong_password_is_refused() {
     run_scenario("nacos-guarded", 2, |scenario| {
-        let server = RnacosServer::start_with_login(scenario, "ann", "secret")?;
+        let server = NacosServer::start_with_login(scenario, "ann", "secret")?;
         let java = |name: &str, password: &str| {
             let url = format!("nacos://{}?username=ann&password={password}", server.address());
             DubboApplication::new(scenario, DubboRelease::Java33, url).start_provider(name)

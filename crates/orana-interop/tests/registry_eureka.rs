@@ -1,4 +1,4 @@
-//! The contract suite for our Eureka back-end with the Eureka server of Spring Cloud.
+//! The contract suite for our Eureka back-end with the Eureka server of Spring Cloud, and with Orana.
 
 #![cfg(feature = "peers")]
 
@@ -40,29 +40,47 @@ const CACHE_TIME: Duration = Duration::from_secs(1);
 #[test]
 fn the_back_end_passes_the_contract_suite() {
     run_scenario("eureka-suite", 1, |scenario| {
-        let server = SharedServer::new(EurekaServer::launch(scenario, &[])?);
-        let mut failures = Vec::new();
-        for scenario in selected_scenarios() {
-            // A runtime for each scenario isolates its clients.
-            let lease = if scenario.needs.is_empty() {
-                DEFAULT_LEASE
-            } else {
-                SHORT_LEASE
-            };
-            let product = EurekaUnderTest { server: &server, lease };
-            let outcome = run(async { Ok(scenario.run(&product).await) })?;
-            eprintln!("    {}: {outcome}", scenario.name);
-            match outcome {
-                ScenarioResult::Passed(_) => {}
-                // Eureka has no persistent registrations. It has leases instead of sessions, and the
-                // back-end registers again after an expiry, invisibly for its users.
-                ScenarioResult::Unsupported(TestCapability::PersistentUrls | TestCapability::SessionExpiry) => {}
-                outcome => failures.push(format!("{}: {outcome}", scenario.name)),
-            }
-        }
-        ensure!(failures.is_empty(), "{}", failures.join("\n"));
-        Ok(())
+        run_suite(EurekaServer::launch(scenario, &[])?)
     });
+}
+
+#[test]
+fn the_back_end_passes_the_contract_suite_with_orana() {
+    run_scenario("eureka-suite-orana", 0, |scenario| {
+        run_suite(EurekaServer::launch_orana(scenario)?)
+    });
+}
+
+fn run_suite(server: EurekaServer) -> Result<()> {
+    let is_orana = server.orana().is_some();
+    let server = SharedServer::new(server);
+    let mut failures = Vec::new();
+    for scenario in selected_scenarios() {
+        // A runtime for each scenario isolates its clients.
+        let lease = if scenario.needs.is_empty() {
+            DEFAULT_LEASE
+        } else {
+            SHORT_LEASE
+        };
+        let product = EurekaUnderTest {
+            server: &server,
+            is_orana,
+            lease,
+        };
+        let outcome = run(async { Ok(scenario.run(&product).await) })?;
+        eprintln!("    {}: {outcome}", scenario.name);
+        match outcome {
+            ScenarioResult::Passed(_) => {}
+            // Eureka has no persistent registrations. It has leases instead of sessions, and the
+            // back-end registers again after an expiry, invisibly for its users.
+            ScenarioResult::Unsupported(TestCapability::PersistentUrls | TestCapability::SessionExpiry) => {}
+            // Orana has no users yet.
+            ScenarioResult::Unsupported(TestCapability::Credentials) if is_orana => {}
+            outcome => failures.push(format!("{}: {outcome}", scenario.name)),
+        }
+    }
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
 }
 
 /// How often clients renew their leases, and how long a lease lasts.
@@ -75,6 +93,7 @@ struct LeaseTimes {
 /// The server for the contract suite.
 struct EurekaUnderTest<'s> {
     server: &'s SharedServer<EurekaServer>,
+    is_orana: bool,
     lease: LeaseTimes,
 }
 
@@ -103,7 +122,11 @@ impl RegistryUnderTest for EurekaUnderTest<'_> {
     }
 
     fn supports(&self, notion: TestCapability) -> bool {
-        !matches!(notion, TestCapability::PersistentUrls | TestCapability::SessionExpiry)
+        match notion {
+            TestCapability::PersistentUrls | TestCapability::SessionExpiry => false,
+            TestCapability::Credentials => !self.is_orana,
+            _ => true,
+        }
     }
 
     fn expiry_time(&self) -> Duration {
@@ -116,8 +139,13 @@ impl RegistryUnderTest for EurekaUnderTest<'_> {
     }
 
     fn delete_all_data(&self) -> BoxFuture<'_, Result<(), String>> {
-        // Eureka only stores data in memory.
-        self.restart()
+        Box::pin(async {
+            match self.is_orana {
+                true => self.server.wipe(),
+                // Eureka only stores data in memory.
+                false => self.server.restart(),
+            }
+        })
     }
 
     fn restart(&self) -> BoxFuture<'_, Result<(), String>> {

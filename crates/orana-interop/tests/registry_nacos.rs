@@ -15,7 +15,7 @@ use anyhow::{Context, Result, ensure};
 use orana_core::{BoxFuture, Category, ServiceUrl};
 use orana_interop::{
     TestScenario,
-    rnacos::{NacosInstance, RnacosServer},
+    nacos_server::{NacosInstance, NacosServer},
     run_scenario,
     tcp_proxy::TcpProxy,
 };
@@ -120,7 +120,7 @@ const UNSUPPORTED: [TestCapability; 3] = [
 #[test]
 fn registrations_have_the_format_of_dubbo() {
     run_scenario("nacos-layout", 0, |scenario| {
-        let server = RnacosServer::start(scenario)?;
+        let server = NacosServer::start(scenario)?;
         run(async {
             let ours = connect(&server, "")?;
             let provider = url("dubbo://127.0.0.1:20880/com.a.B$C?group=g&interface=com.a.B$C&version=1.0.0")?;
@@ -189,7 +189,7 @@ fn registrations_have_the_format_of_dubbo() {
 #[test]
 fn a_persistent_registration_stays() {
     run_scenario("nacos-persistent", 0, |scenario| {
-        let server = RnacosServer::start(scenario)?;
+        let server = NacosServer::start(scenario)?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let persistent = url(&format!(
             "dubbo://{}/com.a.Stays?dynamic=false&interface=com.a.Stays",
@@ -257,7 +257,7 @@ fn nacos_1_is_refused_with_a_clear_error() {
 fn a_client_uses_the_next_server_and_reports_if_there_is_none() {
     run_scenario("nacos-fail-over", 0, |scenario| {
         let dead = scenario.reserve_port_pair(1000)?;
-        let server = Mutex::new(RnacosServer::start(scenario)?);
+        let server = Mutex::new(NacosServer::start(scenario)?);
         let lock = || server.lock().unwrap_or_else(PoisonError::into_inner);
         let address = lock().address();
         run(async {
@@ -302,8 +302,8 @@ fn a_client_uses_the_next_server_and_reports_if_there_is_none() {
 
 /// A server without authentication, and one with a single user.
 struct NacosServers {
-    open: Mutex<RnacosServer>,
-    guarded: Mutex<RnacosServer>,
+    open: Mutex<NacosServer>,
+    guarded: Mutex<NacosServer>,
 }
 
 /// A client whose gRPC connection uses a proxy.
@@ -315,8 +315,8 @@ struct ProxiedClient<B: ?Sized> {
 impl NacosServers {
     fn start(scenario: &TestScenario) -> Result<NacosServers> {
         Ok(NacosServers {
-            open: Mutex::new(RnacosServer::start(scenario)?),
-            guarded: Mutex::new(RnacosServer::start_with_login(scenario, "ann", "secret")?),
+            open: Mutex::new(NacosServer::start(scenario)?),
+            guarded: Mutex::new(NacosServer::start_with_login(scenario, "ann", "secret")?),
         })
     }
 
@@ -339,7 +339,7 @@ impl NacosServers {
     }
 
     /// Restarts the server. Needs a multi-threaded runtime.
-    fn with_server(&self, what: impl FnOnce(&mut RnacosServer) -> Result<()>) -> Result<(), String> {
+    fn with_server(&self, what: impl FnOnce(&mut NacosServer) -> Result<()>) -> Result<(), String> {
         tokio::task::block_in_place(|| what(&mut self.open.lock().unwrap_or_else(PoisonError::into_inner)))
             .map_err(|error| format!("{error:#}"))
     }
@@ -367,11 +367,11 @@ impl RegistryUnderTest for NacosServers {
     }
 
     fn delete_all_data(&self) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { self.with_server(RnacosServer::restart_empty) })
+        Box::pin(async { self.with_server(NacosServer::restart_empty) })
     }
 
     fn restart(&self) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { self.with_server(RnacosServer::restart) })
+        Box::pin(async { self.with_server(NacosServer::restart) })
     }
 }
 
@@ -410,7 +410,7 @@ impl config_center::suite::ConfigCenterUnderTest for NacosServers {
     }
 
     fn restart(&self) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { self.with_server(RnacosServer::restart) })
+        Box::pin(async { self.with_server(NacosServer::restart) })
     }
 }
 
@@ -452,7 +452,7 @@ fn open(text: &str) -> Result<Arc<dyn RegistryBackend>> {
     Ok((row.context("the back-end is built in")?.connect)(&url(text)?)?)
 }
 
-fn connect(server: &RnacosServer, parameters: &str) -> Result<Arc<dyn RegistryBackend>> {
+fn connect(server: &NacosServer, parameters: &str) -> Result<Arc<dyn RegistryBackend>> {
     open(&format!("nacos://{}?{parameters}", server.address()))
 }
 

@@ -13,8 +13,8 @@ use orana::{Application as Rust, Client, Reference, Value};
 use orana_interop::{
     ServerProduct, ServerSetup, TestScenario,
     dubbo::{DubboApplication, DubboRelease},
+    nacos_server::NacosServer,
     redis::RedisProcess,
-    rnacos::RnacosServer,
     run_scenario,
     sdk_drill::greeter::{GreeterClient, GreeterProvider, GreeterService},
     shared_server::RestartableServer,
@@ -82,7 +82,7 @@ fn redis(scenario: &TestScenario) -> Result<RunningRegistry> {
 
 fn nacos(scenario: &TestScenario) -> Result<RunningRegistry> {
     Ok(RunningRegistry {
-        server: Box::new(RnacosServer::start(scenario)?),
+        server: Box::new(NacosServer::start(scenario)?),
         scheme: "nacos",
         java: DubboRelease::Java33,
     })

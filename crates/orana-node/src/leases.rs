@@ -3,7 +3,8 @@
 //! this module.
 //!
 //! ```text
-//!  touch ─▶ LeaseDeadline.renewed_ms      every sweep: renewed + period ≤ now ─▶ propose Revoke
+//!  touch ─▶ LeaseDeadline.renewed_ms      every sweep: renewed + period ≤ now ─▶ propose Expire
+//!                                                      renewed + silence ≤ now ─▶ propose ReportSilence
 //!  the whole process was paused ─▶ every deadline is extended by the pause
 //! ```
 
@@ -12,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicUsize, Ordering}
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{LeaseId, State};
+use orana_state::{LeaseId, LeaseSilence, State};
 use parking_lot::Mutex;
 
 use crate::wakeup::PendingWakeups;
@@ -33,6 +34,10 @@ pub struct LeaseDeadline {
     epoch: Instant,
     renewed_ms: AtomicI64,
     period_ms: AtomicU32,
+    /// Time without a renewal after which the lease is silent; 0 if it never is.
+    silence_ms: AtomicU32,
+    /// Whether the state says that it is.
+    is_silent: AtomicBool,
     revoking: AtomicBool,
     /// The secret, until the command that creates the lease is applied.
     unwritten_secret: Mutex<Option<[u8; 16]>>,
@@ -47,6 +52,8 @@ impl LeaseDeadline {
             epoch,
             renewed_ms: AtomicI64::new(millis(epoch, now)),
             period_ms: AtomicU32::new(period_ms),
+            silence_ms: AtomicU32::new(0),
+            is_silent: AtomicBool::new(false),
             revoking: AtomicBool::new(false),
             unwritten_secret: Mutex::new(None),
             is_claimed: AtomicBool::new(false),
@@ -62,6 +69,40 @@ impl LeaseDeadline {
     /// Changes the period. The change is lost when the node restarts.
     pub fn set_period(&self, period: Duration) {
         self.period_ms.store(period.as_millis() as u32, Ordering::Relaxed);
+    }
+
+    /// Time until the lease ends, unless it is renewed.
+    pub(crate) fn remaining(&self, now: Instant) -> Duration {
+        let end = self.renewed_ms.load(Ordering::Relaxed) + i64::from(self.period_ms.load(Ordering::Relaxed));
+        let remaining = end - millis(self.epoch, now);
+        Duration::from_millis(u64::try_from(remaining).unwrap_or(0))
+    }
+
+    /// Follows the state.
+    pub(crate) fn set_silence(&self, silence: Option<LeaseSilence>) {
+        let after_ms = silence.map_or(0, |silence| silence.after_ms);
+        self.silence_ms.store(after_ms, Ordering::Relaxed);
+        let is_silent = silence.is_some_and(|silence| silence.is_silent);
+        self.is_silent.store(is_silent, Ordering::Relaxed);
+    }
+
+    /// The new value, if the state does not know yet whether the lease is silent.
+    fn changed_silence(&self, now_ms: i64) -> Option<bool> {
+        let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
+        let is_silent = silence_ms > 0 && self.renewed_ms.load(Ordering::Relaxed) + silence_ms <= now_ms;
+        (is_silent != self.is_silent.load(Ordering::Relaxed)).then_some(is_silent)
+    }
+
+    /// Gives the lease its full period. A silent one stays silent until its client renews it.
+    fn restart(&self, now: Instant) {
+        match self.is_silent.load(Ordering::Relaxed) {
+            true => {
+                let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
+                let renewed_ms = millis(self.epoch, now) - silence_ms;
+                self.renewed_ms.fetch_max(renewed_ms, Ordering::Relaxed);
+            }
+            false => self.touch(now),
+        }
     }
 
     pub(crate) fn period(&self) -> Duration {
@@ -131,9 +172,11 @@ impl LeaseDeadlines {
 
     /// Gives every lease in the state its full period, as needed after a start or a change of leader.
     pub(crate) fn reset(&self, state: &State, now: Instant) {
-        let fresh = state
-            .leases()
-            .map(|(id, lease)| (id, Arc::new(LeaseDeadline::new(self.epoch, lease.period_ms, now))));
+        let fresh = state.leases().map(|(id, lease)| {
+            let deadline = LeaseDeadline::new(self.epoch, lease.period_ms, now);
+            deadline.set_silence(state.silence(id));
+            (id, Arc::new(deadline))
+        });
         *self.deadlines.lock() = fresh.collect();
     }
 
@@ -150,6 +193,7 @@ impl LeaseDeadlines {
             let deadline = deadlines.entry(id).or_insert_with(new);
             deadline.touch(now);
             deadline.set_period(Duration::from_millis(u64::from(lease.period_ms)));
+            deadline.set_silence(state.silence(id));
             self.mark_written(deadline);
         }
         drop(deadlines);
@@ -232,7 +276,7 @@ impl LeaseDeadlines {
     /// other members have renewed them.
     pub(crate) fn renew_all(&self, now: Instant) {
         for deadline in self.deadlines.lock().values() {
-            deadline.touch(now);
+            deadline.restart(now);
             deadline.revoking.store(false, Ordering::Release);
         }
     }
@@ -294,6 +338,18 @@ impl LeaseDeadlines {
         expired
     }
 
+    /// The leases that have become silent or are no longer so, with the new value.
+    pub(crate) fn changed_silences(&self, now: Instant) -> Vec<(LeaseId, bool)> {
+        let now_ms = millis(self.epoch, now);
+        let deadlines = self.deadlines.lock();
+        let live = deadlines.iter().filter(|(_, deadline)| !deadline.is_revoking());
+        let mut changed: Vec<_> = live
+            .filter_map(|(id, deadline)| Some((*id, deadline.changed_silence(now_ms)?)))
+            .collect();
+        changed.sort_unstable();
+        changed
+    }
+
     /// The revocation could not be proposed. The lease will be returned as expired again.
     pub(crate) fn cancel_revocation(&self, id: LeaseId) {
         if let Some(deadline) = self.get(id) {
@@ -349,6 +405,31 @@ mod tests {
             deadlines.start_expired_revocations(t0 + Duration::from_millis(5000)),
             [LeaseId(1), LeaseId(2)]
         );
+    }
+
+    #[test]
+    fn a_silent_lease_is_reported_until_the_state_knows_it() {
+        let (deadlines, t0) = deadlines();
+        let at = |seconds| t0 + Duration::from_secs(seconds);
+        deadlines.insert(LeaseId(1), 30_000, t0);
+        deadlines.insert(LeaseId(2), 30_000, t0);
+        let deadline = deadlines.get(LeaseId(1)).expect("deadline");
+        let silence = |is_silent| LeaseSilence {
+            after_ms: 15_000,
+            is_silent,
+        };
+        deadline.set_silence(Some(silence(false)));
+        assert!(deadlines.changed_silences(at(14)).is_empty());
+        assert_eq!(deadlines.changed_silences(at(15)), [(LeaseId(1), true)]);
+        assert_eq!(deadlines.changed_silences(at(16)), [(LeaseId(1), true)], "no majority");
+        deadline.set_silence(Some(silence(true)));
+        assert!(deadlines.changed_silences(at(17)).is_empty());
+        // Another leader does not know when the client was heard last.
+        deadlines.renew_all(at(20));
+        assert!(deadlines.changed_silences(at(20)).is_empty());
+        assert!(deadlines.start_expired_revocations(at(34)).is_empty());
+        deadline.touch(at(21));
+        assert_eq!(deadlines.changed_silences(at(21)), [(LeaseId(1), false)]);
     }
 
     #[test]

@@ -48,6 +48,7 @@ pub(crate) async fn run(node: Weak<LocalNode>, config: NodeConfig) {
         if let Leadership::Own { term } = leader {
             if node.raft.has_majority() {
                 revoke_expired_leases(&node, term, now);
+                report_silent_leases(&node, term, now);
             } else {
                 // Other members cannot report renewals now.
                 node.replica.lease_deadlines.extend_all(interval, now);
@@ -113,6 +114,15 @@ fn revoke_expired_leases(node: &Arc<LocalNode>, term: u64, now: Instant) {
             false => action,
         };
         submit(node, action, retry);
+    }
+}
+
+/// All members show the instances of a silent client as unhealthy. A failed command is repeated by the next sweep.
+fn report_silent_leases(node: &LocalNode, term: u64, now: Instant) {
+    let ignore: Arc<dyn Completion> = Arc::new(IgnoreOutcome);
+    for (lease, is_silent) in node.replica.lease_deadlines.changed_silences(now) {
+        let action = CommandAction::ReportSilence { lease, is_silent, term };
+        submit(node, action, ignore.clone());
     }
 }
 

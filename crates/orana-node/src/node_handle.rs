@@ -59,7 +59,8 @@ impl NodeHandle {
     pub async fn propose(&self, command: Command) -> Result<CommandOutcome, NodeError> {
         let (sender, outcome) = oneshot::channel();
         let completion = Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender))));
-        self.submit(command, 256, completion, 0);
+        let bytes = 256 + command.data_len();
+        self.submit(command, bytes, completion, 0);
         outcome.await.unwrap_or(Err(NodeError::Stopping))
     }
 
@@ -154,6 +155,13 @@ impl NodeHandle {
         self.lease_deadline(id).map(|clock| clock.touch(now)).is_some()
     }
 
+    /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member, so
+    /// that this one does not know.
+    pub fn lease_remaining(&self, id: LeaseId, now: Instant) -> Option<Duration> {
+        let remaining = self.lease_deadline(id)?.remaining(now);
+        (!remaining.is_zero() || self.node.raft.leader().is_own()).then_some(remaining)
+    }
+
     /// Calls `completion` with [`CommandEffect::Synchronized`](orana_state::CommandEffect::Synchronized) once
     /// this node has applied all writes that any node acknowledged before the call.
     pub fn synchronize(&self, completion: Arc<dyn Completion>, tag: u64) {
@@ -168,6 +176,11 @@ impl NodeHandle {
         let (sender, outcome) = oneshot::channel();
         self.synchronize(Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender)))), 0);
         outcome.await.unwrap_or(Err(NodeError::Stopping)).map(drop)
+    }
+
+    /// Whether this node is the leader of the cluster, as far as it knows.
+    pub fn is_leader(&self) -> bool {
+        self.node.raft.leader().is_own()
     }
 
     /// Whether the cluster has more than one member.

@@ -216,8 +216,8 @@ impl Replica {
         wakeups.wake_all();
     }
 
-    /// Creates the deadline of a new lease before its id is returned to a client.
-    fn track_new_lease(&self, command: &Command, outcome: &CommandOutcome, now: Instant) {
+    /// Creates the deadline of a new lease before its id is returned to a client, and follows its changes.
+    fn track_lease(&self, state: &State, command: &Command, outcome: &CommandOutcome, now: Instant) {
         match (&command.action, &outcome.result) {
             (
                 CommandAction::Grant { period_ms, .. } | CommandAction::GrantDrawn { period_ms, .. },
@@ -226,7 +226,8 @@ impl Replica {
             // Registering again renews the lease, and can change its period.
             (
                 CommandAction::Register(Registration {
-                    owner: RegistrationOwner::OwnLease { period_ms, .. },
+                    owner:
+                        RegistrationOwner::OwnLease { period_ms, .. } | RegistrationOwner::BeatLease { period_ms, .. },
                     ..
                 }),
                 Ok(CommandEffect::Registered { lease: Some(id), .. }),
@@ -234,6 +235,12 @@ impl Replica {
                 self.lease_deadlines.insert(*id, *period_ms, now);
                 if let Some(deadline) = self.lease_deadlines.get(*id) {
                     deadline.set_period(Duration::from_millis(u64::from(*period_ms)));
+                    deadline.set_silence(state.silence(*id));
+                }
+            }
+            (CommandAction::ReportSilence { lease, .. }, Ok(_)) => {
+                if let Some(deadline) = self.lease_deadlines.get(*lease) {
+                    deadline.set_silence(state.silence(*lease));
                 }
             }
             _ => {}
@@ -276,7 +283,7 @@ impl EntryApplier<'_> {
             let outcome = state.apply_command(command, &mut changes);
             replica.watches.dispatch(&changes, now, &mut wakeups);
             changes.clear();
-            replica.track_new_lease(command, &outcome, now);
+            replica.track_lease(&state, command, &outcome, now);
             let is_revoked = outcome.result == Ok(CommandEffect::Revoked);
             let is_attached = outcome.result == Ok(CommandEffect::Attached);
             let ended_registration = match outcome.result {

@@ -1,12 +1,20 @@
-//! The admin API: HTTP for health checks, monitoring, the CLI and the console. Only `/v1/cluster/…` changes
-//! something.
+//! The HTTP API: health checks, monitoring, and the members of the cluster for operators; instances for clients.
 
 mod backup;
 mod cluster;
+mod events;
 mod http_listener;
+mod imports;
+mod instance_list;
+mod instances;
+mod interfaces;
 mod metrics;
+mod new_instance;
+mod problem;
+mod request_body;
 mod request_guard;
 mod services;
+mod shared_lease;
 mod status;
 
 use std::sync::{Arc, OnceLock};
@@ -25,8 +33,8 @@ use tokio::sync::watch;
 
 use crate::app::RunningServer;
 
-use http_listener::HttpConnection;
-pub(crate) use http_listener::HttpListener;
+pub(crate) use http_listener::{HttpConnection, HttpListener};
+pub(crate) use request_body::read_limited_body;
 pub(crate) use request_guard::RequestGuard;
 
 /// State shared by all handlers.
@@ -49,6 +57,8 @@ pub(crate) fn routes(guard: &RequestGuard) -> Router<AdminState> {
         .route("/v1/services", get(services))
         .merge(backup::routes(guard.clone()))
         .merge(cluster::routes(guard.clone()))
+        .merge(instances::routes())
+        .merge(imports::routes())
 }
 
 /// Serves requests until the server stops, then waits up to `timeout` for the connections to close.
@@ -81,17 +91,24 @@ pub(crate) async fn serve(
     }
 }
 
+impl AdminState {
+    /// The server while it runs, otherwise the reason why it does not.
+    pub(crate) fn running_server(&self) -> Result<RunningServer, String> {
+        if *self.stopping.borrow() {
+            return Err("stopping".to_owned());
+        }
+        let running = self.running.get().cloned();
+        running.ok_or_else(|| format!("starting: {}", *self.starting.borrow()))
+    }
+}
+
 /// Handlers with this argument are called only while the server runs. During the start, clients get status
 /// 503 with the progress.
 impl FromRequestParts<AdminState> for RunningServer {
     type Rejection = Response;
 
     async fn from_request_parts(_parts: &mut Parts, admin: &AdminState) -> Result<RunningServer, Response> {
-        if *admin.stopping.borrow() {
-            return Err(unavailable("stopping"));
-        }
-        let running = admin.running.get().cloned();
-        running.ok_or_else(|| unavailable(format_args!("starting: {}", *admin.starting.borrow())))
+        admin.running_server().map_err(unavailable)
     }
 }
 

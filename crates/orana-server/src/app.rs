@@ -73,6 +73,12 @@ pub(crate) struct RunningServer {
     pub(crate) dubbo: Arc<dubbo::DubboFrontend>,
     /// The instances that other protocols register and read.
     pub(crate) instances: Arc<InstanceCatalog>,
+    pub(crate) eureka: Arc<eureka::EurekaFrontend>,
+    /// The instances as Nacos clients see them.
+    pub(crate) naming: Arc<nacos::naming::NamingService>,
+    pub(crate) udp_pushes: Arc<nacos::UdpPushes>,
+    /// The configurations of Nacos clients.
+    pub(crate) configs: Arc<nacos::config::ConfigService>,
 }
 
 /// Runs the server until `shutdown` completes or the member fails. Writes the line `ready …` to standard
@@ -97,7 +103,8 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
     let http_listener = bind("http", config.http, async |address| {
         bind_socket(address)?.listen(ACCEPT_BACKLOG)
     });
-    let nacos_listener = bind_http(&config, "nacos", config.nacos).await?;
+    let (nacos_listener, nacos_grpc_port) = bind_nacos(&config).await?.unzip();
+    let nacos_grpc_port = nacos_grpc_port.filter(|_| config.http_tls != TlsMode::Required);
     let eureka_listener = bind_http(&config, "eureka", config.eureka).await?;
     let cluster = cluster_config(&config, identity.as_ref()).await?;
     let (progress, starting) = watch::channel(StartProgress::default());
@@ -131,18 +138,35 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
         member = start_member(member_config(&config), cluster, progress) => member?,
         () = &mut shutdown => return Ok(()),
     };
+    let instances = InstanceCatalog::new(member.clone());
+    let naming = nacos::naming::NamingService::new(member.clone(), instances.clone());
+    let (udp_pushes, udp_push_task) = nacos::UdpPushes::new(naming.clone());
+    tasks.spawn(udp_push_task.run(stopping.clone()));
     let server = RunningServer {
         zookeeper: zookeeper::ZooKeeperFrontend::new(member.clone(), config.clone()),
         dubbo: dubbo::DubboFrontend::new(member.clone(), config),
-        instances: InstanceCatalog::new(member.clone()),
+        naming,
+        udp_pushes,
+        instances,
+        eureka: eureka::EurekaFrontend::new(member.clone()),
+        configs: nacos::config::ConfigService::new(member.clone()),
         member,
     };
     tasks.spawn(server.instances.clone().run(stopping.clone()));
+    tasks.spawn(server.naming.clone().check_instances(stopping.clone()));
+    tasks.spawn(server.eureka.clone().run(stopping.clone()));
+    tasks.spawn(server.configs.clone().run(stopping.clone()));
+    let nacos_grpc = nacos::grpc::NacosGrpcFrontend::new(&server);
     // Weak, because the front-ends use the member.
-    let frontends = (Arc::downgrade(&server.zookeeper), Arc::downgrade(&server.dubbo));
+    let frontends = (
+        Arc::downgrade(&server.zookeeper),
+        Arc::downgrade(&server.dubbo),
+        Arc::downgrade(&nacos_grpc),
+    );
     server.member.set_connection_counter(move || {
         let zookeeper = frontends.0.upgrade().map_or(0, |frontend| frontend.connection_count());
-        zookeeper + frontends.1.upgrade().map_or(0, |frontend| frontend.session_count())
+        let dubbo = frontends.1.upgrade().map_or(0, |frontend| frontend.session_count());
+        zookeeper + dubbo + frontends.2.upgrade().map_or(0, |frontend| frontend.connection_count())
     });
     let mut zookeeper = String::from("off");
     if let Some((socket, bound)) = zookeeper_socket {
@@ -167,6 +191,10 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
     if let Some((port, bound)) = dubbo_port {
         let listener = dubbo::DubboListener::open(port, server.dubbo.clone()).map_err(|source| bound.error(source))?;
         others += &format!(" dubbo={}", listener.address());
+        tasks.spawn(listener.run(stopping.clone(), SHUTDOWN_TIMEOUT));
+    }
+    if let Some((port, bound)) = nacos_grpc_port {
+        let listener = nacos::grpc::NacosGrpcListener::open(port, nacos_grpc).map_err(|source| bound.error(source))?;
         tasks.spawn(listener.run(stopping.clone(), SHUTDOWN_TIMEOUT));
     }
     let member = server.member.clone();
@@ -287,16 +315,55 @@ async fn bind_http(
         return match listen(address) {
             Ok(listener) => Ok(Some((listener, BoundAddress { key, address }))),
             Err(error) => {
-                tracing::warn!(
-                    %address,
-                    %error,
-                    "this server starts without its port for {key} clients; set `{key}` to another address, or to `off`"
-                );
+                warn_of_missing_port(key, address, &error);
                 Ok(None)
             }
         };
     }
     bind(key, address, async |address| listen(address)).await
+}
+
+fn warn_of_missing_port(key: &str, address: SocketAddr, error: &io::Error) {
+    tracing::warn!(
+        %address,
+        %error,
+        "this server starts without its port for {key} clients; set `{key}` to another address, or to `off`"
+    );
+}
+
+type BoundHttpPort = (TcpListener, BoundAddress);
+type BoundGrpcPort = (orana_rpc::dubbo::ReservedPort, BoundAddress);
+
+/// Listens for Nacos clients over HTTP and reserves the port for those over gRPC. Clients derive one from the other,
+/// so the front-end has both or none.
+async fn bind_nacos(config: &ServerConfig) -> Result<Option<(BoundHttpPort, BoundGrpcPort)>, ServerError> {
+    let Some((listener, bound)) = bind_http(config, "nacos", config.nacos).await? else {
+        return Ok(None);
+    };
+    let address = listener.local_addr().map_err(|source| bound.error(source))?;
+    let grpc_address = nacos::grpc::grpc_address(address).map_err(|source| bound.error(source))?;
+    let reserve = async |address| nacos::grpc::NacosGrpcListener::reserve(address, config).await;
+    if config.http_tls == TlsMode::Required {
+        tracing::warn!("Nacos clients over gRPC are refused, because `http-tls` requires TLS, which they cannot use");
+    }
+    let port = if config.optional_ports.contains(&"nacos") {
+        match reserve(grpc_address).await {
+            Ok(port) => Some((
+                port,
+                BoundAddress {
+                    key: "nacos",
+                    address: grpc_address,
+                },
+            )),
+            Err(error) => {
+                warn_of_missing_port("nacos", grpc_address, &error);
+                None
+            }
+        }
+    } else {
+        bind("nacos", Some(grpc_address), reserve).await?
+    };
+    Ok(port.map(|port| ((listener, bound), port)))
 }
 
 /// A setting with an address that was bound, for errors that occur later.

@@ -23,6 +23,7 @@ use self::key::SettingField;
 pub use self::key::{KEYS, SettingKey};
 pub use self::source::{ConfigFile, ConfigSources, SettingOrigin};
 pub use self::value::{FOUR_LETTER_WORDS, FourLetterWords, LogFormat, SessionBound, TlsMode};
+pub(crate) use self::value::{format_duration, parse_duration};
 
 /// The settings of one server. The `doc` text of each entry of [`KEYS`] is the reference.
 #[derive(Clone, Debug, PartialEq, Eq)]

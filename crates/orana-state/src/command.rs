@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::acl::{AclEntry, ClientIdentities};
-use crate::id::LeaseId;
+use crate::id::{LeaseId, Zxid};
 use crate::outcome::RefusalReason;
 use crate::registration::{Registration, RegistrationKey};
 use crate::shared_text;
@@ -35,6 +35,20 @@ pub struct Command {
     pub identities: ClientIdentities,
     /// The requested action.
     pub action: CommandAction,
+}
+
+impl Command {
+    /// The size of the data that the command writes.
+    pub fn data_len(&self) -> usize {
+        match &self.action {
+            CommandAction::Write(op) => op.data_len(),
+            CommandAction::Multi(ops) => ops.iter().map(WriteOp::data_len).sum(),
+            CommandAction::Register(registration) => registration.record.len(),
+            CommandAction::UpdateRegistration { record, .. } => record.len(),
+            CommandAction::WriteRecord(write) => write.data.as_ref().map_or(0, Vec::len),
+            _ => 0,
+        }
+    }
 }
 
 /// The action of a command.
@@ -101,6 +115,25 @@ pub enum CommandAction {
     },
     /// Writes a record of the system part.
     WriteRecord(RecordWrite),
+    /// The client of a lease has stopped to renew it, or does so again. Only the leader of this term knows.
+    ReportSilence {
+        /// The lease.
+        lease: LeaseId,
+        /// Whether it is silent now.
+        is_silent: bool,
+        /// Term of the leader.
+        term: u64,
+    },
+    /// Replaces the record of a registration and keeps its owner. For changes by the server itself.
+    UpdateRegistration {
+        /// Which one.
+        key: RegistrationKey,
+        /// As in [`Registration::record`].
+        #[serde(with = "serde_bytes")]
+        record: Vec<u8>,
+        /// The update is refused unless the record was last changed by this command.
+        expected: Zxid,
+    },
 }
 
 /// A write operation on the tree.
@@ -176,6 +209,17 @@ pub enum WriteOp {
         /// Names of directories that are created beside the parent of the node if they are missing.
         siblings: Vec<Arc<str>>,
     },
+}
+
+impl WriteOp {
+    fn data_len(&self) -> usize {
+        match self {
+            WriteOp::Create { data, .. } | WriteOp::SetData { data, .. } | WriteOp::CreateWithParents { data, .. } => {
+                data.as_ref().map_or(0, Vec::len)
+            }
+            _ => 0,
+        }
+    }
 }
 
 /// When a node is deleted automatically.

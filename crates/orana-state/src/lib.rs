@@ -26,6 +26,7 @@ pub mod query;
 mod reap;
 pub mod registration;
 mod shared_text;
+pub mod silence;
 pub mod snapshot;
 mod stat;
 mod state;
@@ -45,6 +46,7 @@ pub use query::{NodeRef, StateStats};
 pub use registration::{
     ClientProtocol, InstanceKind, Registration, RegistrationKey, RegistrationOwner, RegistrationRef,
 };
+pub use silence::LeaseSilence;
 pub use snapshot::SnapshotError;
 pub use stat::NodeStat;
 pub use state::State;

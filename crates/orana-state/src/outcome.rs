@@ -71,6 +71,8 @@ pub enum CommandEffect {
     },
     /// A record of the system part was written or removed.
     RecordWritten,
+    /// The state knows whether the lease is silent.
+    SilenceReported,
 }
 
 /// The reason why a command had no effect. Infrastructure errors are not included, because such commands

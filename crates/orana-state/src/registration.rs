@@ -29,6 +29,7 @@ use crate::path;
 use crate::query::NodeRef;
 use crate::state::State;
 use crate::system::SYSTEM_PREFIX;
+use crate::tree::PathBuilder;
 
 /// The namespace whose registrations ZooKeeper clients see.
 pub const PUBLIC_NAMESPACE: &str = "public";
@@ -44,6 +45,9 @@ pub enum ClientProtocol {
     Nacos,
     /// Eureka.
     Eureka,
+    /// None: the registration is a copy from another registry. Any other registration of the instance replaces
+    /// it.
+    Import,
 }
 
 /// The clients that can call an instance.
@@ -57,10 +61,11 @@ pub enum InstanceKind {
     DubboProvider,
 }
 
-const PROTOCOLS: [(ClientProtocol, char); 3] = [
+const PROTOCOLS: [(ClientProtocol, char); 4] = [
     (ClientProtocol::Http, 'h'),
     (ClientProtocol::Nacos, 'n'),
     (ClientProtocol::Eureka, 'e'),
+    (ClientProtocol::Import, 'i'),
 ];
 const KINDS: [(InstanceKind, char); 3] = [
     (InstanceKind::Plain, 'p'),
@@ -157,6 +162,31 @@ pub enum RegistrationOwner {
         /// As in [`CommandAction::Grant`](crate::CommandAction::Grant).
         secret: [u8; 16],
     },
+    /// As long as a lease of its own, whose client promises to renew it more often than necessary. If it stops,
+    /// the registration is silent until the lease ends.
+    BeatLease {
+        /// As in [`LeaseSilence::after_ms`](crate::LeaseSilence::after_ms).
+        silence_ms: u32,
+        /// As in [`CommandAction::Grant`](crate::CommandAction::Grant).
+        period_ms: u32,
+        /// As in [`CommandAction::Grant`](crate::CommandAction::Grant).
+        secret: [u8; 16],
+    },
+}
+
+impl RegistrationOwner {
+    /// Period, secret and time until the silence of a lease of its own.
+    fn own_lease(&self) -> Option<(u32, [u8; 16], Option<u32>)> {
+        match *self {
+            RegistrationOwner::OwnLease { period_ms, secret } => Some((period_ms, secret, None)),
+            RegistrationOwner::BeatLease {
+                silence_ms,
+                period_ms,
+                secret,
+            } => Some((period_ms, secret, Some(silence_ms))),
+            RegistrationOwner::Persistent | RegistrationOwner::Lease(_) => None,
+        }
+    }
 }
 
 /// Read access to one registration.
@@ -176,6 +206,8 @@ pub struct RegistrationRef<'s> {
     pub changed: Zxid,
     /// Time of the first registration in milliseconds since 1970.
     pub registered_at: i64,
+    /// Time of the last change of the record in milliseconds since 1970.
+    pub changed_at: i64,
 }
 
 /// What a directory contains besides its registrations. Stored as the data of its node in the system part.
@@ -281,6 +313,7 @@ impl State {
             },
             changed: node.mzxid,
             registered_at: node.ctime,
+            changed_at: node.mtime,
         })
     }
 
@@ -315,6 +348,9 @@ impl State {
         {
             return Err(RefusalReason::LeaseGone);
         }
+        if key.protocol == ClientProtocol::Import && self.is_registered_by_client(key) {
+            return Err(RefusalReason::NodeExists);
+        }
         if *key.namespace == *PUBLIC_NAMESPACE {
             self.create_parents(
                 by,
@@ -326,18 +362,22 @@ impl State {
         let directory = self.create_registration_directory(&key.namespace, &key.directory);
         let found = self.find_registration(directory, key.protocol, &key.name);
         let previous = found.map(|slot| self.tree.node(slot).owner);
-        let owner = match (&registration.owner, previous) {
-            (RegistrationOwner::Persistent, _) => NodeOwner::Persistent,
-            (RegistrationOwner::Lease(lease), _) => NodeOwner::Lease(*lease),
-            (RegistrationOwner::OwnLease { period_ms, .. }, Some(NodeOwner::Lease(lease)))
-                if self.lease(lease).is_some_and(|lease| lease.owned == 1) =>
-            {
-                self.set_period(lease, *period_ms);
-                NodeOwner::Lease(lease)
-            }
-            (RegistrationOwner::OwnLease { period_ms, secret }, _) => {
-                let lease = LeaseId(self.zxid.0);
-                self.grant(lease, *period_ms, *secret);
+        let owner = match (registration.owner.own_lease(), &registration.owner) {
+            (None, RegistrationOwner::Lease(lease)) => NodeOwner::Lease(*lease),
+            (None, _) => NodeOwner::Persistent,
+            (Some((period_ms, secret, silence_ms)), _) => {
+                let lease = match previous {
+                    Some(NodeOwner::Lease(lease)) if self.lease(lease).is_some_and(|lease| lease.owned == 1) => {
+                        self.set_period(lease, period_ms);
+                        lease
+                    }
+                    _ => {
+                        let lease = LeaseId(self.zxid.0);
+                        self.grant(lease, period_ms, secret);
+                        lease
+                    }
+                };
+                self.expect_renewals(lease, silence_ms, changes);
                 NodeOwner::Lease(lease)
             }
         };
@@ -355,6 +395,9 @@ impl State {
                 self.insert_system_node(directory, &name, record, owner, changes);
             }
         }
+        if key.protocol != ClientProtocol::Import {
+            self.remove_copy(directory, &key.name, changes);
+        }
         Ok(CommandEffect::Registered {
             lease: match owner {
                 NodeOwner::Lease(lease) => Some(lease),
@@ -362,6 +405,44 @@ impl State {
             },
             is_new: found.is_none(),
         })
+    }
+
+    /// Whether the client of an instance has registered it here, through any protocol.
+    fn is_registered_by_client(&self, key: &RegistrationKey) -> bool {
+        let is_public = *key.namespace == *PUBLIC_NAMESPACE;
+        let directory = self.registration_directory(&key.namespace, &key.directory);
+        let mut own = PROTOCOLS
+            .iter()
+            .filter(|(protocol, _)| *protocol != ClientProtocol::Import);
+        (is_public && self.tree_child(&key.directory, &key.name).is_some())
+            || directory.is_some_and(|slot| {
+                own.any(|(protocol, _)| self.find_registration(slot, *protocol, &key.name).is_some())
+            })
+    }
+
+    /// Removes the copy of an instance that its client has registered now.
+    fn remove_copy(&mut self, directory: NodeSlot, name: &str, changes: &mut Vec<TreeChange>) {
+        if let Some(slot) = self.find_registration(directory, ClientProtocol::Import, name) {
+            self.remove_system_node(slot, changes);
+        }
+    }
+
+    /// Replaces a record that has not changed since `expected`.
+    pub(crate) fn update_registration(
+        &mut self,
+        key: &RegistrationKey,
+        record: &[u8],
+        expected: Zxid,
+        changes: &mut Vec<TreeChange>,
+    ) -> Result<CommandEffect, RefusalReason> {
+        let directory = self.registration_directory(&key.namespace, &key.directory);
+        let slot = directory.and_then(|directory| self.find_registration(directory, key.protocol, &key.name));
+        let slot = slot.ok_or(RefusalReason::NoNode)?;
+        if self.tree.node(slot).mzxid != expected {
+            return Err(RefusalReason::BadVersion);
+        }
+        self.update_record(slot, record, changes);
+        Ok(CommandEffect::RecordWritten)
     }
 
     /// Removes a registration. A lease that owned nothing else ends, if it was granted for this registration.
@@ -431,6 +512,18 @@ impl State {
         self.set_system_data(slot, record, changes);
         let directory = self.tree.node(slot).parent;
         self.tree.node_mut(directory).pzxid = self.zxid;
+    }
+
+    /// Clients read the registration again, because its lease is silent or no longer so.
+    pub(crate) fn touch_registration(&mut self, slot: NodeSlot, changes: &mut Vec<TreeChange>) {
+        let path = PathBuilder::new().of(&self.tree, slot);
+        if !path.starts_with(SYSTEM_PREFIX) {
+            return;
+        }
+        let (zxid, parent) = (self.zxid, self.tree.node(slot).parent);
+        self.tree.node_mut(slot).mzxid = zxid;
+        self.tree.node_mut(parent).pzxid = zxid;
+        changes.push(self.change(ChangeKind::DataSet, path, AclTable::OPEN, parent));
     }
 
     fn change_owner(&mut self, slot: NodeSlot, owner: NodeOwner) {
@@ -560,8 +653,14 @@ impl State {
         } else {
             change.kind
         };
+        let is_created = change.kind == ChangeKind::Created;
         changes.push(TreeChange { kind, ..change });
         self.publish_kinds(directory, slot, before, after, name, changes);
+        if is_created {
+            let start = changes.len();
+            self.remove_copy(slot, name, changes);
+            self.publish_registrations(changes, start);
+        }
     }
 
     /// Other kinds of instances are visible than before. `except` was reported already.

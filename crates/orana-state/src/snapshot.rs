@@ -93,6 +93,8 @@ impl State {
         });
         let leases = self.leases.iter();
         let leases = leases.map(|(id, lease)| SnapshotRecord::Lease(*id, *lease));
+        let silences = self.silences.iter();
+        let silences = silences.map(|(lease, silence)| SnapshotRecord::Silence(*lease, *silence));
         let batches = self.members.batches.iter();
         let batches = batches.map(|(member, batch)| SnapshotRecord::Batch(*member, *batch));
         let attachments = self.members.attachments.iter();
@@ -110,6 +112,7 @@ impl State {
             .chain(log_format)
             .chain(system_root)
             .chain(leases)
+            .chain(silences)
             .chain(members)
             .chain(lists)
             .chain(places)

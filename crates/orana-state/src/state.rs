@@ -13,6 +13,7 @@ use crate::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RefusalReason};
 use crate::owner_list::OwnerList;
 use crate::query::{NodeRef, StateStats};
+use crate::silence::LeaseSilence;
 use crate::system::SYSTEM_PREFIX;
 use crate::tree::{NodeTree, PathBuilder};
 
@@ -24,6 +25,8 @@ pub struct State {
     /// One copy-on-write map. The first write after a snapshot has started copies it: half a megabyte for ten
     /// thousand leases.
     pub(crate) leases: Arc<BTreeMap<LeaseId, Lease>>,
+    /// Of those leases whose clients promise to renew them early.
+    pub(crate) silences: Arc<BTreeMap<LeaseId, LeaseSilence>>,
     pub(crate) members: Members,
     pub(crate) zxid: Zxid,
     pub(crate) index: u64,
@@ -79,6 +82,7 @@ impl State {
             tree,
             acls,
             leases: Arc::default(),
+            silences: Arc::default(),
             members: Members::default(),
             zxid: Zxid::ORIGIN,
             index: 0,
@@ -167,6 +171,11 @@ impl State {
             CommandAction::Register(registration) => self.register(command, registration, changes),
             CommandAction::Deregister { key, ends_lease } => self.deregister(key, *ends_lease, changes),
             CommandAction::WriteRecord(write) => self.write_record(write, changes),
+            CommandAction::ReportSilence { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
+            CommandAction::ReportSilence { lease, is_silent, .. } => self.report_silence(*lease, *is_silent, changes),
+            CommandAction::UpdateRegistration { key, record, expected } => {
+                self.update_registration(key, record, *expected, changes)
+            }
         }
     }
 
@@ -205,6 +214,7 @@ impl State {
         }
         Arc::make_mut(&mut self.leases).remove(&id);
         self.forget_attachment(id);
+        self.forget_silence(id);
         Ok(CommandEffect::Revoked)
     }
 

@@ -214,6 +214,30 @@ fn later_commands() -> Vec<Command> {
                 expected: Some(Zxid(0)),
             }),
         ),
+        register(
+            RegistrationOwner::BeatLease {
+                silence_ms: 15_000,
+                period_ms: 30_000,
+                secret: [8; 16],
+            },
+            InstanceKind::Plain,
+        ),
+        command(
+            None,
+            CommandAction::ReportSilence {
+                lease: LEASE,
+                is_silent: true,
+                term: 3,
+            },
+        ),
+        command(
+            None,
+            CommandAction::UpdateRegistration {
+                key: registration_key(ClientProtocol::Nacos),
+                record: b"record".to_vec(),
+                expected: Zxid(7),
+            },
+        ),
     ]
 }
 
@@ -255,8 +279,10 @@ fn is_covered(command: &Command) {
         CommandAction::Grant { .. } | CommandAction::Revoke(_) | CommandAction::Reap(_) => {}
         CommandAction::Expire { .. } | CommandAction::Attach { .. } | CommandAction::GrantDrawn { .. } => {}
         CommandAction::UseLogFormat(_) | CommandAction::Deregister { .. } | CommandAction::WriteRecord(_) => {}
+        CommandAction::ReportSilence { .. } | CommandAction::UpdateRegistration { .. } => {}
         CommandAction::Register(registration) => match registration.owner {
             RegistrationOwner::Persistent | RegistrationOwner::Lease(_) | RegistrationOwner::OwnLease { .. } => {}
+            RegistrationOwner::BeatLease { .. } => {}
         },
         CommandAction::Write(one) => write(one),
         CommandAction::Multi(writes) => writes.iter().for_each(write),

@@ -7,13 +7,14 @@ use std::collections::HashMap;
 
 use orana_core::{ServiceUrl, UrlPool};
 use orana_wire::nacos::config::{ConfigChangeBatchListenResponse, ConfigQueryResponse};
+use orana_wire::nacos::long_poll::{read_listening_configs, write_changed_configs};
 use orana_wire::nacos::naming::{
     BatchInstanceResponse, InstanceResponse, QueryServiceResponse, ServiceListResponse, SubscribeServiceResponse,
 };
 use orana_wire::nacos::setup::{HealthCheckResponse, ServerCheckResponse};
 use orana_wire::nacos::{
-    Instance, LoginToken, MAX_INSTANCES, NacosResponse, Payload, PushRequest, ServiceName, acknowledge, config_name,
-    decode_response, server_version,
+    ClientMessage, ClientRequest, ClientRequestError, Instance, LoginToken, MAX_INSTANCES, NacosResponse, Payload,
+    PushRequest, ServiceName, acknowledge, config_name, decode_response, server_version,
 };
 
 /// A message from a server.
@@ -41,7 +42,27 @@ pub(crate) fn payload(bytes: &[u8]) {
     read::<ServiceListResponse>(&payload);
     read::<ConfigQueryResponse>(&payload);
     read::<ConfigChangeBatchListenResponse>(&payload);
+    let _ = ClientMessage::read(&payload);
+    // A server reads the same body as each kind of request.
+    for kind in REQUESTS {
+        let named = Payload::new(kind, payload.body().to_vec(), HashMap::new());
+        let read = ClientRequest::read(&named);
+        assert!(!matches!(read, Err(ClientRequestError::UnknownKind(_))), "{kind}");
+    }
 }
+
+const REQUESTS: [&str; 10] = [
+    "ConfigQueryRequest",
+    "ConfigPublishRequest",
+    "ConfigRemoveRequest",
+    "ConfigBatchListenRequest",
+    "InstanceRequest",
+    "PersistentInstanceRequest",
+    "BatchInstanceRequest",
+    "ServiceQueryRequest",
+    "SubscribeServiceRequest",
+    "ServiceListRequest",
+];
 
 /// A list of instances, a service name, a registered URL, or an HTTP response.
 pub(crate) fn service(bytes: &[u8]) {
@@ -63,6 +84,10 @@ pub(crate) fn service(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
     };
+    if let Ok(listened) = read_listening_configs(text) {
+        let keys = listened.iter().map(|context| &context.key);
+        assert_eq!(write_changed_configs(keys).is_empty(), listened.is_empty());
+    }
     if let Some(name) = ServiceName::parse(text) {
         // `$` is escaped as `___`, which is ambiguous next to a `_`. The name sent to a server is the
         // same in both readings.

@@ -89,6 +89,19 @@ impl JsonScalar {
         T::try_from(number).ok()
     }
 
+    /// The value as a finite number.
+    pub(crate) fn number(&self) -> Option<f64> {
+        let number = match self {
+            JsonScalar::Number(number) => *number,
+            // Precise enough for weights.
+            #[allow(clippy::cast_precision_loss)]
+            JsonScalar::Integer(number) => *number as f64,
+            JsonScalar::Text(text) => text.trim().parse().ok()?,
+            _ => return None,
+        };
+        number.is_finite().then_some(number)
+    }
+
     /// The value as a flag: `true` or `"true"` in any letter case.
     pub(crate) fn flag(&self) -> Option<bool> {
         match self {

@@ -67,12 +67,16 @@ const SCENARIOS: &[Scenario] = &[
     file("dubbo_rules"),
     file("dubbo_restart"),
     file("dubbo_swap").orana_only(),
+    file("import")
+        .orana_only()
+        .with(&[("NODES", "2000", "100000"), ("PROVIDERS", "100", "5000")]),
     file("sdk_drills").with(&[("PAUSE", "3", "300")]),
     file("sdk_drills_java"),
     file("sdk_matrix"),
     file("sdk_examples"),
     file("sdk_impostors"),
     file("sdk_deadlines").orana_only(),
+    file("nacos_grpc").orana_only(),
     file("nacos_peers").orana_only(),
     file("nacos_sdks").orana_only(),
     file("triple_grpc").orana_only(),

@@ -27,7 +27,7 @@ const CHANGES: usize = 11;
 
 /// The poll interval of the load generator. Real clients on separate machines would not slow down each
 /// other; see [`LoadGenerator::with_poll_interval`].
-const POLL_INTERVAL: Duration = Duration::from_micros(50);
+const POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// Waits for a number of replies and events.
 #[derive(Default)]

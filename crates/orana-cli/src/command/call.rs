@@ -336,7 +336,7 @@ pub(super) fn parse_arguments(text: &str) -> Result<Vec<Value>, CommandError> {
 }
 
 /// Parses a duration. Without a unit, the number means milliseconds.
-fn parse_duration(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
     let number: u64 = digits
         .parse()

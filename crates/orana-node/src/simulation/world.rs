@@ -280,6 +280,8 @@ impl World {
                 self.crash(member, ProcessEnd::Killed);
                 self.start(member);
             }
+            // Unless it has joined again in the meantime.
+            Event::Discard(member) if self.members[member].is_wanted => {}
             Event::Discard(member) => {
                 self.crash(member, ProcessEnd::Killed);
                 self.members[member].directory = self.new_name();

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 
 use super::StoreOptions;
 use super::database::{SmallDatabase, entry_options};
+use super::entry_frame;
 use super::error::{ErrorContext, StoreError};
-use super::frame;
 use super::journal::JournalOp;
 use super::log_sizes::LogSizes;
 use super::reclaimer::SpaceReclaimer;
@@ -89,18 +89,18 @@ impl LogEntries {
                 None => Some("an invalid key".to_owned()),
                 // If the first entry is not the expected one, that is a gap, too.
                 Some(index) if damage.is_none() && index != next => Some(format!("entry {index}")),
-                Some(index) => frame::decode(self.directory, index, &value)
+                Some(index) => entry_frame::check(self.directory, index, &value)
                     .err()
                     .map(|fault| fault.to_string()),
             };
             match (fault, &mut damage) {
                 (None, None) => {
-                    self.sizes.lock().add(next, value.len() as u64);
+                    self.sizes.lock().add(next, entry_frame::uncompressed_bytes(&value));
                     next += 1;
                 }
                 (None, Some(damage)) => damage.intact_after = true,
                 (Some(found), None) => {
-                    let whole = index.is_some_and(|index| frame::decode(self.directory, index, &value).is_ok());
+                    let whole = index.is_some_and(|index| entry_frame::check(self.directory, index, &value).is_ok());
                     damage = Some(LogDamage {
                         at: next,
                         found,
@@ -139,8 +139,8 @@ impl LogEntries {
                 });
             }
             next.end += 1;
-            let framed = frame::encode(self.directory, index, &payload);
-            self.sizes.lock().add(index, framed.len() as u64);
+            let framed = entry_frame::encode(self.directory, index, &payload);
+            self.sizes.lock().add(index, entry_frame::uncompressed_bytes(&framed));
             bytes += framed.len() as u64;
             batch.insert(&self.keyspace, index.to_be_bytes(), framed);
         }
@@ -170,14 +170,16 @@ impl LogEntries {
             if index != Some(next) {
                 break;
             }
-            match frame::decode(self.directory, next, &value) {
-                Ok(payload) => entries.push((next, payload.to_vec())),
+            match entry_frame::decode(self.directory, next, &value) {
+                Ok(payload) => {
+                    bytes += payload.len();
+                    entries.push((next, payload.into_owned()));
+                }
                 // The entry was overwritten by a concurrent purge.
                 Err(_) if !self.bounds().contains(&next) => break,
                 Err(fault) => return Err(self.damaged(next, fault.to_string())),
             }
             next += 1;
-            bytes += value.len();
             if bytes > max_bytes {
                 return Ok(entries);
             }

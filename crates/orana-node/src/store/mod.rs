@@ -19,6 +19,7 @@
 //! again with [`NodeStore::reopen`].
 mod database;
 mod entries;
+mod entry_frame;
 mod error;
 mod frame;
 mod identity;

@@ -19,8 +19,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::Sleep;
 
-/// Maximum number of connections, with their handshakes. Further ones are closed immediately.
-const MAX_CONNECTIONS: usize = 4096;
+/// Maximum number of connections, with their handshakes. Further ones are closed immediately. Each client that waits
+/// for changes has one.
+const MAX_CONNECTIONS: usize = 20_000;
 
 /// Time after which a connection without traffic is closed. Longer than each request takes, and than the
 /// minute between two requests of Prometheus.
@@ -49,7 +50,7 @@ pub(crate) struct HttpListener {
 /// The two ends of a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HttpConnection {
-    pub(super) client: SocketAddr,
+    pub(crate) client: SocketAddr,
     pub(super) server: SocketAddr,
 }
 

@@ -75,8 +75,9 @@ impl RequestGuard {
     }
 
     fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
-        // An address that other machines can reach may have any name.
-        if self.address.is_loopback() {
+        // An address that other machines can reach may have any name. But browsers send the origin with each request
+        // that changes something, and then the name may be that of a page.
+        if self.address.is_loopback() || headers.contains_key(header::ORIGIN) {
             self.check_host(headers)?;
         }
         let text = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()));
@@ -182,6 +183,21 @@ mod tests {
                 assert_eq!(status("sec-fetch-site", site), 200, "{site}");
             }
         }
+    }
+
+    #[test]
+    fn a_page_cannot_register_anything_under_its_own_name() {
+        let names = ["registry.example.com"];
+        for (host, expected) in [
+            ("evil.example.com", 421),
+            ("registry.example.com", 200),
+            ("10.0.0.5", 200),
+        ] {
+            let origin = format!("http://{host}");
+            let headers = [("host", host), ("origin", origin.as_str())];
+            assert_eq!(status("0.0.0.0:7710", &names, &headers), expected, "{host}");
+        }
+        assert_eq!(status("0.0.0.0:7710", &names, &[("host", "any.example.com")]), 200);
     }
 
     #[test]

@@ -118,7 +118,7 @@ pub(super) fn parse_address(text: &str) -> Result<Option<SocketAddr>, String> {
 }
 
 /// Parses a duration within `limits`.
-pub(super) fn parse_duration(text: &str, limits: &RangeInclusive<Duration>) -> Result<Duration, String> {
+pub(crate) fn parse_duration(text: &str, limits: &RangeInclusive<Duration>) -> Result<Duration, String> {
     let millis = match text {
         "0" => Some(0),
         _ => parse_with_unit(text, DURATION_UNITS),
@@ -132,7 +132,7 @@ pub(super) fn parse_duration(text: &str, limits: &RangeInclusive<Duration>) -> R
     }
 }
 
-pub(super) fn format_duration(duration: Duration) -> String {
+pub(crate) fn format_duration(duration: Duration) -> String {
     match duration.as_millis() {
         0 => "0".to_owned(),
         millis if millis.is_multiple_of(1_000) => format!("{}s", millis / 1_000),

@@ -139,6 +139,8 @@ impl InstanceCatalog {
             self.observer.by_directory.lock().insert(directory.clone(), weak);
             // Before the first read, so that no change is missed.
             self.watches.add(&directory, WatchKind::Recursive);
+            // Also reports that this member has received a snapshot.
+            self.watches.add(&directory, WatchKind::Persistent);
         }
         services.insert(path.clone(), service.clone());
         Some(service)
@@ -150,7 +152,7 @@ impl InstanceCatalog {
                 || now.saturating_duration_since(*service.last_used.lock()) < IDLE_TIMEOUT;
             if !is_used {
                 for directory in watched_directories(path) {
-                    self.watches.remove(&directory, Some(WatchKind::Recursive));
+                    self.watches.remove(&directory, None);
                     self.observer.by_directory.lock().remove(&directory);
                 }
             }

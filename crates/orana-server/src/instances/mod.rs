@@ -13,7 +13,7 @@ mod tree_node;
 pub(crate) use catalog::{InstanceCatalog, ServiceSubscription};
 pub(crate) use record::InstanceRecord;
 pub(crate) use service_instances::{Instance, ServiceInstances};
-pub(crate) use tree_node::tree_data;
+pub(crate) use tree_node::{copied_node_details, read_tree_node, tree_data};
 
 use std::sync::Arc;
 

@@ -26,6 +26,8 @@ pub(crate) struct Instance {
     pub(crate) lease: Option<LeaseId>,
     /// Milliseconds since 1970.
     pub(crate) registered_at: i64,
+    /// The last change of the record, in milliseconds since 1970.
+    pub(crate) changed_at: i64,
 }
 
 impl Instance {
@@ -36,6 +38,7 @@ impl Instance {
             Some(ClientProtocol::Http) => "http",
             Some(ClientProtocol::Nacos) => "nacos",
             Some(ClientProtocol::Eureka) => "eureka",
+            Some(ClientProtocol::Import) => "import",
         }
     }
 }
@@ -45,6 +48,9 @@ impl Instance {
 pub(crate) struct ServiceInstances {
     /// Grows with each change. The same on every member.
     pub(crate) revision: i64,
+    /// Time of the latest change of the state when the instances were read, in milliseconds since 1970. Never
+    /// lower at a later revision, on any member.
+    pub(crate) read_at: i64,
     /// Whether the service has or had instances.
     pub(crate) is_known: bool,
     /// The registrations, those of ZooKeeper clients first.
@@ -78,14 +84,17 @@ impl ServiceInstances {
                     record,
                     lease: (stat.ephemeral_owner != 0).then_some(LeaseId(stat.ephemeral_owner)),
                     registered_at: stat.ctime,
+                    changed_at: stat.mtime,
                 });
             }
         }
         for registration in state.registrations(&path.namespace, &path.directory) {
             revision = revision.max(registration.changed.0);
-            let Some(record) = InstanceRecord::decode(registration.record) else {
+            let Some(mut record) = InstanceRecord::decode(registration.record) else {
                 continue;
             };
+            let silence = registration.lease.and_then(|lease| state.silence(lease));
+            record.healthy &= silence.is_none_or(|silence| !silence.is_silent);
             instances.push(Instance {
                 id: registration.name.into(),
                 kind: registration.kind,
@@ -93,14 +102,35 @@ impl ServiceInstances {
                 record,
                 lease: registration.lease,
                 registered_at: registration.registered_at,
+                changed_at: registration.changed_at,
             });
         }
         ServiceInstances {
             revision,
+            read_at: state.at(),
             is_known: directory.is_some() || changed.is_some(),
             instances,
             encoded: Mutex::default(),
         }
+    }
+
+    /// A list with these instances.
+    #[cfg(test)]
+    pub(crate) fn with_instances(instances: Vec<Instance>) -> ServiceInstances {
+        ServiceInstances {
+            instances,
+            ..ServiceInstances::default()
+        }
+    }
+
+    /// Whether a service has instances now. Faster than [`ServiceInstances::read`].
+    pub(crate) fn exist(state: &State, path: &ServicePath) -> bool {
+        let directory = state
+            .node(&path.directory)
+            .filter(|_| *path.namespace == *PUBLIC_NAMESPACE);
+        let mut nodes = directory.iter().flat_map(|directory| directory.children());
+        state.registrations(&path.namespace, &path.directory).next().is_some()
+            || nodes.any(|node| read_tree_node(&path.directory, node.name(), node.data()).is_some())
     }
 
     /// The instances that clients of a protocol see: all that were registered through it, and those of the same
@@ -113,14 +143,14 @@ impl ServiceInstances {
             instances.map(|instance| instance.kind).collect()
         };
         let visible = KindSet::visible(kinds(true), kinds(false), InstanceKind::Plain);
-        let own: HashSet<_, RandomState> = self.instances.iter().filter(is_own).map(address).collect();
+        let own: HashSet<_, RandomState> = self.instances.iter().filter(is_own).map(identity).collect();
         let mut seen = own;
         let others = self.instances.iter().filter(move |instance| {
             !is_own(instance)
                 && visible.contains(instance.kind)
                 // A Eureka client would call the port of Dubbo.
                 && (protocol != ClientProtocol::Eureka || instance.kind == InstanceKind::Plain)
-                && seen.insert(address(instance))
+                && seen.insert(identity(instance))
         });
         self.instances.iter().filter(is_own).chain(others)
     }
@@ -140,8 +170,13 @@ impl ServiceInstances {
     }
 }
 
-fn address(instance: &Instance) -> (&str, u16) {
-    (&instance.record.host, instance.record.port)
+/// Equal if an instance was registered twice. A Dubbo application has one address for all versions and groups of
+/// an interface.
+fn identity(instance: &Instance) -> (&str, u16) {
+    match instance.kind {
+        InstanceKind::DubboProvider => (&instance.id, 0),
+        _ => (&instance.record.host, instance.record.port),
+    }
 }
 
 #[cfg(test)]
@@ -158,6 +193,7 @@ mod tests {
             record: InstanceRecord::new("h", port, BTreeMap::new()),
             lease: None,
             registered_at: 0,
+            changed_at: 0,
         }
     }
 

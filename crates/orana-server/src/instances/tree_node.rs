@@ -5,18 +5,36 @@ use std::collections::BTreeMap;
 
 use orana_core::ServiceUrl;
 use orana_core::registry::tree;
-use orana_state::{InstanceKind, RegistrationRef};
+use orana_state::{ClientProtocol, InstanceKind, RegistrationRef};
 use orana_wire::discovery::{CuratorInstance, ServiceInstance};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::record::InstanceRecord;
 
+/// [`InstanceRecord::details`] of a copy from another ZooKeeper. Its clients see the data of the original node.
+pub(crate) fn copied_node_details(data: &str) -> String {
+    json!({ "node": data }).to_string()
+}
+
+fn copied_node_data(details: &str) -> Option<String> {
+    let mut details: Value = serde_json::from_str(details).ok()?;
+    match details.get_mut("node")?.take() {
+        Value::String(data) => Some(data),
+        _ => None,
+    }
+}
+
 /// The data of the node that ZooKeeper clients see for a registration of another protocol.
 pub(crate) fn tree_data(service: &str, registration: &RegistrationRef<'_>) -> Vec<u8> {
     let Some(record) = InstanceRecord::decode(registration.record) else {
         return Vec::new();
     };
+    if registration.protocol == ClientProtocol::Import
+        && let Some(data) = record.details.as_deref().and_then(copied_node_data)
+    {
+        return data.into_bytes();
+    }
     let registered_at = registration.registered_at;
     match registration.kind {
         InstanceKind::Plain => json!({
@@ -47,7 +65,7 @@ pub(crate) fn tree_data(service: &str, registration: &RegistrationRef<'_>) -> Ve
 }
 
 /// Reads an instance that a ZooKeeper client has written. `None` if the node is something else.
-pub(super) fn read_tree_node(
+pub(crate) fn read_tree_node(
     directory: &str,
     name: &str,
     data: Option<&[u8]>,
@@ -113,7 +131,7 @@ fn texts(fields: serde_json::Map<String, Value>) -> BTreeMap<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use orana_state::{ClientProtocol, Zxid};
+    use orana_state::Zxid;
 
     use super::*;
 
@@ -126,6 +144,7 @@ mod tests {
             lease: None,
             changed: Zxid(1),
             registered_at: 1_700_000_000_000,
+            changed_at: 1_700_000_000_000,
         }
     }
 
@@ -140,6 +159,19 @@ mod tests {
             let read = read_tree_node("/services/shop", "10.0.0.1:8080", Some(&data));
             assert_eq!(read, Some((kind, record.clone())));
         }
+    }
+
+    #[test]
+    fn a_copied_node_has_its_original_data() {
+        let data = r#"{"address":"h","port":1,"payload":{"@class":"a.B"}}"#;
+        let (kind, mut record) = read_tree_node("/services/shop", "1", Some(data.as_bytes())).expect("an instance");
+        record.details = Some(copied_node_details(data));
+        let bytes = record.encode();
+        let copy = RegistrationRef {
+            protocol: ClientProtocol::Import,
+            ..registration(kind, &bytes)
+        };
+        assert_eq!(tree_data("shop", &copy), data.as_bytes());
     }
 
     #[test]

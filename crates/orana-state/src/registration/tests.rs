@@ -322,3 +322,96 @@ fn records_of_the_system_part_are_invisible_and_have_versions() {
     assert!(registry.state.node("\0/namespaces").is_none());
     assert_eq!(registry.state.node("/").expect("the root").child_count(), 1);
 }
+
+#[test]
+fn a_registration_is_silent_until_its_client_returns_or_its_lease_ends() {
+    let mut registry = Registry::new();
+    let CommandAction::Register(registration) = registration(ClientProtocol::Nacos, InstanceKind::Plain, "a1", b"r")
+    else {
+        panic!("no registration");
+    };
+    let register = || {
+        CommandAction::Register(Registration {
+            owner: RegistrationOwner::BeatLease {
+                silence_ms: 15_000,
+                period_ms: 30_000,
+                secret: [2; 16],
+            },
+            ..registration.clone()
+        })
+    };
+    let (Ok(CommandEffect::Registered { lease: Some(lease), .. }), _) = registry.apply(None, register()) else {
+        panic!("no lease");
+    };
+    let report = |is_silent, term| CommandAction::ReportSilence { lease, is_silent, term };
+    let is_silent = |registry: &Registry| registry.state.silence(lease).map(|silence| silence.is_silent);
+    let changed = |registry: &Registry| registry.state.registrations_changed("public", "/services/shop");
+    assert_eq!(is_silent(&registry), Some(false));
+    let before = changed(&registry);
+    assert_eq!(
+        registry.apply(None, report(true, 7)).0,
+        Err(RefusalReason::LeaseRenewed),
+        "of another leader"
+    );
+    let (result, changes) = registry.apply(None, report(true, 0));
+    assert_eq!(result, Ok(CommandEffect::SilenceReported));
+    assert_eq!(describe(&changes), ["DataSet /services/shop/a1"]);
+    assert!(is_silent(&registry) == Some(true) && changed(&registry) > before);
+    assert!(registry.apply(None, report(true, 0)).1.is_empty(), "reported twice");
+    assert!(registry.apply(None, register()).0.is_ok());
+    assert_eq!(is_silent(&registry), Some(false), "the client has registered again");
+    assert!(registry.apply(None, CommandAction::Revoke(lease)).0.is_ok());
+    assert_eq!(is_silent(&registry), None);
+    assert_eq!(registry.apply(None, report(false, 0)).0, Err(RefusalReason::LeaseGone));
+}
+
+#[test]
+fn an_update_keeps_the_owner_and_yields_to_newer_records() {
+    let mut registry = Registry::new();
+    let (lease, _) = registry.register(ClientProtocol::Nacos, InstanceKind::Plain, "a1");
+    let update = |expected| CommandAction::UpdateRegistration {
+        key: key(ClientProtocol::Nacos, "a1"),
+        record: b"updated".to_vec(),
+        expected,
+    };
+    let read = |registry: &Registry| {
+        let found = registry.state.registration(&key(ClientProtocol::Nacos, "a1"));
+        found.map(|found| (found.changed, found.lease, found.record.to_vec()))
+    };
+    let (changed, ..) = read(&registry).expect("the registration");
+    assert_eq!(
+        registry.apply(None, update(changed)).0,
+        Ok(CommandEffect::RecordWritten)
+    );
+    let (_, owner, record) = read(&registry).expect("the registration");
+    assert_eq!((owner, &record[..]), (Some(lease), &b"updated"[..]));
+    assert_eq!(registry.apply(None, update(changed)).0, Err(RefusalReason::BadVersion));
+    assert!(registry.apply(None, CommandAction::Revoke(lease)).0.is_ok());
+    assert_eq!(registry.apply(None, update(changed)).0, Err(RefusalReason::NoNode));
+}
+
+#[test]
+fn a_copy_is_replaced_by_the_registration_of_its_client() {
+    let copy = || registration(ClientProtocol::Import, InstanceKind::Plain, "a1", b"copy");
+    let has_copy = |registry: &Registry| {
+        let copy = registry.state.registration(&key(ClientProtocol::Import, "a1"));
+        copy.is_some()
+    };
+    let mut registry = Registry::new();
+    let session = registry.session();
+    assert!(registry.apply(None, copy()).0.is_ok());
+    assert_eq!(registry.names(), ["a1"]);
+    let changes = registry.create(session, "a1", b"{}");
+    assert_eq!(changes, ["DataSet /services/shop/a1"], "the instance was there before");
+    assert!(!has_copy(&registry));
+    assert_eq!(registry.apply(None, copy()).0, Err(RefusalReason::NodeExists));
+    let (deleted, _) = registry.apply(Some(session), delete("/services/shop/a1"));
+    assert!(deleted.is_ok());
+    assert!(registry.names().is_empty());
+
+    assert!(registry.apply(None, copy()).0.is_ok());
+    registry.register(ClientProtocol::Nacos, InstanceKind::Plain, "a1");
+    assert!(!has_copy(&registry));
+    assert_eq!(registry.names(), ["a1"]);
+    assert_eq!(registry.apply(None, copy()).0, Err(RefusalReason::NodeExists));
+}

@@ -53,6 +53,9 @@ impl State {
             }
             ephemerals += owned;
         }
+        if self.silences.keys().any(|lease| !self.leases.contains_key(lease)) {
+            return Err(Inconsistency("a lease that does not exist is silent", NodeSlot::NONE));
+        }
         if ephemerals != self.ephemerals {
             return Err(Inconsistency("the number of ephemeral nodes is wrong", NodeSlot::NONE));
         }

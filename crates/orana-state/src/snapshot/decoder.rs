@@ -1,5 +1,6 @@
 //! Decodes the blocks of a snapshot one by one. `audit.rs` checks the consistency of the result.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
@@ -9,6 +10,7 @@ use crate::id::LeaseId;
 use crate::lease::Lease;
 use crate::members::Members;
 use crate::node::NodeSlot;
+use crate::silence::LeaseSilence;
 use crate::snapshot::record::{HeaderRecord, SnapshotRecord};
 use crate::snapshot::{FORMAT, MAGIC, SnapshotError};
 use crate::state::{FIRST_LOG_FORMAT, State};
@@ -23,6 +25,7 @@ const MAX_EXTRA_LISTS: u32 = 1 << 20;
 pub(super) struct SnapshotDecoder {
     header: Option<HeaderRecord>,
     leases: Vec<(LeaseId, Lease)>,
+    silences: BTreeMap<LeaseId, LeaseSilence>,
     members: Members,
     log_format: Option<u32>,
     system_root: Option<NodeSlot>,
@@ -80,6 +83,7 @@ impl SnapshotDecoder {
             SnapshotRecord::Attachment(lease, attachment) => {
                 Arc::make_mut(&mut self.members.attachments).insert(lease, attachment);
             }
+            SnapshotRecord::Silence(lease, silence) => _ = self.silences.insert(lease, silence),
             SnapshotRecord::LogFormat(format) => self.log_format = Some(format),
             SnapshotRecord::SystemRoot(slot) => self.system_root = Some(slot),
             SnapshotRecord::Acl(id, list) => self.lists.push((id, list)),
@@ -121,6 +125,7 @@ impl SnapshotDecoder {
             system_root,
             acls,
             leases: Arc::new(self.leases.into_iter().collect()),
+            silences: Arc::new(self.silences),
             members: self.members,
             zxid: header.zxid,
             index: header.index,

@@ -11,6 +11,7 @@ use crate::lease::Lease;
 use crate::members::{LeaseAttachment, MemberBatch};
 use crate::node::{NodeSlot, TreeNode};
 use crate::owner_list::OwnerList;
+use crate::silence::LeaseSilence;
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum SnapshotRecord<'a> {
@@ -30,6 +31,7 @@ pub(super) enum SnapshotRecord<'a> {
     LogFormat(u32),
     /// Missing if the system part is empty.
     SystemRoot(NodeSlot),
+    Silence(LeaseId, LeaseSilence),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -49,7 +51,7 @@ impl SnapshotRecord<'_> {
         match self {
             SnapshotRecord::Header(_) => 0,
             SnapshotRecord::Lease(..) | SnapshotRecord::Batch(..) | SnapshotRecord::Attachment(..) => 1,
-            SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) => 1,
+            SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) | SnapshotRecord::Silence(..) => 1,
             SnapshotRecord::Acl(..) => 2,
             SnapshotRecord::Vacant(_) | SnapshotRecord::Node(_) => 3,
             SnapshotRecord::End { .. } => 4,

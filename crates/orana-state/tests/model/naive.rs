@@ -121,7 +121,11 @@ impl Model {
             // The model has one member and one leader.
             CommandAction::Attach { .. } => Ok(CommandEffect::Attached),
             CommandAction::UseLogFormat(_) => Ok(CommandEffect::LogFormatChanged),
-            CommandAction::Register(_) | CommandAction::Deregister { .. } | CommandAction::WriteRecord(_) => {
+            CommandAction::Register(_)
+            | CommandAction::Deregister { .. }
+            | CommandAction::WriteRecord(_)
+            | CommandAction::ReportSilence { .. }
+            | CommandAction::UpdateRegistration { .. } => {
                 unreachable!("the histories contain only commands of ZooKeeper clients")
             }
             CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } => {

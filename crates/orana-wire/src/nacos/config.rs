@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use md5::{Digest, Md5};
 use serde::de::Deserializer;
 use serde::{Deserialize, Serialize};
 
@@ -25,14 +26,20 @@ pub struct NacosConfigKey {
 }
 
 /// The key of a configuration and the version that the listener has.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
 pub struct ConfigListenContext {
     /// The key.
     #[serde(flatten)]
     pub key: NacosConfigKey,
     /// Hexadecimal MD5 of the listener's text; empty if it has none.
+    #[serde(deserialize_with = "text")]
     pub md5: String,
+}
+
+/// The checksum of a text: its MD5 in lowercase hexadecimal digits.
+pub fn content_md5(content: &str) -> String {
+    Md5::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 requests! {

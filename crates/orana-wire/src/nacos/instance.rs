@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use orana_core::{Category, ServiceUrl, UrlPool};
 use serde::Serialize;
-use serde::de::{IgnoredAny, MapAccess};
+use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess};
 
 use super::response::truncate;
 use crate::lenient_json::{JsonScalar, LenientObject, ObjectFields};
@@ -38,14 +38,16 @@ pub struct Instance {
     pub ip: String,
     /// The port.
     pub port: u16,
-    weight: f64,
+    /// Share of the traffic. 1 is the default, 0 means none.
+    pub weight: f64,
     /// Whether the server considers the instance healthy.
     pub healthy: bool,
     /// Whether the instance is enabled.
     pub enabled: bool,
     /// Whether the instance is removed when its connection closes.
     pub ephemeral: bool,
-    cluster_name: String,
+    /// The cluster within the service. An empty name is the default cluster.
+    pub cluster_name: String,
     /// The parameters of the URL, see the module documentation.
     pub metadata: BTreeMap<String, String>,
 }
@@ -212,6 +214,14 @@ impl NacosInstanceFields {
     }
 }
 
+impl<'de> Deserialize<'de> for Instance {
+    /// Reads an instance of a client. Absent fields have their defaults, but it needs an address and a port.
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Instance, D::Error> {
+        let fields = LenientObject::<NacosInstanceFields>::deserialize(from)?;
+        NacosInstanceFields::into_instance(fields).ok_or_else(|| D::Error::custom("an instance needs `ip` and `port`"))
+    }
+}
+
 impl Default for NacosInstanceFields {
     fn default() -> NacosInstanceFields {
         NacosInstanceFields {
@@ -237,6 +247,11 @@ impl ObjectFields for NacosInstanceFields {
         match key {
             "ip" => self.ip = map.next_value::<JsonScalar>()?.into_text(),
             "port" => self.port = map.next_value::<JsonScalar>()?.integer(),
+            "weight" => instance.weight = map.next_value::<JsonScalar>()?.number().unwrap_or(1.0),
+            // Beats use the short name.
+            "clusterName" | "cluster" => {
+                instance.cluster_name = map.next_value::<JsonScalar>()?.into_text().unwrap_or_default();
+            }
             "healthy" => instance.healthy = map.next_value::<JsonScalar>()?.flag().unwrap_or(true),
             "enabled" => instance.enabled = map.next_value::<JsonScalar>()?.flag().unwrap_or(true),
             "ephemeral" => instance.ephemeral = map.next_value::<JsonScalar>()?.flag().unwrap_or(true),

@@ -1,26 +1,32 @@
 //! The protocol of Nacos 2.x over gRPC: the payload of every message, the JSON of the connection,
 //! naming and configuration services, and the conversion between service URLs and Nacos instances.
 //!
-//! Only the client side is implemented: requests are encoded, responses and pushes are decoded. Every
-//! decoded field has a default, because servers omit different fields. A value of an unexpected type
-//! counts as absent.
+//! Every decoded field has a default, because clients and servers omit different fields. A value of an
+//! unexpected type counts as absent.
 
+mod client_request;
 pub mod config;
 mod instance;
 mod login;
+pub mod long_poll;
 mod name;
 pub mod naming;
 mod payload;
 mod push;
 mod response;
+pub mod server_response;
+mod service_info;
 pub mod setup;
 
+pub use client_request::{ClientMessage, ClientRequest, ClientRequestError, ConfigPublication, ConnectionSetup};
+pub use config::content_md5;
 pub use instance::{Instance, InstanceUrlError, ORIGINAL_URL_KEY};
 pub use login::{LoginToken, server_version};
 pub use name::{ServiceName, config_name};
 pub use payload::{Any, Metadata, Payload};
 pub use push::{PushRequest, ServerPush, acknowledge};
 pub use response::{NacosRequest, NacosResponse, ResponseError, ResultStatus, decode_response, encode_request};
+pub use service_info::{ListedInstance, ServiceInfoMessage};
 
 /// Maximum size of a message, the limit of Nacos' own clients and servers.
 pub const MAX_MESSAGE_BYTES: usize = 10 * 1024 * 1024;

@@ -10,7 +10,7 @@ use super::{MAX_INSTANCES, MAX_NAMES};
 use crate::lenient_json::{JsonScalar, bounded_list, integer, text};
 
 /// The service of a request. The group is the Nacos group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NacosServiceKey {
     /// The namespace, `public` by default.

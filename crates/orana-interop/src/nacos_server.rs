@@ -1,6 +1,5 @@
-//! The r-nacos server, which implements the protocols of Nacos. Clients of `nacos://` are tested
-//! against it, because Nacos itself is in no package registry. Tests can also send HTTP requests to it
-//! directly.
+//! A server for clients of Nacos: r-nacos, because Nacos itself is in no package registry, or Orana. Tests can
+//! also send HTTP requests to it directly.
 
 use std::{
     env, fs,
@@ -37,9 +36,37 @@ const MAX_START_ATTEMPTS: usize = 10;
 /// Limit for a response.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// An implementation of the protocols of Nacos.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NacosProduct {
+    /// r-nacos.
+    Rnacos,
+    /// `orana server` with its port for Nacos clients.
+    Orana,
+}
+
+impl NacosProduct {
+    /// The implementation that `NACOS_SUBJECT` names (default: r-nacos).
+    pub fn from_environment() -> Result<NacosProduct> {
+        match env::var("NACOS_SUBJECT").as_deref() {
+            Err(_) | Ok("" | "rnacos") => Ok(NacosProduct::Rnacos),
+            Ok("orana") => Ok(NacosProduct::Orana),
+            Ok(other) => bail!("NACOS_SUBJECT is `{other}`; it can be `rnacos` or `orana`"),
+        }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            NacosProduct::Rnacos => "rnacos",
+            NacosProduct::Orana => "orana",
+        }
+    }
+}
+
 /// A server with its data. Dropping it kills it.
 #[derive(Debug)]
-pub struct RnacosServer {
+pub struct NacosServer {
+    product: NacosProduct,
     port: u16,
     home: PathBuf,
     log: LogFile,
@@ -62,21 +89,28 @@ pub struct NacosInstance {
     pub metadata: Value,
 }
 
-impl RnacosServer {
+impl NacosServer {
+    /// Starts the server that `NACOS_SUBJECT` names, without authentication.
+    pub fn start(scenario: &TestScenario) -> Result<NacosServer> {
+        NacosServer::start_product(scenario, NacosProduct::from_environment()?)
+    }
+
     /// Starts a server without authentication and waits until it stores data.
-    pub fn start(scenario: &TestScenario) -> Result<RnacosServer> {
-        RnacosServer::launch(scenario, None)
+    pub fn start_product(scenario: &TestScenario, product: NacosProduct) -> Result<NacosServer> {
+        NacosServer::launch(scenario, product, None)
     }
 
-    /// Starts a server that only accepts this user.
-    pub fn start_with_login(scenario: &TestScenario, user: &str, password: &str) -> Result<RnacosServer> {
-        RnacosServer::launch(scenario, Some((user.to_owned(), password.to_owned())))
+    /// Starts r-nacos so that it only accepts this user. Orana has no users.
+    pub fn start_with_login(scenario: &TestScenario, user: &str, password: &str) -> Result<NacosServer> {
+        let user = (user.to_owned(), password.to_owned());
+        NacosServer::launch(scenario, NacosProduct::Rnacos, Some(user))
     }
 
-    fn launch(scenario: &TestScenario, user: Option<(String, String)>) -> Result<RnacosServer> {
+    fn launch(scenario: &TestScenario, product: NacosProduct, user: Option<(String, String)>) -> Result<NacosServer> {
         let port = scenario.reserve_port_pair(GRPC_PORT_OFFSET)?;
-        let name = format!("rnacos-{port}");
-        let mut server = RnacosServer {
+        let name = format!("{}-{port}", product.name());
+        let mut server = NacosServer {
+            product,
             port,
             home: scenario.dir().join(&name),
             log: LogFile::new(scenario.dir().join(format!("{name}.log"))),
@@ -109,24 +143,24 @@ impl RnacosServer {
 
     /// The process. Fails while the server is stopped.
     pub fn process(&mut self) -> Result<&mut ChildProcess> {
-        self.process.as_mut().context("r-nacos is not running")
+        self.process.as_mut().context("the Nacos server is not running")
     }
 
     /// `kill -9`.
     pub fn kill(&mut self) -> Result<()> {
-        self.process.take().context("r-nacos is not running")?.kill()
+        self.process.take().context("the Nacos server is not running")?.kill()
     }
 
     /// Sends SIGTERM and waits for the end.
     pub fn stop(&mut self) -> Result<()> {
-        let mut process = self.process.take().context("r-nacos is not running")?;
+        let mut process = self.process.take().context("the Nacos server is not running")?;
         process.terminate(START_TIMEOUT).map(drop)
     }
 
     /// Starts the stopped server on the same port with the same data, which does not include ephemeral
     /// instances.
     pub fn resume(&mut self) -> Result<()> {
-        ensure!(self.process.is_none(), "r-nacos is running already");
+        ensure!(self.process.is_none(), "the Nacos server is running already");
         self.start_until_healthy(!self.data().exists())
     }
 
@@ -159,21 +193,26 @@ impl RnacosServer {
             self.kill()?;
         }
         let last = last.context("no start attempt")?;
-        Err(last.context(format!("r-nacos did not work after {MAX_START_ATTEMPTS} starts")))
+        Err(last.context(format!(
+            "the Nacos server did not work after {MAX_START_ATTEMPTS} starts"
+        )))
     }
 
     /// Starts the process and waits until both ports respond.
     fn start_process(&mut self) -> Result<()> {
         fs::create_dir_all(&self.home)?;
         let start = Instant::now();
-        let mut process = ChildProcess::start(&mut self.command()?, "r-nacos")?;
+        let mut process = ChildProcess::start(&mut self.command()?, self.product.name())?;
         while let Err(refusal) = self.check_ports() {
             if let Some(status) = process.exit_status()? {
-                bail!("r-nacos ended with {status} at its start:\n{}", self.log.tail(30));
+                bail!(
+                    "the Nacos server ended with {status} at its start:\n{}",
+                    self.log.tail(30)
+                );
             }
             if start.elapsed() > START_TIMEOUT {
                 bail!(
-                    "r-nacos does not serve after {START_TIMEOUT:?}: {refusal:#}\n{}",
+                    "the Nacos server does not serve after {START_TIMEOUT:?}: {refusal:#}\n{}",
                     self.log.tail(30)
                 );
             }
@@ -184,6 +223,33 @@ impl RnacosServer {
     }
 
     fn command(&self) -> Result<Command> {
+        let mut command = match self.product {
+            NacosProduct::Rnacos => self.rnacos()?,
+            NacosProduct::Orana => self.orana()?,
+        };
+        command
+            // r-nacos reads a file `.env` in its working directory and writes files to its home directory.
+            .current_dir(&self.home)
+            .env("HOME", &self.home)
+            .stdin(Stdio::null())
+            .stdout(self.log.open()?)
+            .stderr(self.log.open()?);
+        Ok(command)
+    }
+
+    fn orana(&self) -> Result<Command> {
+        let mut command = Command::new(paths::orana_binary()?);
+        // This variable is for the tests. The server refuses unknown variables with its prefix.
+        command.env_remove("ORANA_BIN");
+        command.arg("server").arg("--data").arg(self.data());
+        command.args(["--nacos", &self.address()]);
+        for key in ["--zookeeper", "--http", "--eureka"] {
+            command.args([key, "off"]);
+        }
+        Ok(command)
+    }
+
+    fn rnacos(&self) -> Result<Command> {
         let mut command = Command::new(program()?);
         // This variable is for the tests, and the server must not see it.
         command.env_remove("RNACOS_BIN");
@@ -201,14 +267,6 @@ impl RnacosServer {
                 .env("RNACOS_INIT_ADMIN_USERNAME", user)
                 .env("RNACOS_INIT_ADMIN_PASSWORD", password);
         }
-        command
-            // The server reads a file `.env` in its working directory and writes files to its home
-            // directory.
-            .current_dir(&self.home)
-            .env("HOME", &self.home)
-            .stdin(Stdio::null())
-            .stdout(self.log.open()?)
-            .stderr(self.log.open()?);
         Ok(command)
     }
 
@@ -299,7 +357,8 @@ impl RnacosServer {
         Ok(instances)
     }
 
-    fn request(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Result<(u16, String)> {
+    /// Sends a request with these parameters. Returns the status and body of the response.
+    pub fn request(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Result<(u16, String)> {
         let token = self.token()?;
         let mut all = fields.to_vec();
         if let Some(token) = &token {
@@ -322,13 +381,13 @@ impl RnacosServer {
     }
 }
 
-impl RestartableServer for RnacosServer {
+impl RestartableServer for NacosServer {
     fn port(&self) -> u16 {
         self.port
     }
 
     fn kill(&mut self) -> Result<()> {
-        RnacosServer::kill(self)
+        NacosServer::kill(self)
     }
 
     fn start(&mut self) -> Result<()> {

@@ -1,0 +1,96 @@
+//! `orana import`: copies nodes, configurations and live registrations from another registry to a running server, so
+//! that applications can move one after the other. `docs/operations.md` describes the move.
+
+mod destination;
+mod eureka;
+mod journal;
+mod live_copies;
+mod nacos;
+mod old_clients;
+mod pipelined_session;
+mod polling;
+mod report;
+mod tree_copier;
+mod zookeeper;
+
+use clap::Args;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::admin_client::AdminClient;
+use crate::failure::{CommandError, FailureKind};
+use crate::registry::{block_on, parse_registry};
+
+/// The arguments of `orana import`.
+#[derive(Args)]
+pub(crate) struct ImportCommand {
+    /// Registry to copy from, for example zookeeper://HOST:PORT. Its user and password, if it has any, belong in
+    /// the address
+    #[arg(long, value_name = "URL")]
+    from: String,
+    /// Keep copying changes until interrupted, and tell which clients are still on the other registry
+    #[arg(long, conflicts_with_all = ["dry_run", "undo"])]
+    follow: bool,
+    /// Print what would be changed, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Copy only this and everything below it; can be repeated. The path is that of a node in ZooKeeper,
+    /// /NAMESPACE/GROUP/NAME in Nacos, and /APPLICATION in Eureka
+    #[arg(long, value_name = "PATH")]
+    only: Vec<String>,
+    /// Remove what was imported from this registry and not changed since
+    #[arg(long)]
+    undo: bool,
+    #[command(flatten)]
+    server: AdminClient,
+    /// Address of the server for ZooKeeper clients
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        env = "ORANA_ZOOKEEPER",
+        default_value = "127.0.0.1:2181"
+    )]
+    zookeeper: String,
+}
+
+impl ImportCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let url = parse_registry(&self.from).map_err(|error| {
+            let message = format!("invalid address of the other registry: {error}");
+            CommandError::new(FailureKind::Usage, message)
+        })?;
+        match url.protocol() {
+            Some("zookeeper") => {
+                let import = zookeeper::ZooKeeperImport::new(&self, &url)?;
+                match self.undo {
+                    true => block_on(import.undo()),
+                    false => block_on(import.run()),
+                }
+            }
+            Some("nacos") => block_on(self.run_polled(nacos::NacosRegistry::new(&url))),
+            Some("eureka") => block_on(self.run_polled(eureka::EurekaRegistry::new(&url))),
+            other => {
+                let scheme = other.unwrap_or_default();
+                let message =
+                    format!("cannot import from `{scheme}://`; expected `zookeeper://`, `nacos://` or `eureka://`");
+                Err(CommandError::new(FailureKind::Usage, message))
+            }
+        }
+    }
+}
+
+/// Completes when the process is asked to end.
+fn stop_signal() -> Result<impl Future<Output = ()>, CommandError> {
+    let signal = |kind| {
+        signal(kind).map_err(|error| {
+            let message = format!("cannot install a signal handler: {error}");
+            CommandError::new(FailureKind::Failed, message)
+        })
+    };
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    Ok(async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    })
+}

@@ -1,0 +1,175 @@
+//! Copies of live registrations in the destination. They belong to a lease of the import, and the server replaces each
+//! one as soon as its application registers there.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use hyper::{Method, StatusCode};
+use orana_wire::import_api::{CopyRequest, CopyResponse, RegistrationCopy};
+use orana_wire::instance_api::GrantedLease;
+use serde_json::json;
+
+use super::report::ImportReport;
+use crate::admin_client::{AdminClient, CHANGE_TIMEOUT, refusal};
+use crate::failure::{CommandError, FailureKind};
+use crate::print;
+
+/// Time for which the copies stay after the import has ended, or the other registry is gone.
+pub(super) const COPY_TTL: Duration = Duration::from_secs(120);
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
+/// Limits of one request.
+const MAX_COPIES: usize = 500;
+const MAX_BYTES: usize = 512 << 10;
+
+#[derive(Default)]
+pub(super) struct LiveCopies {
+    lease: Option<String>,
+    renewed: Option<Instant>,
+    waiting: CopyRequest,
+    waiting_bytes: usize,
+}
+
+impl LiveCopies {
+    /// The path of the lease, if there are copies.
+    pub(super) fn lease(&self) -> Option<String> {
+        self.lease.clone()
+    }
+
+    /// Removes all copies of a lease.
+    pub(super) async fn end(server: &AdminClient, lease: &str) -> Result<(), CommandError> {
+        let ended = server.request(Method::DELETE, lease, Bytes::new(), CHANGE_TIMEOUT);
+        let (status, body) = ended.await?;
+        match status.is_success() || status == StatusCode::NOT_FOUND {
+            true => Ok(()),
+            false => Err(refusal(lease, status, &body)),
+        }
+    }
+
+    /// Copies a registration, or updates its copy.
+    pub(super) async fn insert(
+        &mut self,
+        server: &AdminClient,
+        copy: RegistrationCopy,
+        report: &mut ImportReport,
+    ) -> Result<(), CommandError> {
+        self.waiting_bytes += size(&copy);
+        self.waiting.copies.push(copy);
+        match self.waiting.copies.len() >= MAX_COPIES || self.waiting_bytes >= MAX_BYTES {
+            true => self.flush(server, report).await,
+            false => Ok(()),
+        }
+    }
+
+    /// The registration does not exist any more.
+    pub(super) async fn remove(
+        &mut self,
+        server: &AdminClient,
+        copy: RegistrationCopy,
+        report: &mut ImportReport,
+    ) -> Result<(), CommandError> {
+        let name = copy.name();
+        self.waiting.copies.retain(|copy| copy.name() != name);
+        self.waiting_bytes += size(&copy);
+        self.waiting.removed.push(copy);
+        match self.waiting.removed.len() >= MAX_COPIES || self.waiting_bytes >= MAX_BYTES {
+            true => self.flush(server, report).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Sends all changes to the server.
+    pub(super) async fn flush(&mut self, server: &AdminClient, report: &mut ImportReport) -> Result<(), CommandError> {
+        let mut request = std::mem::take(&mut self.waiting);
+        self.waiting_bytes = 0;
+        if request.copies.is_empty() && request.removed.is_empty() {
+            return Ok(());
+        }
+        request.lease = match &self.lease {
+            Some(lease) => lease.clone(),
+            None => self.grant(server).await?,
+        };
+        let path = "/v1/imports/copies";
+        let body = encode(&request)?;
+        let (status, body) = server.request(Method::POST, path, body, CHANGE_TIMEOUT).await?;
+        if status == StatusCode::NOT_FOUND {
+            return Err(self.lose_lease());
+        }
+        let response: CopyResponse = server.decode(path, status, &body)?;
+        for refused in response.refused {
+            report.fail(&refused.name, &refused.reason);
+        }
+        Ok(())
+    }
+
+    async fn grant(&mut self, server: &AdminClient) -> Result<String, CommandError> {
+        let path = "/v1/leases";
+        let body = encode(&json!({ "ttl": format!("{}s", COPY_TTL.as_secs()) }))?;
+        let (status, body) = server.request(Method::POST, path, body, CHANGE_TIMEOUT).await?;
+        let granted: GrantedLease = server.decode(path, status, &body)?;
+        self.renewed = Some(Instant::now());
+        self.lease = Some(granted.lease.clone());
+        Ok(granted.lease)
+    }
+
+    /// Everything is copied again when the caller has connected again.
+    fn lose_lease(&mut self) -> CommandError {
+        self.lease = None;
+        let message = "the lease of the copied registrations has expired; run the import again";
+        CommandError::new(FailureKind::Unreachable, message)
+    }
+
+    pub(super) async fn renew_if_due(&mut self, server: &AdminClient) -> Result<(), CommandError> {
+        match self
+            .renewed
+            .is_some_and(|renewed| renewed.elapsed() >= RENEWAL_INTERVAL)
+        {
+            true => self.renew(server).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Gives the copies their full time, and tells how long that is.
+    pub(super) async fn finish(&mut self, server: &AdminClient) -> Result<(), CommandError> {
+        if self.lease.is_none() {
+            return Ok(());
+        }
+        self.renew(server).await?;
+        print::note(format_args!(
+            "the copied registrations stay for {} minutes, or until their applications register here",
+            COPY_TTL.as_secs() / 60
+        ));
+        Ok(())
+    }
+
+    /// Gives the copies their full time.
+    pub(super) async fn renew(&mut self, server: &AdminClient) -> Result<(), CommandError> {
+        let Some(lease) = &self.lease else {
+            return Ok(());
+        };
+        let renewed = server.request(Method::PUT, lease, Bytes::new(), CHANGE_TIMEOUT);
+        let (status, body) = renewed.await?;
+        match status {
+            StatusCode::NOT_FOUND => Err(self.lose_lease()),
+            status if status.is_success() => {
+                self.renewed = Some(Instant::now());
+                Ok(())
+            }
+            _ => Err(refusal(lease, status, &body)),
+        }
+    }
+}
+
+fn encode(document: &impl serde::Serialize) -> Result<Bytes, CommandError> {
+    let body = serde_json::to_vec(document).map_err(|error| CommandError::new(FailureKind::Failed, error))?;
+    Ok(body.into())
+}
+
+/// About the number of bytes in the request. Texts with quotation marks become longer.
+fn size(copy: &RegistrationCopy) -> usize {
+    let text = match copy {
+        RegistrationCopy::ZooKeeper { path, data } => path.len() + 2 * data.len(),
+        RegistrationCopy::Nacos { instance, .. } => instance.to_string().len(),
+        RegistrationCopy::Eureka { registration, .. } => 2 * registration.len(),
+    };
+    text + 200
+}

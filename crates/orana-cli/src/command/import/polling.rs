@@ -1,0 +1,197 @@
+//! Imports from registries that are asked for everything again and again, because they report changes of single
+//! services only: Nacos and Eureka.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use orana_wire::import_api::RegistrationCopy;
+
+use super::journal::ImportJournal;
+use super::live_copies::{COPY_TTL, LiveCopies};
+use super::old_clients::OldClients;
+use super::report::{ImportAction, ImportReport};
+use super::{ImportCommand, stop_signal};
+use crate::admin_client::AdminClient;
+use crate::failure::{CommandError, FailureKind};
+use crate::print;
+
+/// Time between two copies of everything.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Reads a registry and copies its differences.
+pub(super) trait PolledRegistry {
+    /// `KIND://HOST:PORT`, without credentials.
+    fn name(&self) -> &str;
+
+    /// Copies everything that has changed, and returns the live instances.
+    async fn copy(&mut self, import: &mut PolledImport<'_>) -> Result<LiveInstances, CommandError>;
+
+    /// Removes everything that the journal lists and that was not changed since. Returns the number of changed ones.
+    async fn undo(&mut self, import: &mut PolledImport<'_>) -> Result<usize, CommandError>;
+}
+
+/// The live instances by their name.
+pub(super) type LiveInstances = BTreeMap<String, LiveInstance>;
+
+#[derive(PartialEq)]
+pub(super) struct LiveInstance {
+    pub(super) service: String,
+    /// Describes the client.
+    pub(super) client: String,
+    pub(super) copy: RegistrationCopy,
+}
+
+/// The destination of a polled registry.
+pub(super) struct PolledImport<'a> {
+    pub(super) server: &'a AdminClient,
+    pub(super) journal: ImportJournal,
+    pub(super) report: ImportReport,
+    pub(super) is_dry_run: bool,
+    only: &'a [String],
+    live: LiveCopies,
+    /// The live instances of the last copy.
+    known: LiveInstances,
+    clients: OldClients,
+}
+
+impl ImportCommand {
+    /// Imports from a registry, or removes what was imported.
+    pub(super) async fn run_polled(&self, mut registry: impl PolledRegistry) -> Result<(), CommandError> {
+        let mut import = PolledImport {
+            server: &self.server,
+            journal: ImportJournal::load(&self.server, registry.name()).await?,
+            report: ImportReport::new(self.dry_run),
+            is_dry_run: self.dry_run,
+            only: &self.only,
+            live: LiveCopies::default(),
+            known: BTreeMap::new(),
+            clients: OldClients::default(),
+        };
+        if self.undo {
+            return import.undo(&mut registry).await;
+        }
+        let copied = match self.follow {
+            false => import.copy(&mut registry).await,
+            true => {
+                let stop = stop_signal()?;
+                tokio::select! {
+                    followed = import.follow(&mut registry) => followed,
+                    () = stop => Ok(()),
+                }
+            }
+        };
+        if !self.dry_run {
+            import.journal.set_lease(import.live.lease());
+            let saved = import.journal.save(import.server).await;
+            copied?;
+            saved?;
+            import.live.finish(import.server).await?;
+        } else {
+            copied?;
+        }
+        match self.follow {
+            false => import.report.finish(),
+            true => Ok(()),
+        }
+    }
+}
+
+impl PolledImport<'_> {
+    /// Whether `--only` includes this path.
+    pub(super) fn includes(&self, path: &str) -> bool {
+        let is_below = |only: &String| {
+            let rest = path.strip_prefix(only.trim_end_matches('/'));
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        self.only.is_empty() || self.only.iter().any(is_below)
+    }
+
+    async fn copy(&mut self, registry: &mut impl PolledRegistry) -> Result<(), CommandError> {
+        let mut live = registry.copy(self).await?;
+        live.retain(|name, _| self.includes(name));
+        if self.live.lease().is_none() {
+            self.known.clear();
+        }
+        for (name, instance) in &live {
+            if self.known.get(name) == Some(instance) {
+                continue;
+            }
+            self.report.count(ImportAction::Register, name)?;
+            self.clients
+                .insert_named(instance.service.clone(), name, instance.client.clone());
+            if !self.is_dry_run {
+                self.live
+                    .insert(self.server, instance.copy.clone(), &mut self.report)
+                    .await?;
+            }
+        }
+        for (name, instance) in std::mem::take(&mut self.known) {
+            if !live.contains_key(&name) {
+                self.clients.remove_named(&instance.service, &name);
+                self.live.remove(self.server, instance.copy, &mut self.report).await?;
+            }
+        }
+        self.known = live;
+        if !self.is_dry_run {
+            self.live.flush(self.server, &mut self.report).await?;
+        }
+        Ok(())
+    }
+
+    /// Copies changes until the registry is gone for longer than the copies stay.
+    async fn follow(&mut self, registry: &mut impl PolledRegistry) -> Result<(), CommandError> {
+        let (mut is_first, mut lost) = (true, None::<Instant>);
+        loop {
+            match self.copy(registry).await {
+                Ok(()) => {
+                    lost = None;
+                    // Later copies report problems only.
+                    if std::mem::take(&mut is_first) {
+                        let _ = self.report.finish();
+                    }
+                    for line in self.clients.take_report() {
+                        print::text(&line)?;
+                    }
+                    self.live.renew_if_due(self.server).await?;
+                    self.journal.set_lease(self.live.lease());
+                    self.journal.save_if_due(self.server).await?;
+                }
+                Err(CommandError::Message(FailureKind::Unreachable, reason)) => match lost {
+                    None => {
+                        print::note(format_args!("{reason}; connecting again"));
+                        // The copies have their full time from now on.
+                        let _ = self.live.renew(self.server).await;
+                        lost = Some(Instant::now());
+                    }
+                    Some(lost) if lost.elapsed() >= COPY_TTL => {
+                        print::note("the other registry is gone, and its copied registrations have ended");
+                        return Ok(());
+                    }
+                    Some(_) => {}
+                },
+                Err(error) => return Err(error),
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn undo(mut self, registry: &mut impl PolledRegistry) -> Result<(), CommandError> {
+        if self.journal.is_empty() && self.journal.lease.is_none() {
+            let message = format!("nothing was imported from `{}`", registry.name());
+            return Err(CommandError::new(FailureKind::NotFound, message));
+        }
+        if let Some(lease) = self.journal.lease.take()
+            && !self.is_dry_run
+        {
+            LiveCopies::end(self.server, &lease).await?;
+        }
+        let kept = registry.undo(&mut self).await?;
+        if !self.is_dry_run {
+            if self.only.is_empty() && !self.report.has_failures() {
+                self.journal.clear();
+            }
+            self.journal.save(self.server).await?;
+        }
+        self.report.finish_undo(kept)
+    }
+}

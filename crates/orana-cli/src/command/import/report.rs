@@ -1,0 +1,155 @@
+//! Counts what an import does, and prints what an operator must know: problems at once, the rest as a summary.
+
+use std::time::{Duration, Instant};
+
+use crate::failure::{CommandError, FailureKind};
+use crate::print;
+
+/// Maximum number of problems of one kind that are printed. The summary counts all.
+const MAX_PRINTED: usize = 100;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A change of the destination.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ImportAction {
+    Create,
+    Update,
+    Remove,
+    Register,
+}
+
+pub(super) struct ImportReport {
+    /// Whether to print each change, because none is made.
+    is_dry_run: bool,
+    started: Instant,
+    progress: Instant,
+    created: usize,
+    updated: usize,
+    removed: usize,
+    registered: usize,
+    unchanged: usize,
+    /// Ephemeral nodes that are no registrations.
+    pub(super) other_ephemerals: usize,
+    differing: usize,
+    failed: usize,
+}
+
+impl ImportReport {
+    pub(super) fn new(is_dry_run: bool) -> ImportReport {
+        ImportReport {
+            is_dry_run,
+            started: Instant::now(),
+            progress: Instant::now(),
+            created: 0,
+            updated: 0,
+            removed: 0,
+            registered: 0,
+            unchanged: 0,
+            other_ephemerals: 0,
+            differing: 0,
+            failed: 0,
+        }
+    }
+
+    pub(super) fn count(&mut self, action: ImportAction, path: &str) -> Result<(), CommandError> {
+        let (name, count) = match action {
+            ImportAction::Create => ("create", &mut self.created),
+            ImportAction::Update => ("update", &mut self.updated),
+            ImportAction::Remove => ("remove", &mut self.removed),
+            ImportAction::Register => ("register", &mut self.registered),
+        };
+        *count += 1;
+        match self.is_dry_run {
+            true => print::text(&format!("{name:8}  {path}")),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn count_unchanged(&mut self) {
+        self.unchanged += 1;
+    }
+
+    /// Something cannot be copied.
+    pub(super) fn fail(&mut self, path: &str, reason: &str) {
+        self.failed += 1;
+        if self.failed <= MAX_PRINTED {
+            print::note(format_args!("cannot copy `{path}`: {reason}"));
+        }
+    }
+
+    /// The destination has other content of its own.
+    pub(super) fn keep(&mut self, path: &str) {
+        self.differing += 1;
+        if self.differing <= MAX_PRINTED {
+            print::note(format_args!(
+                "note: `{path}` has other content here that was not imported, and stays as it is"
+            ));
+        }
+    }
+
+    pub(super) fn has_failures(&self) -> bool {
+        self.failed > 0
+    }
+
+    /// Prints from time to time how far the import is.
+    pub(super) fn print_progress(&mut self) {
+        if !self.is_dry_run && self.progress.elapsed() >= PROGRESS_INTERVAL {
+            self.progress = Instant::now();
+            let done = self.created + self.updated + self.unchanged + self.registered;
+            print::note(format_args!("{done} nodes so far"));
+        }
+    }
+
+    /// Prints the summary of `--undo`. `kept` is the number of imported nodes that stay.
+    pub(super) fn finish_undo(self, kept: usize) -> Result<(), CommandError> {
+        let what = if self.is_dry_run { "would remove" } else { "removed" };
+        let mut text = format!("{what} {} nodes", self.removed);
+        if kept > 0 {
+            text.push_str(&format!(
+                "; {kept} stay, because they or nodes below them were changed since"
+            ));
+        }
+        print::text(&text)?;
+        match self.failed {
+            0 => Ok(()),
+            failed => {
+                let message = format!("{failed} nodes were not removed; correct the causes and run the command again");
+                Err(CommandError::new(FailureKind::Partial, message))
+            }
+        }
+    }
+
+    /// Prints the summary of everything since the last one. Fails if something was not copied.
+    pub(super) fn finish(&mut self) -> Result<(), CommandError> {
+        let report = std::mem::replace(self, ImportReport::new(self.is_dry_run));
+        let mut parts = vec![
+            format!("{} created", report.created),
+            format!("{} updated", report.updated),
+            format!("{} removed", report.removed),
+            format!("{} unchanged", report.unchanged),
+            format!("{} live registrations", report.registered),
+        ];
+        if report.differing > 0 {
+            parts.push(format!("{} with other content here", report.differing));
+        }
+        if report.other_ephemerals > 0 {
+            let count = report.other_ephemerals;
+            parts.push(format!("{count} locks and other ephemeral nodes left out"));
+        }
+        let (what, took) = match report.is_dry_run {
+            true => ("would import", String::new()),
+            false => (
+                "imported",
+                format!(" in {:.1} s", report.started.elapsed().as_secs_f64()),
+            ),
+        };
+        print::text(&format!("{what}{took}: {}", parts.join(", ")))?;
+        match report.failed {
+            0 => Ok(()),
+            failed => {
+                let message = format!("{failed} nodes were not copied; correct the causes and run the import again");
+                Err(CommandError::new(FailureKind::Partial, message))
+            }
+        }
+    }
+}

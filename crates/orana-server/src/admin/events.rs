@@ -1,0 +1,273 @@
+//! `/v1/events`: the changes of services as server-sent events. Each event contains the complete list of a
+//! service, so a slow client misses only lists that are out of date.
+//!
+//! The id of an event is the revision of its service. Revisions are numbers of commands, and events are sent in
+//! their order, so the last id tells which changes a client has received of all its services.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::Query;
+use axum::extract::rejection::QueryRejection;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use futures_util::stream::{self, FuturesUnordered, StreamExt};
+use orana_node::NodeHandle;
+use serde::Deserialize;
+
+use super::instance_list::{encode, to_json, too_many_services};
+use super::instances::InstanceServer;
+use super::interfaces::{self, root_path};
+use super::new_instance::service_path;
+use super::problem::ApiError;
+use super::request_body::read_body;
+use crate::instances::{ServiceInstances, ServicePath, ServiceSubscription};
+
+/// Maximum number of topics of one request.
+const MAX_TOPICS: usize = 10_000;
+/// Interval of the comments that show clients and proxies that the connection works.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
+const KEEPALIVE: &str = ":\n\n";
+/// How long a client that has lost its connection waits before it connects again.
+const RETRY: &str = "retry: 1000\n\n";
+
+/// The parameters of a `GET`.
+#[derive(Deserialize)]
+pub(super) struct EventQuery {
+    topics: Option<String>,
+}
+
+/// `GET`: sends the list of each topic, and again after each change. If the client names the last event that it has
+/// received, it gets only the later ones.
+pub(super) async fn follow_topics(
+    server: InstanceServer,
+    query: Result<Query<EventQuery>, QueryRejection>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let Query(query) = query?;
+    let topics = parse_topics(query.topics.as_deref().unwrap_or_default())?;
+    let last: Option<i64> = headers
+        .get("last-event-id")
+        .and_then(|id| id.to_str().ok()?.parse().ok());
+    catch_up_with(&server, last).await?;
+    // A greater number is older than a backup that was restored.
+    let last = last.filter(|last| *last <= applied_commands(&server));
+    let is_known = |revision: i64| last.is_some_and(|last| revision <= last);
+    let topics = topics.into_iter().map(|(subject, path)| {
+        let mut topic = Topic::new(&server, subject, path, None)?;
+        topic.sent = Some(topic.subscription.instances().revision).filter(|revision| is_known(*revision));
+        Ok(topic)
+    });
+    let topics = topics.collect::<Result<_, ApiError>>()?;
+    Ok(EventStream { topics, server }.into_response())
+}
+
+/// `POST`: the body has the topics, each with the revision that the client has, or `null`. Without topics, the stream
+/// only shows whether the connection works.
+pub(super) async fn follow_revisions(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
+    let body = read_body(body).await?;
+    let revisions: BTreeMap<String, Option<i64>> = serde_json::from_slice(&body).map_err(|error| {
+        let detail =
+            format!("expected a JSON object such as {{\"service:shop\": 12, \"service:cart\": null}}: {error}");
+        ApiError::new(StatusCode::BAD_REQUEST, detail)
+    })?;
+    check_count(revisions.len())?;
+    catch_up_with(&server, revisions.values().copied().flatten().max()).await?;
+    let topics = revisions.into_iter().map(|(topic, revision)| {
+        let (subject, path) = parse_topic(&topic)?;
+        Topic::new(&server, subject, path, revision)
+    });
+    let topics = topics.collect::<Result<_, ApiError>>()?;
+    Ok(EventStream { topics, server }.into_response())
+}
+
+/// The client may have been connected to another member, which is ahead of this one.
+async fn catch_up_with(server: &InstanceServer, revision: Option<i64>) -> Result<(), ApiError> {
+    if revision.is_some_and(|revision| revision > applied_commands(server)) {
+        server.member.catch_up().await?;
+    }
+    Ok(())
+}
+
+/// Parses a list such as `service:shop,service:cart`.
+fn parse_topics(topics: &str) -> Result<Vec<(TopicSubject, ServicePath)>, ApiError> {
+    let topics: Vec<&str> = topics.split(',').collect();
+    check_count(topics.len())?;
+    topics.into_iter().map(parse_topic).collect()
+}
+
+fn check_count(topics: usize) -> Result<(), ApiError> {
+    match topics <= MAX_TOPICS {
+        true => Ok(()),
+        false => Err(ApiError::field("topics", format_args!("expected at most {MAX_TOPICS}"))),
+    }
+}
+
+fn parse_topic(topic: &str) -> Result<(TopicSubject, ServicePath), ApiError> {
+    match topic.split_once(':') {
+        Some(("service", service)) => Ok((TopicSubject::Service, service_path("topics", service)?)),
+        Some(("interfaces", root)) => Ok((TopicSubject::Interfaces, root_path("topics", root)?)),
+        _ => Err(ApiError::field(
+            "topics",
+            "expected `service:NAME`, several with commas",
+        )),
+    }
+}
+
+fn applied_commands(server: &InstanceServer) -> i64 {
+    server.member.read(|state| state.zxid().0)
+}
+
+/// The events of one client.
+struct EventStream {
+    topics: Vec<Topic>,
+    server: InstanceServer,
+}
+
+/// What a topic is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TopicSubject {
+    /// The instances of a service.
+    Service,
+    /// The names of the interfaces in a Dubbo registry.
+    Interfaces,
+}
+
+/// A list that the client follows.
+struct Topic {
+    subject: TopicSubject,
+    path: ServicePath,
+    subscription: ServiceSubscription,
+    /// The revision that the client has.
+    sent: Option<i64>,
+}
+
+impl Topic {
+    fn new(
+        server: &InstanceServer,
+        subject: TopicSubject,
+        path: ServicePath,
+        sent: Option<i64>,
+    ) -> Result<Topic, ApiError> {
+        let subscription = server.catalog.subscribe(&path).ok_or_else(too_many_services)?;
+        Ok(Topic {
+            subject,
+            path,
+            subscription,
+            sent,
+        })
+    }
+
+    fn encode(&self, member: &NodeHandle, instances: &ServiceInstances) -> Vec<u8> {
+        match self.subject {
+            TopicSubject::Service => encode(member, &self.path, instances),
+            TopicSubject::Interfaces => to_json(&interfaces::read(member, &self.path)),
+        }
+    }
+}
+
+impl EventStream {
+    fn into_response(self) -> Response {
+        let first = stream::iter([Ok::<_, Infallible>(RETRY.as_bytes().to_vec())]);
+        let events = stream::unfold(self, |mut events| async move {
+            let part = events.next().await?;
+            Some((Ok(part), events))
+        });
+        let headers = [
+            (header::CONTENT_TYPE, "text/event-stream"),
+            (header::CACHE_CONTROL, "no-cache"),
+        ];
+        (headers, Body::from_stream(first.chain(events))).into_response()
+    }
+
+    /// Waits for the next events, or for the next comment. Returns `None` when the client must connect to another
+    /// member.
+    async fn next(&mut self) -> Option<Vec<u8>> {
+        loop {
+            match self.due_events() {
+                DueEvents::Some(events) => return Some(events),
+                DueEvents::Later => continue,
+                DueEvents::None => {}
+            }
+            let changes = self
+                .topics
+                .iter_mut()
+                .map(|topic| Box::pin(topic.subscription.changed()));
+            let mut changes: FuturesUnordered<_> = changes.collect();
+            tokio::select! {
+                Some(()) = changes.next() => {}
+                () = tokio::time::sleep(KEEPALIVE_INTERVAL) => {
+                    return self.server.member.removal().is_none().then(|| KEEPALIVE.as_bytes().to_vec());
+                }
+                _ = self.server.stopping.wait_for(|stopping| *stopping) => return None,
+            }
+        }
+    }
+
+    fn due_events(&mut self) -> DueEvents {
+        // The lists below contain at least the changes up to this one. Later changes wait, because an earlier one of
+        // another service could be missing.
+        let complete = applied_commands(&self.server);
+        let (mut due, mut has_later) = (Vec::new(), false);
+        for topic in &mut self.topics {
+            let instances = topic.subscription.instances();
+            if topic.sent == Some(instances.revision) {
+                continue;
+            }
+            if instances.revision > complete {
+                has_later = true;
+                continue;
+            }
+            topic.sent = Some(instances.revision);
+            due.push((&*topic, instances));
+        }
+        due.sort_by_key(|(_, instances)| instances.revision);
+        let mut events = Vec::new();
+        for (topic, instances) in &due {
+            events.extend(format!("id: {}\ndata: ", instances.revision).bytes());
+            events.extend(topic.encode(&self.server.member, instances));
+            events.extend(b"\n\n");
+        }
+        match (events.is_empty(), has_later) {
+            (false, _) => DueEvents::Some(events),
+            (true, true) => DueEvents::Later,
+            (true, false) => DueEvents::None,
+        }
+    }
+}
+
+/// What a client does not have yet.
+enum DueEvents {
+    Some(Vec<u8>),
+    /// There are changes, but their order is not known before the next attempt.
+    Later,
+    None,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn topics_name_services() {
+        let parse = |topics: &str| {
+            let paths = parse_topics(topics).ok()?;
+            Some(
+                paths
+                    .iter()
+                    .map(|(_, path)| path.service().to_owned())
+                    .collect::<Vec<_>>(),
+            )
+        };
+        assert_eq!(
+            parse("service:shop,service:a:b"),
+            Some(vec!["shop".into(), "a:b".into()])
+        );
+        for wrong in ["", "shop", "service:", "service:a,", "service:a,b", "config:a"] {
+            assert_eq!(parse(wrong), None, "{wrong}");
+        }
+        assert_eq!(parse(&vec!["service:a"; MAX_TOPICS + 1].join(",")), None);
+    }
+}

@@ -1,0 +1,140 @@
+//! The lease that owns the ephemeral instances of one connection. It is granted with the first instance, so that
+//! clients that only subscribe need none.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_node::{Completion, LeaseDeadline, LeaseHolder, NodeError, NodeHandle, PendingWakeups};
+use orana_state::{Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, State};
+use parking_lot::Mutex;
+
+/// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and register
+/// again within a few seconds.
+const LEASE_PERIOD: Duration = Duration::from_secs(30);
+/// Interval of renewals.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(8);
+
+/// Why there is no lease.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum LeaseError {
+    #[error("the connection is closed")]
+    Closed,
+    #[error("the registry cannot write now: {0}; retry later")]
+    Unavailable(#[from] NodeError),
+    #[error("the system provides no random numbers: {0}")]
+    NoRandomness(getrandom::Error),
+}
+
+/// The lease of one connection.
+pub(super) struct ConnectionLease {
+    member: NodeHandle,
+    state: Mutex<LeaseState>,
+    /// Locked while a lease is granted, so that there is only one.
+    granting: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct LeaseState {
+    granted: Option<GrantedLease>,
+    is_closed: bool,
+}
+
+struct GrantedLease {
+    id: LeaseId,
+    deadline: Arc<LeaseDeadline>,
+    renewed_at: Instant,
+}
+
+impl ConnectionLease {
+    pub(super) fn new(member: NodeHandle) -> ConnectionLease {
+        ConnectionLease {
+            member,
+            state: Mutex::default(),
+            granting: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// The lease, if there is one.
+    pub(super) fn current(&self) -> Option<LeaseId> {
+        self.state.lock().granted.as_ref().map(|lease| lease.id)
+    }
+
+    /// Returns the lease. The first call grants it; `holder` learns when it is lost.
+    pub(super) async fn get_or_grant(&self, holder: &Arc<impl LeaseHolder>) -> Result<LeaseId, LeaseError> {
+        let _granting = self.granting.lock().await;
+        if let Some(lease) = self.current() {
+            return Ok(lease);
+        }
+        let mut secret = [0; 16];
+        getrandom::fill(&mut secret).map_err(LeaseError::NoRandomness)?;
+        let grant = CommandAction::Grant {
+            period_ms: u32::try_from(LEASE_PERIOD.as_millis()).unwrap_or(u32::MAX),
+            secret,
+        };
+        self.member.wait_for_capacity().await;
+        let outcome = self.member.propose(command(grant)).await?;
+        let Ok(CommandEffect::Granted(id)) = outcome.result else {
+            return Err(NodeError::OutcomeUnknown("the grant returned no lease".into()).into());
+        };
+        let deadline = self.member.lease_deadline(id).ok_or(LeaseError::Closed)?;
+        deadline.attach(Arc::downgrade(holder) as _);
+        let mut state = self.state.lock();
+        if state.is_closed {
+            self.revoke(id);
+            return Err(LeaseError::Closed);
+        }
+        state.granted = Some(GrantedLease {
+            id,
+            deadline,
+            renewed_at: Instant::now(),
+        });
+        Ok(id)
+    }
+
+    /// Renews the lease if it is time to.
+    pub(super) fn renew(&self, now: Instant) {
+        let mut state = self.state.lock();
+        if let Some(lease) = &mut state.granted
+            && now.saturating_duration_since(lease.renewed_at) >= RENEWAL_INTERVAL
+        {
+            lease.deadline.touch(now);
+            lease.renewed_at = now;
+        }
+    }
+
+    /// The connection has ended. Its instances are removed, unless the client is about to register them again.
+    pub(super) fn close(&self, keeps_instances: bool) {
+        let lease = {
+            let mut state = self.state.lock();
+            state.is_closed = true;
+            state.granted.take()
+        };
+        if let Some(lease) = lease.filter(|_| !keeps_instances) {
+            self.revoke(lease.id);
+        }
+    }
+
+    /// Does not wait. If the command is lost, the lease expires.
+    fn revoke(&self, lease: LeaseId) {
+        let revoke = command(CommandAction::Revoke(lease));
+        self.member.submit(revoke, 64, Arc::new(IgnoredOutcome), 0);
+    }
+}
+
+fn command(action: CommandAction) -> Command {
+    Command {
+        issuer: None,
+        identities: [].into(),
+        action,
+    }
+}
+
+struct IgnoredOutcome;
+
+impl Completion for IgnoredOutcome {
+    fn applied(&self, _: u64, _: &State, _: CommandOutcome, _: &mut PendingWakeups) {}
+
+    fn failed(&self, _: u64, error: &NodeError, _: &mut PendingWakeups) {
+        tracing::debug!(%error, "cannot revoke the lease of a closed connection; it expires");
+    }
+}

@@ -1,0 +1,251 @@
+//! The requests of the server that one client has not acknowledged yet. Each one is about a thing that can change
+//! again, such as a service, and only its newest state is sent. So a client that reads slowly needs no more memory
+//! than one entry per subscription.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
+
+use ahash::RandomState;
+use bytes::Bytes;
+use orana_wire::nacos::config::NacosConfigKey;
+use orana_wire::nacos::server_response::{NoFields, encode_push};
+use parking_lot::Mutex;
+use serde::Serialize;
+
+use super::service_topics::ServiceTopic;
+
+/// Time in which a client acknowledges a request.
+const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Number of requests in a row without an acknowledgement after which the connection is closed.
+const MAX_FAILURES: u32 = 50;
+
+/// A request to send.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) enum Push {
+    /// The abilities of this server.
+    Abilities,
+    /// Asks a silent client for a sign of life.
+    Detection,
+    /// A configuration has changed. The key is as the client has written it.
+    Config(NacosConfigKey),
+    /// The instances of a service.
+    Service(Arc<ServiceTopic>),
+}
+
+/// An encoded request with its id.
+#[derive(Clone, Debug)]
+pub(super) struct PushMessage {
+    pub(super) id: u64,
+    pub(super) message: Bytes,
+}
+
+/// The queue of one connection.
+#[derive(Default)]
+pub(super) struct PushQueue(Mutex<QueueState>);
+
+#[derive(Default)]
+struct QueueState {
+    waiting: VecDeque<Push>,
+    /// The entries of `waiting`.
+    queued: HashSet<Push, RandomState>,
+    /// Requests without an acknowledgement, by id.
+    sent: HashMap<u64, (Push, Instant), RandomState>,
+    /// Since the last acknowledgement.
+    failures: u32,
+    is_closed: bool,
+    waker: Option<Waker>,
+}
+
+impl PushMessage {
+    /// Encodes a request. Its id is unique in this process, so that one message can have many receivers.
+    pub(super) fn new(kind: &str, module: &'static str, fields: impl Serialize) -> PushMessage {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(1);
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
+        PushMessage {
+            id,
+            message: encode_push(kind, module, &id.to_string(), fields).write().into(),
+        }
+    }
+}
+
+impl Push {
+    fn encode(&self) -> PushMessage {
+        #[derive(Serialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Abilities {
+            ability_table: HashMap<&'static str, bool>,
+        }
+        match self {
+            Push::Abilities => {
+                let ability_table = HashMap::from([("supportPersistentInstanceByGrpc", true)]);
+                PushMessage::new("SetupAckRequest", "internal", Abilities { ability_table })
+            }
+            Push::Detection => PushMessage::new("ClientDetectionRequest", "internal", NoFields {}),
+            Push::Config(key) => PushMessage::new("ConfigChangeNotifyRequest", "config", key),
+            Push::Service(topic) => topic.message(),
+        }
+    }
+}
+
+impl PushQueue {
+    /// Queues a request, unless it is waiting already.
+    pub(super) fn push(&self, push: Push) {
+        self.0.lock().push(push);
+    }
+
+    /// Ends the stream of the client after the queued requests.
+    pub(super) fn close(&self) {
+        let mut state = self.0.lock();
+        state.is_closed = true;
+        state.wake();
+    }
+
+    /// The next request. `None` after [`PushQueue::close`].
+    pub(super) fn poll_next(&self, context: &mut Context<'_>, now: Instant) -> Poll<Option<Bytes>> {
+        let next = {
+            let mut state = self.0.lock();
+            match state.waiting.pop_front() {
+                Some(next) => {
+                    state.queued.remove(&next);
+                    next
+                }
+                None if state.is_closed => return Poll::Ready(None),
+                None => {
+                    state.waker = Some(context.waker().clone());
+                    return Poll::Pending;
+                }
+            }
+        };
+        // Not while locked, because the instances of a service may have to be encoded first.
+        let PushMessage { id, message } = next.encode();
+        let mut state = self.0.lock();
+        // An older request about the same thing needs no acknowledgement any more.
+        if !state.sent.is_empty() {
+            state.sent.retain(|_, (sent, _)| *sent != next);
+        }
+        state.sent.insert(id, (next, now + ACKNOWLEDGE_TIMEOUT));
+        Poll::Ready(Some(message))
+    }
+
+    /// The client has answered a request.
+    pub(super) fn acknowledge(&self, id: &str, is_success: bool) {
+        let mut state = self.0.lock();
+        let Some((push, _)) = id.parse().ok().and_then(|id: u64| state.sent.remove(&id)) else {
+            return;
+        };
+        match is_success {
+            true => state.failures = 0,
+            false => state.repeat(push),
+        }
+    }
+
+    /// Repeats the requests that were not acknowledged in time.
+    pub(super) fn repeat_overdue(&self, now: Instant) {
+        let mut state = self.0.lock();
+        if state.sent.values().all(|(_, deadline)| *deadline > now) {
+            return;
+        }
+        let sent = std::mem::take(&mut state.sent);
+        for (id, (push, deadline)) in sent {
+            match deadline > now {
+                true => drop(state.sent.insert(id, (push, deadline))),
+                false => state.repeat(push),
+            }
+        }
+    }
+}
+
+impl QueueState {
+    fn push(&mut self, push: Push) {
+        if self.queued.insert(push.clone()) {
+            self.waiting.push_back(push);
+            self.wake();
+        }
+    }
+
+    fn repeat(&mut self, push: Push) {
+        self.failures += 1;
+        if self.failures > MAX_FAILURES {
+            self.is_closed = true;
+            return self.wake();
+        }
+        // A client that does not answer these is recognised by its silence.
+        if !matches!(push, Push::Abilities | Push::Detection) {
+            self.push(push);
+        }
+    }
+
+    fn wake(&mut self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_wire::nacos::{Payload, PushRequest};
+
+    use super::*;
+
+    fn config(data_id: &str) -> Push {
+        Push::Config(NacosConfigKey {
+            data_id: data_id.into(),
+            group: "g".into(),
+            tenant: String::new(),
+        })
+    }
+
+    /// The ids of all requests that are ready.
+    fn sent(queue: &PushQueue, now: Instant) -> Vec<String> {
+        let mut context = Context::from_waker(Waker::noop());
+        let mut ids = Vec::new();
+        while let Poll::Ready(Some(message)) = queue.poll_next(&mut context, now) {
+            let payload = Payload::read(&message).expect("a payload");
+            ids.push(
+                PushRequest::read(&payload)
+                    .expect("a request")
+                    .expect("a request")
+                    .request_id,
+            );
+        }
+        ids
+    }
+
+    #[test]
+    fn a_request_is_repeated_until_it_is_acknowledged() {
+        let (queue, start) = (PushQueue::default(), Instant::now());
+        queue.push(config("a"));
+        queue.push(config("a"));
+        queue.push(config("b"));
+        let first = sent(&queue, start);
+        assert_eq!(first.len(), 2, "equal requests are sent once");
+        queue.acknowledge(&first[0], true);
+        queue.repeat_overdue(start + ACKNOWLEDGE_TIMEOUT / 2);
+        assert!(sent(&queue, start).is_empty());
+        queue.repeat_overdue(start + ACKNOWLEDGE_TIMEOUT);
+        let again = sent(&queue, start);
+        assert_eq!(again.len(), 1);
+        queue.acknowledge(&first[1], true);
+        queue.acknowledge(&again[0], false);
+        assert_eq!(sent(&queue, start).len(), 1, "the client has refused it");
+    }
+
+    #[test]
+    fn a_client_that_never_acknowledges_is_disconnected() {
+        let (queue, mut now) = (PushQueue::default(), Instant::now());
+        queue.push(config("a"));
+        for _ in 0..MAX_FAILURES {
+            assert_eq!(sent(&queue, now).len(), 1);
+            now += ACKNOWLEDGE_TIMEOUT;
+            queue.repeat_overdue(now);
+        }
+        sent(&queue, now);
+        queue.repeat_overdue(now + ACKNOWLEDGE_TIMEOUT);
+        let mut context = Context::from_waker(Waker::noop());
+        assert!(matches!(queue.poll_next(&mut context, now), Poll::Ready(None)));
+    }
+}

@@ -1,0 +1,93 @@
+//! The two gRPC services of Nacos, for the server of `orana-rpc`.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use orana_core::MessageStream;
+use orana_core::{BoxFuture, EncodedArguments, GrpcStatus, MethodKind, RpcError, RpcReply, ServiceUrl, ValueEncoding};
+use orana_rpc::messages::request_stream;
+use orana_rpc::{Context, MethodDefinition, Service, ServiceDefinition};
+use orana_wire::nacos::Payload;
+
+use super::NacosGrpcFrontend;
+use super::client_stream::ClientStream;
+use super::request;
+
+/// The name of the only message type.
+const MESSAGE: &str = "Payload";
+
+/// `Request.request`: answers requests of clients.
+pub(super) struct RequestService {
+    definition: ServiceDefinition,
+    frontend: Arc<NacosGrpcFrontend>,
+}
+
+/// `BiRequestStream.requestBiStream`: carries requests of the server.
+pub(super) struct StreamService {
+    definition: ServiceDefinition,
+    frontend: Arc<NacosGrpcFrontend>,
+}
+
+impl RequestService {
+    pub(super) fn new(frontend: Arc<NacosGrpcFrontend>) -> RequestService {
+        let method = MethodDefinition::protobuf("request", MESSAGE, MESSAGE);
+        RequestService {
+            definition: ServiceDefinition::new("Request", vec![method]),
+            frontend,
+        }
+    }
+}
+
+impl StreamService {
+    pub(super) fn new(frontend: Arc<NacosGrpcFrontend>) -> StreamService {
+        let method = MethodDefinition::protobuf("requestBiStream", MESSAGE, MESSAGE);
+        let method = method.with_kind(MethodKind::BidirectionalStream);
+        StreamService {
+            definition: ServiceDefinition::new("BiRequestStream", vec![method]),
+            frontend,
+        }
+    }
+}
+
+/// The URL under which a service is exported.
+pub(super) fn service_url(service: &dyn Service, port: u16) -> ServiceUrl {
+    ServiceUrl::builder("tri", "127.0.0.1")
+        .port(port)
+        .path(&service.definition().interface)
+        .build()
+}
+
+/// The client of the current call.
+fn caller() -> Result<SocketAddr, RpcError> {
+    let caller = Context::current().and_then(|context| context.caller());
+    caller.ok_or_else(|| RpcError::from_status(GrpcStatus::UNAVAILABLE, "the call has no connection"))
+}
+
+impl Service for RequestService {
+    fn definition(&self) -> &ServiceDefinition {
+        &self.definition
+    }
+
+    fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
+        Box::pin(async move {
+            let caller = caller()?;
+            let payload = Payload::read(arguments.bytes())
+                .map_err(|error| RpcError::from_status(GrpcStatus::INVALID_ARGUMENT, error))?;
+            let answer = request::answer(&self.frontend, caller, &payload).await;
+            Ok(RpcReply::protobuf(answer.write().into()))
+        })
+    }
+}
+
+impl Service for StreamService {
+    fn definition(&self) -> &ServiceDefinition {
+        &self.definition
+    }
+
+    fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
+        Box::pin(async move {
+            let stream = ClientStream::new(self.frontend.clone(), caller()?, request_stream(arguments)?);
+            Ok(RpcReply::stream(ValueEncoding::Protobuf, MessageStream::new(stream)))
+        })
+    }
+}

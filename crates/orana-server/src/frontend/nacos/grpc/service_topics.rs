@@ -1,0 +1,178 @@
+//! The services that gRPC clients have subscribed to. Each list is encoded once per change and filter, and all
+//! subscribers share the message.
+
+use std::collections::HashMap;
+use std::hash::{Hash, Hasher};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use ahash::RandomState;
+use orana_wire::nacos::server_response::EncodedService;
+use parking_lot::Mutex;
+use tokio::task::AbortHandle;
+use tokio::time::{Instant, sleep_until};
+
+use super::push_queue::{Push, PushMessage, PushQueue};
+use crate::frontend::nacos::naming::{
+    InstanceFilter, NameStyle, NamingError, NamingService, NamingSubscription, ServiceId,
+};
+
+/// Minimum time between two messages about a service. Further changes are merged. The first one is sent at once.
+const MERGE_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A service and the clusters that a client wants.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct TopicId {
+    pub(super) service: ServiceId,
+    /// Separated by commas; empty for all.
+    pub(super) clusters: String,
+}
+
+/// The latest message about a service.
+pub(super) struct ServiceTopic {
+    id: TopicId,
+    latest: Mutex<PushMessage>,
+}
+
+/// All topics with their subscribers.
+pub(super) struct ServiceTopics {
+    naming: Arc<NamingService>,
+    topics: Mutex<HashMap<TopicId, TopicEntry, RandomState>>,
+    next_number: AtomicU64,
+}
+
+struct TopicEntry {
+    subscribers: HashMap<u64, Arc<PushQueue>, RandomState>,
+    /// Follows the service.
+    task: AbortHandle,
+}
+
+/// Ends the subscription of one client when it is dropped.
+pub(super) struct TopicSubscription {
+    topics: Arc<ServiceTopics>,
+    id: TopicId,
+    number: u64,
+}
+
+impl TopicId {
+    pub(super) fn filter(&self) -> InstanceFilter {
+        InstanceFilter {
+            clusters: self.clusters.clone(),
+            healthy_only: false,
+        }
+    }
+}
+
+impl ServiceTopic {
+    pub(super) fn message(&self) -> PushMessage {
+        self.latest.lock().clone()
+    }
+}
+
+impl PartialEq for ServiceTopic {
+    fn eq(&self, other: &ServiceTopic) -> bool {
+        self.id == other.id
+    }
+}
+
+impl Eq for ServiceTopic {}
+
+impl Hash for ServiceTopic {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.id.hash(state);
+    }
+}
+
+impl ServiceTopics {
+    pub(super) fn new(naming: Arc<NamingService>) -> Arc<ServiceTopics> {
+        Arc::new(ServiceTopics {
+            naming,
+            topics: Mutex::default(),
+            next_number: AtomicU64::new(0),
+        })
+    }
+
+    /// Sends a message to `queue` after each change from now on.
+    pub(super) fn subscribe(
+        self: &Arc<Self>,
+        id: &TopicId,
+        queue: Arc<PushQueue>,
+    ) -> Result<TopicSubscription, NamingError> {
+        let number = self.next_number.fetch_add(1, Ordering::Relaxed);
+        let mut topics = self.topics.lock();
+        if let Some(topic) = topics.get_mut(id) {
+            topic.subscribers.insert(number, queue);
+        } else {
+            let changes = self.naming.subscribe(&id.service)?;
+            let task = tokio::spawn(follow(Arc::downgrade(self), id.clone(), changes));
+            let entry = TopicEntry {
+                subscribers: [(number, queue)].into_iter().collect(),
+                task: task.abort_handle(),
+            };
+            topics.insert(id.clone(), entry);
+        }
+        Ok(TopicSubscription {
+            topics: self.clone(),
+            id: id.clone(),
+            number,
+        })
+    }
+
+    fn publish(&self, topic: &Arc<ServiceTopic>) {
+        if let Some(entry) = self.topics.lock().get(&topic.id) {
+            for queue in entry.subscribers.values() {
+                queue.push(Push::Service(topic.clone()));
+            }
+        }
+    }
+}
+
+/// Sends the list of a service after its changes.
+async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubscription) {
+    let filter = id.filter();
+    let mut topic: Option<Arc<ServiceTopic>> = None;
+    let mut next_message = Instant::now();
+    loop {
+        changes.changed().await;
+        sleep_until(next_message).await;
+        next_message = Instant::now() + MERGE_INTERVAL;
+        let list = changes.current(&filter, NameStyle::Plain);
+        let message = match EncodedService::new(&list) {
+            Ok(fields) => PushMessage::new("NotifySubscriberRequest", "naming", fields),
+            Err(error) => {
+                tracing::error!(service = %id.service, %error, "the list of a service is not valid JSON");
+                continue;
+            }
+        };
+        let topic = topic.get_or_insert_with(|| {
+            Arc::new(ServiceTopic {
+                id: id.clone(),
+                latest: Mutex::new(message.clone()),
+            })
+        });
+        *topic.latest.lock() = message;
+        match topics.upgrade() {
+            Some(topics) => topics.publish(topic),
+            None => return,
+        }
+    }
+}
+
+impl Drop for TopicSubscription {
+    fn drop(&mut self) {
+        let mut topics = self.topics.topics.lock();
+        if let Some(topic) = topics.get_mut(&self.id) {
+            topic.subscribers.remove(&self.number);
+            if topic.subscribers.is_empty() {
+                topics.remove(&self.id);
+            }
+        }
+    }
+}
+
+impl Drop for TopicEntry {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}

@@ -1,0 +1,128 @@
+//! Requests and answers of the naming API. The versions of the API differ in the form of their answers.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{ConnectInfo, FromRequest, Request};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde_json::{Value, json};
+
+use super::parameters::RequestParameters;
+use crate::admin::{AdminState, HttpConnection};
+use crate::app::RunningServer;
+use crate::frontend::nacos::naming::{NamingError, NamingService, ServiceId};
+
+/// Maximum size of a body. Metadata are small.
+const MAX_BODY_BYTES: usize = 1 << 20;
+
+/// A request to the naming service.
+pub(super) struct NamingRequest {
+    pub(super) server: RunningServer,
+    /// The address of the client.
+    pub(super) client: IpAddr,
+    pub(super) parameters: RequestParameters,
+}
+
+/// What a handler returns.
+pub(super) enum Answer {
+    /// `ok`
+    Done,
+    Json(Value),
+    /// JSON as bytes.
+    Encoded(bytes::Bytes),
+    /// A code without success, although the request was understood.
+    Code(u32, &'static str),
+}
+
+/// The result of a handler.
+pub(super) type Answered = Result<Answer, NamingError>;
+
+impl FromRequest<AdminState> for NamingRequest {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, admin: &AdminState) -> Result<NamingRequest, Response> {
+        let server = running_server(admin)?;
+        let connection = request.extensions().get::<ConnectInfo<HttpConnection>>();
+        let client = connection.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |ConnectInfo(ends)| ends.client.ip());
+        let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
+        let parameters = parameters.map_err(|error| plain(Err(error)))?;
+        Ok(NamingRequest {
+            server,
+            client,
+            parameters,
+        })
+    }
+}
+
+/// The server, if it can answer clients.
+pub(crate) fn running_server(admin: &AdminState) -> Result<RunningServer, Response> {
+    let running = admin.running_server();
+    let running = running.and_then(|server| match server.member.removal() {
+        Some(removal) => Err(removal),
+        None => Ok(server),
+    });
+    running.map_err(|reason| {
+        let text = format!("server is DOWNnow, detailed error message: Optional[{reason}]");
+        (StatusCode::SERVICE_UNAVAILABLE, text).into_response()
+    })
+}
+
+impl NamingRequest {
+    pub(super) fn naming(&self) -> &Arc<NamingService> {
+        &self.server.naming
+    }
+
+    /// The service that the request names.
+    pub(super) fn service(&self) -> Result<ServiceId, NamingError> {
+        self.service_named(self.parameters.required("serviceName")?)
+    }
+
+    /// A service in the namespace and group of the request.
+    pub(super) fn service_named(&self, name: &str) -> Result<ServiceId, NamingError> {
+        ServiceId::new(self.namespace(), self.parameters.text("groupName"), name)
+    }
+
+    pub(super) fn namespace(&self) -> &str {
+        self.parameters.text("namespaceId")
+    }
+}
+
+/// The form of version 1: texts and JSON without an envelope.
+pub(super) fn plain(answered: Answered) -> Response {
+    match answered {
+        Ok(Answer::Done) => "ok".into_response(),
+        Ok(Answer::Json(json)) => axum::Json(json).into_response(),
+        Ok(Answer::Encoded(json)) => encoded(json),
+        Ok(Answer::Code(code, message)) => axum::Json(json!({"code": code, "message": message})).into_response(),
+        Err(error) => (error.status(), error.to_string()).into_response(),
+    }
+}
+
+/// The form of versions 2 and 3.
+pub(super) fn enveloped(answered: Answered) -> Response {
+    let envelope = |code: u32, message: &str, data: Value| json!({"code": code, "message": message, "data": data});
+    match answered {
+        Ok(Answer::Done) => axum::Json(envelope(0, "success", "ok".into())).into_response(),
+        Ok(Answer::Json(data)) => axum::Json(envelope(0, "success", data)).into_response(),
+        Ok(Answer::Encoded(data)) => encoded(
+            [&br#"{"code":0,"message":"success","data":"#[..], &data, b"}"]
+                .concat()
+                .into(),
+        ),
+        Ok(Answer::Code(code, message)) => axum::Json(envelope(code, message, Value::Null)).into_response(),
+        Err(error) => {
+            let body = envelope(error.code(), error.title(), error.to_string().into());
+            (error.status(), axum::Json(body)).into_response()
+        }
+    }
+}
+
+fn encoded(json: bytes::Bytes) -> Response {
+    (
+        [(header::CONTENT_TYPE, "application/json;charset=UTF-8")],
+        Body::from(json),
+    )
+        .into_response()
+}

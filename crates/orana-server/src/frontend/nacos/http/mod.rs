@@ -1,0 +1,137 @@
+//! The naming API of Nacos over HTTP, and the paths that its clients need besides: logins, namespaces, probes.
+//!
+//! ```text
+//!  request ─▶ NamingRequest (query and form) ─▶ handler ─▶ Answer ─▶ plain (v1) or enveloped (v2, v3)
+//! ```
+
+mod answer;
+mod instance;
+mod namespace;
+mod operator;
+mod parameters;
+mod service;
+mod udp_push;
+
+use axum::Router;
+use axum::routing::{any, get, post, put};
+
+use crate::admin::AdminState;
+use answer::{NamingRequest, enveloped, plain};
+
+pub(super) use answer::running_server;
+pub(super) use parameters::RequestParameters;
+pub(crate) use udp_push::UdpPushes;
+
+/// A handler with the answers of version 1.
+macro_rules! v1 {
+    ($handler:path) => {
+        |request: NamingRequest| async move { plain($handler(request).await) }
+    };
+}
+
+/// A handler with the answers of versions 2 and 3.
+macro_rules! v2 {
+    ($handler:path) => {
+        |request: NamingRequest| async move { enveloped($handler(request).await) }
+    };
+}
+
+/// The paths below `/nacos`, without the configuration service.
+pub(super) fn routes() -> Router<AdminState> {
+    naming_v1().merge(naming_v2()).merge(naming_v3()).merge(console())
+}
+
+fn naming_v1() -> Router<AdminState> {
+    let instance = get(v1!(instance::get))
+        .post(v1!(instance::register))
+        .delete(v1!(instance::deregister))
+        .put(v1!(instance::update))
+        .patch(v1!(instance::patch));
+    let service = get(v1!(service::get))
+        .post(v1!(service::create))
+        .delete(v1!(service::delete))
+        .put(v1!(service::update));
+    let metadata = put(v1!(instance::add_metadata)).delete(v1!(instance::remove_metadata));
+    Router::new()
+        .route("/nacos/v1/ns/instance", instance)
+        .route("/nacos/v1/ns/instance/list", get(v1!(instance::list)))
+        .route("/nacos/v1/ns/instance/beat", put(v1!(instance::beat)))
+        .route("/nacos/v1/ns/instance/statuses", get(v1!(instance::statuses)))
+        .route("/nacos/v1/ns/instance/metadata/batch", metadata)
+        .route("/nacos/v1/ns/service", service)
+        .route("/nacos/v1/ns/service/list", get(v1!(service::list)))
+        .route("/nacos/v1/ns/service/names", get(v1!(service::names)))
+        .route("/nacos/v1/ns/service/selector/types", get(v1!(service::selector_types)))
+        .route("/nacos/v1/ns/cluster", put(v1!(service::update_cluster)))
+        .route("/nacos/v1/ns/catalog/services", get(v1!(service::catalog)))
+        .route("/nacos/v1/ns/catalog/service", get(v1!(service::catalog_service)))
+        .route("/nacos/v1/ns/catalog/instances", get(v1!(service::catalog_instances)))
+        .route("/nacos/v1/ns/health", put(v1!(operator::set_health)))
+        .route("/nacos/v1/ns/health/instance", put(v1!(operator::set_health)))
+        .route("/nacos/v1/ns/health/server", get(v1!(operator::naming_health)))
+        .route("/nacos/v1/ns/health/checkers", get(v1!(operator::checkers)))
+        .route("/nacos/v1/ns/operator/metrics", get(v1!(operator::metrics)))
+        .route("/nacos/v1/ns/ops/metrics", get(v1!(operator::metrics)))
+        .route("/nacos/v1/ns/{*path}", any(operator::unknown_path))
+}
+
+fn naming_v2() -> Router<AdminState> {
+    let instance = get(v2!(instance::get))
+        .post(v2!(instance::register))
+        .delete(v2!(instance::deregister))
+        .put(v2!(instance::update))
+        .patch(v2!(instance::patch));
+    let service = get(v2!(service::get))
+        .post(v2!(service::create))
+        .delete(v2!(service::delete))
+        .put(v2!(service::update));
+    let metadata = put(v2!(instance::add_metadata)).delete(v2!(instance::remove_metadata));
+    Router::new()
+        .route("/nacos/v2/ns/instance", instance)
+        .route("/nacos/v2/ns/instance/list", get(v2!(instance::list)))
+        .route("/nacos/v2/ns/instance/beat", put(v2!(instance::beat)))
+        .route("/nacos/v2/ns/instance/statuses", get(v2!(instance::statuses)))
+        .route("/nacos/v2/ns/instance/metadata/batch", metadata)
+        .route("/nacos/v2/ns/service", service)
+        .route("/nacos/v2/ns/service/list", get(v2!(service::list_v2)))
+        .route("/nacos/v2/ns/health", put(v2!(operator::set_health)))
+        .route("/nacos/v2/ns/health/instance", put(v2!(operator::set_health)))
+        .route("/nacos/v2/ns/operator/metrics", get(v2!(operator::metrics)))
+        .route("/nacos/v2/ns/ops/metrics", get(v2!(operator::metrics)))
+}
+
+/// The part that applications use.
+fn naming_v3() -> Router<AdminState> {
+    let instance = post(v2!(instance::register_or_renew)).delete(v2!(instance::deregister));
+    Router::new()
+        .route("/nacos/v3/client/ns/instance", instance)
+        .route("/nacos/v3/client/ns/instance/list", get(v2!(instance::list_array)))
+}
+
+/// What belongs to the server as a whole.
+fn console() -> Router<AdminState> {
+    let namespaces_v1 = get(v1!(namespace::list_v1))
+        .post(v1!(namespace::create_v1))
+        .put(v1!(namespace::update))
+        .delete(v1!(namespace::delete));
+    let namespace_v2 = get(v2!(namespace::get))
+        .post(v2!(namespace::create))
+        .put(v2!(namespace::update))
+        .delete(v2!(namespace::delete));
+    let mut router = Router::new()
+        .route("/nacos/v1/console/namespaces", namespaces_v1)
+        .route("/nacos/v2/console/namespace", namespace_v2)
+        .route("/nacos/v2/console/namespace/list", get(v2!(namespace::list_v2)))
+        .route("/nacos/v3/admin/core/namespace/list", get(v2!(namespace::list_v3)))
+        .route("/nacos/v1/console/server/state", get(v1!(operator::server_state)))
+        .route("/nacos/v3/admin/core/state", get(v2!(operator::server_state)));
+    for path in ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"] {
+        router = router.route(&format!("/nacos/{path}"), post(operator::login));
+    }
+    for path in ["v1/console/health", "v2/console/health", "v3/admin/core/state"] {
+        for probe in ["liveness", "readiness"] {
+            router = router.route(&format!("/nacos/{path}/{probe}"), get(operator::probe));
+        }
+    }
+    router
+}

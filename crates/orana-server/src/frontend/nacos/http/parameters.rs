@@ -1,0 +1,164 @@
+//! The parameters of a request. Clients put them into the query, into a form in the body, or into both.
+
+use std::borrow::Cow;
+use std::str::FromStr;
+use std::time::Duration;
+
+use axum::body::to_bytes;
+use axum::extract::Request;
+use axum::http::{HeaderMap, header};
+use orana_core::percent;
+
+use crate::frontend::nacos::naming::NamingError;
+
+/// Time in which a client must send the body.
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum number of parameters.
+const MAX_PARAMETERS: usize = 200;
+
+/// The parameters and headers of a request.
+#[derive(Debug, Default)]
+pub(crate) struct RequestParameters {
+    values: Vec<(String, String)>,
+    pub(crate) headers: HeaderMap,
+}
+
+impl RequestParameters {
+    /// Reads the query and a form of at most `max_bytes`.
+    pub(crate) async fn read(request: Request, max_bytes: usize) -> Result<RequestParameters, NamingError> {
+        let (parts, body) = request.into_parts();
+        let mut parameters = RequestParameters {
+            values: Vec::new(),
+            headers: parts.headers,
+        };
+        parameters.add(parts.uri.query().unwrap_or_default())?;
+        let content_type = parameters.header(header::CONTENT_TYPE.as_str());
+        if ["application/json", "multipart/"]
+            .iter()
+            .any(|other| content_type.starts_with(other))
+        {
+            return Ok(parameters);
+        }
+        let invalid = |reason: String| NamingError::InvalidParameter(format!("cannot read the body: {reason}"));
+        let body = tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, max_bytes)).await;
+        let body = body.map_err(|_| invalid("it did not arrive in time".to_owned()))?;
+        let body = body.map_err(|error| invalid(error.to_string()))?;
+        let form = std::str::from_utf8(&body).map_err(|error| invalid(error.to_string()))?;
+        parameters.add(form)?;
+        Ok(parameters)
+    }
+
+    fn add(&mut self, encoded: &str) -> Result<(), NamingError> {
+        for pair in encoded.split('&').filter(|pair| !pair.is_empty()) {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            let decode = |text| percent::decode(text).map(Cow::into_owned);
+            let (Ok(name), Ok(value)) = (decode(name), decode(value)) else {
+                return Err(NamingError::InvalidParameter(format!(
+                    "Param '{name}' is not encoded correctly"
+                )));
+            };
+            if self.values.len() == MAX_PARAMETERS {
+                return Err(NamingError::InvalidParameter("too many params".to_owned()));
+            }
+            self.values.push((name, value));
+        }
+        Ok(())
+    }
+
+    /// The first value with one of these names; `None` if there is none.
+    pub(crate) fn find(&self, names: &[&str]) -> Option<&str> {
+        let mut values = names
+            .iter()
+            .flat_map(|name| self.values.iter().filter(move |(key, _)| key == name));
+        values.next().map(|(_, value)| value.as_str())
+    }
+
+    /// The value without blanks around it; empty if it is missing.
+    pub(crate) fn text(&self, name: &str) -> &str {
+        self.find(&[name]).unwrap_or_default().trim()
+    }
+
+    /// A value that must not be empty.
+    pub(crate) fn required(&self, name: &'static str) -> Result<&str, NamingError> {
+        match self.text(name) {
+            "" => Err(NamingError::MissingParameter(name)),
+            value => Ok(value),
+        }
+    }
+
+    /// A number; `None` if it is missing.
+    pub(crate) fn number<T: FromStr>(&self, name: &'static str) -> Result<Option<T>, NamingError> {
+        match self.text(name) {
+            "" => Ok(None),
+            value => match value.parse() {
+                Ok(number) => Ok(Some(number)),
+                Err(_) => Err(NamingError::illegal(name, "the param should be a number in its range.")),
+            },
+        }
+    }
+
+    /// `None` if it is missing. The words are those that Nacos accepts.
+    pub(crate) fn flag(&self, names: &[&str]) -> Option<bool> {
+        let value = self.find(names)?.trim().to_ascii_lowercase();
+        match &*value {
+            "" => None,
+            value => Some(matches!(value, "true" | "on" | "yes" | "t" | "y" | "1")),
+        }
+    }
+
+    /// A header as text; empty if it is missing.
+    pub(crate) fn header(&self, name: &str) -> &str {
+        let value = self.headers.get(name).and_then(|value| value.to_str().ok());
+        value.unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+
+    use super::*;
+
+    async fn read(query: &str, content_type: &str, body: &str) -> Result<RequestParameters, NamingError> {
+        let request = Request::builder()
+            .uri(format!("/nacos/v1/ns/instance?{query}"))
+            .header("content-type", content_type)
+            .body(Body::from(body.to_owned()))
+            .expect("a request");
+        RequestParameters::read(request, 100).await
+    }
+
+    #[tokio::test]
+    async fn the_query_and_the_form_are_one() {
+        let form = "application/x-www-form-urlencoded;charset=UTF-8";
+        let read = async |query: &str, body: &str| read(query, form, body).await;
+        let parameters = read("ip=1&port=80&enable=TRUE", "ip=2&name=a%20b+c&empty=&x")
+            .await
+            .expect("parameters");
+        assert_eq!((parameters.text("ip"), parameters.text("name")), ("1", "a b c"));
+        assert_eq!(parameters.number::<u16>("port").ok(), Some(Some(80)));
+        assert_eq!(parameters.flag(&["enabled", "enable"]), Some(true));
+        assert!(parameters.required("empty").is_err() && parameters.required("missing").is_err());
+        for (query, body) in [
+            ("a=%", ""),
+            ("", "a=%zz"),
+            ("", &*"a".repeat(101)),
+            (&"a&".repeat(201), ""),
+        ] {
+            assert!(read(query, body).await.is_err(), "{query} {body}");
+        }
+        assert!(
+            read("port=x", "")
+                .await
+                .expect("parameters")
+                .number::<u16>("port")
+                .is_err()
+        );
+    }
+
+    #[tokio::test]
+    async fn other_bodies_are_ignored() {
+        let parameters = read("a=1", "application/json", "a=2&b=3").await.expect("parameters");
+        assert_eq!((parameters.text("a"), parameters.find(&["b"])), ("1", None));
+    }
+}

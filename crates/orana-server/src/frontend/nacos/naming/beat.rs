@@ -1,0 +1,121 @@
+//! The beats of HTTP clients, which keep their instances alive. Each one only renews a lease in memory.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use orana_wire::nacos::Instance;
+
+use super::{NamingError, NamingService, ServiceId, registration};
+use crate::instances::InstanceRecord;
+
+/// The times of an instance in milliseconds, which its metadata can set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct BeatSchedule {
+    /// Between two beats.
+    pub(super) interval_ms: u32,
+    /// Without a beat, the instance is unhealthy after this time.
+    pub(super) silence_ms: u32,
+    /// Without a beat, it is removed after this time.
+    pub(super) removal_ms: u32,
+}
+
+/// The answer to a beat.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BeatResult {
+    /// The client sends the next beat after this time, in milliseconds.
+    Renewed { interval_ms: u32 },
+    /// The client has to register the instance again.
+    UnknownInstance,
+}
+
+/// Limit of each time, so that a typing error does not keep an instance for ever.
+const MAX_MS: u32 = 24 * 60 * 60 * 1000;
+/// Below this, delays on the way would remove instances that are alive.
+const MIN_REMOVAL_MS: u32 = 1000;
+
+impl BeatSchedule {
+    pub(super) fn of_metadata(metadata: &BTreeMap<String, String>) -> Result<BeatSchedule, NamingError> {
+        let time = |key: &str, default: u32| match metadata.get(key).map(|text| text.trim().parse::<u32>()) {
+            Some(Ok(ms)) if ms > 0 => ms.min(MAX_MS),
+            _ => default,
+        };
+        let schedule = BeatSchedule {
+            interval_ms: time("preserved.heart.beat.interval", 5000),
+            silence_ms: time("preserved.heart.beat.timeout", 15_000),
+            removal_ms: time("preserved.ip.delete.timeout", 30_000),
+        };
+        if schedule.silence_ms < schedule.interval_ms || schedule.removal_ms < schedule.interval_ms {
+            let reason = "Instance 'heart beat interval' must less than 'heart beat timeout' and 'ip delete timeout'.";
+            return Err(NamingError::InvalidParameter(reason.to_owned()));
+        }
+        Ok(BeatSchedule {
+            removal_ms: schedule.removal_ms.max(MIN_REMOVAL_MS),
+            ..schedule
+        })
+    }
+}
+
+impl NamingService {
+    /// Renews an instance. If it is unknown, a beat with all its data registers it.
+    pub(crate) async fn beat(
+        &self,
+        service: &ServiceId,
+        instance: &Instance,
+        is_complete: bool,
+    ) -> Result<BeatResult, NamingError> {
+        let now = Instant::now();
+        let renewed = self.member.read(|state| {
+            let registration = registration::find(state, service, &instance.ip, instance.port)?;
+            let metadata = InstanceRecord::decode(registration.record).map(|record| record.metadata);
+            let schedule = BeatSchedule::of_metadata(&metadata.unwrap_or_default()).ok()?;
+            Some((registration.lease, schedule.interval_ms))
+        });
+        match renewed {
+            Some((lease, interval_ms)) if lease.is_none_or(|lease| self.member.renew_lease(lease, now)) => {
+                Ok(BeatResult::Renewed { interval_ms })
+            }
+            _ if is_complete => {
+                self.register(service, instance).await?;
+                let schedule = BeatSchedule::of_metadata(&instance.metadata)?;
+                Ok(BeatResult::Renewed {
+                    interval_ms: schedule.interval_ms,
+                })
+            }
+            _ => Ok(BeatResult::UnknownInstance),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_instance_can_choose_its_times() {
+        let schedule = |entries: &[(&str, &str)]| {
+            let metadata = entries
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+            BeatSchedule::of_metadata(&metadata.collect()).ok()
+        };
+        let of = |interval_ms, silence_ms, removal_ms| {
+            Some(BeatSchedule {
+                interval_ms,
+                silence_ms,
+                removal_ms,
+            })
+        };
+        assert_eq!(schedule(&[]), of(5000, 15_000, 30_000));
+        let faster = [
+            ("preserved.heart.beat.interval", "1000"),
+            ("preserved.heart.beat.timeout", "3000"),
+            ("preserved.ip.delete.timeout", "6000"),
+        ];
+        assert_eq!(schedule(&faster), of(1000, 3000, 6000));
+        assert_eq!(
+            schedule(&[("preserved.heart.beat.interval", "soon")]),
+            of(5000, 15_000, 30_000)
+        );
+        assert_eq!(schedule(&[("preserved.heart.beat.interval", "16000")]), None);
+    }
+}

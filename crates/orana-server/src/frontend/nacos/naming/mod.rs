@@ -1,0 +1,276 @@
+//! The naming service of Nacos clients: registers, lists and watches instances. Clients reach it over HTTP and
+//! over gRPC. It does not know either of them.
+//!
+//! ```text
+//!  HTTP ─▶ register, deregister, beat ─┐                     ┌─▶ registration, settings ─▶ member
+//!  gRPC ─▶ publish (for its lease) ────┼─▶ NamingService ────┤
+//!  both ─▶ query, subscribe, services ─┘                     └─▶ InstanceCatalog ─▶ service_list (JSON)
+//! ```
+
+mod beat;
+mod error;
+mod health_check;
+mod registration;
+mod service_id;
+mod service_list;
+mod service_names;
+mod settings;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use orana_node::{NodeHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
+use orana_state::registration::Registration;
+use orana_state::{ClientProtocol, CommandAction, LeaseId, RefusalReason, RegistrationKey, State};
+use orana_wire::nacos::Instance;
+use tokio::sync::broadcast;
+
+use crate::instances::{InstanceCatalog, ServiceInstances, ServiceSubscription};
+
+pub(crate) use beat::BeatResult;
+pub(crate) use error::NamingError;
+pub(crate) use registration::{DEFAULT_CLUSTER, propose};
+pub(crate) use service_id::{ServiceId, check_group, check_namespace};
+pub(crate) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
+pub(crate) use service_names::ServicePage;
+pub(crate) use settings::{ClusterSettings, InstanceOverride, ServiceMetadata, ServiceSettings, override_key};
+
+use registration::InstanceLifetime;
+use service_id::group_or_default;
+
+/// Changes of settings that a slow subscription can miss before it reads its service again in any case.
+const MAX_PENDING_CHANGES: usize = 256;
+
+/// The service. One for all clients of this member.
+pub(crate) struct NamingService {
+    member: NodeHandle,
+    instances: Arc<InstanceCatalog>,
+    names: Arc<service_names::ServiceNames>,
+    settings: Arc<SettingsObserver>,
+    _settings_watch: WatchHandle,
+}
+
+/// Tells subscriptions that the settings of a service have changed.
+struct SettingsObserver {
+    changed: broadcast::Sender<Arc<str>>,
+}
+
+/// A subscription of one client to one service.
+pub(crate) struct NamingSubscription {
+    naming: Arc<NamingService>,
+    service: ServiceId,
+    instances: ServiceSubscription,
+    settings: broadcast::Receiver<Arc<str>>,
+}
+
+impl WatchObserver for SettingsObserver {
+    fn notify(&self, event: &WatchEvent<'_>, _wakeups: &mut PendingWakeups) {
+        // Fails without subscriptions.
+        let _ = self.changed.send(event.path.into());
+    }
+}
+
+impl NamingService {
+    pub(crate) fn new(member: NodeHandle, instances: Arc<InstanceCatalog>) -> Arc<NamingService> {
+        let settings = Arc::new(SettingsObserver {
+            changed: broadcast::Sender::new(MAX_PENDING_CHANGES),
+        });
+        let watch = member.register_observer(settings.clone());
+        watch.add(&settings::change_path(), WatchKind::Recursive);
+        Arc::new(NamingService {
+            member,
+            instances,
+            names: Arc::default(),
+            settings,
+            _settings_watch: watch,
+        })
+    }
+
+    /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client sends
+    /// beats. For instances without a connection: those of HTTP clients, and persistent ones.
+    pub(crate) async fn register(&self, service: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
+        let lifetime = match instance.ephemeral {
+            true => InstanceLifetime::Beats,
+            false => InstanceLifetime::Persistent,
+        };
+        let registration = registration::registration(service, instance, lifetime)?;
+        // The node of a Dubbo provider contains its metadata, which may have changed.
+        let previous = self
+            .find(service, instance)
+            .filter(|previous| *previous != registration.key);
+        propose(&self.member, CommandAction::Register(registration)).await?;
+        match previous {
+            Some(previous) => self.remove(previous, true).await,
+            None => Ok(()),
+        }
+    }
+
+    /// The registration of an instance in another registry, as a copy that its own one replaces.
+    pub(crate) fn copy(service: &ServiceId, instance: &Instance, lease: LeaseId) -> Result<Registration, NamingError> {
+        let mut copy = registration::registration(service, instance, InstanceLifetime::Connection(lease))?;
+        copy.key.protocol = ClientProtocol::Import;
+        Ok(copy)
+    }
+
+    /// Removes an instance that was registered with [`NamingService::register`]. An unknown one is no error.
+    pub(crate) async fn deregister(&self, service: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
+        match self.find(service, instance) {
+            Some(key) => self.remove(key, true).await,
+            None => Ok(()),
+        }
+    }
+
+    fn find(&self, service: &ServiceId, instance: &Instance) -> Option<RegistrationKey> {
+        self.member.read(|state| {
+            let registration = registration::find(state, service, &instance.ip, instance.port)?;
+            Some(service.path().key(ClientProtocol::Nacos, registration.name))
+        })
+    }
+
+    /// Replaces the instances that a connection has registered for a service; an empty list removes them. The
+    /// caller grants one lease per connection, renews it while the connection lives, and revokes it when the
+    /// connection closes.
+    ///
+    /// A single registration of a gRPC client is a list with one instance, because Nacos keeps one registration
+    /// per connection and service.
+    pub(crate) async fn publish(
+        &self,
+        service: &ServiceId,
+        instances: &[Instance],
+        lease: LeaseId,
+    ) -> Result<(), NamingError> {
+        let registration =
+            |instance| registration::registration(service, instance, InstanceLifetime::Connection(lease));
+        let registrations: Result<Vec<Registration>, _> = instances.iter().map(registration).collect();
+        let registrations = registrations?;
+        let mut previous = self.member.read(|state| published(state, service, lease));
+        previous.retain(|key| registrations.iter().all(|registration| registration.key != *key));
+        let register = |registration| propose(&self.member, CommandAction::Register(registration));
+        for result in join_all(registrations.into_iter().map(register)).await {
+            result?;
+        }
+        for result in join_all(previous.into_iter().map(|key| self.remove(key, false))).await {
+            result?;
+        }
+        Ok(())
+    }
+
+    async fn remove(&self, key: RegistrationKey, ends_lease: bool) -> Result<(), NamingError> {
+        match propose(&self.member, CommandAction::Deregister { key, ends_lease }).await {
+            // Another request or the end of the lease was faster.
+            Err(NamingError::Refused(RefusalReason::NoNode)) => Ok(()),
+            result => result.map(drop),
+        }
+    }
+
+    /// The instances of a service, as the JSON object `ServiceInfo`. An unknown service has no instances.
+    pub(crate) fn query(&self, service: &ServiceId, filter: &InstanceFilter, style: NameStyle) -> Bytes {
+        self.encode(service, &self.instances.instances(service.path()), filter, style)
+    }
+
+    fn encode(&self, service: &ServiceId, list: &ServiceInstances, filter: &InstanceFilter, style: NameStyle) -> Bytes {
+        let version = self.member.read(|state| ServiceSettings::version(state, service));
+        list.encoded(&filter.cache_key(service, style, version.0), |list| {
+            service_list::encode(service, list, &self.settings(service), filter, style)
+        })
+    }
+
+    /// Calls `use_list` with all instances of a service, also disabled ones.
+    pub(crate) fn with_instances<R>(
+        &self,
+        service: &ServiceId,
+        use_list: impl FnOnce(Vec<NamedInstance<'_>>, &ServiceSettings) -> R,
+    ) -> R {
+        let (list, settings) = (self.instances.instances(service.path()), self.settings(service));
+        use_list(service_list::instances(service, &list, &settings), &settings)
+    }
+
+    /// The settings of a service that belong to no instance.
+    pub(crate) fn settings(&self, service: &ServiceId) -> ServiceSettings {
+        self.member.read(|state| ServiceSettings::read(state, service)).0
+    }
+
+    /// Changes the settings of a service. `change` can be called several times.
+    pub(crate) async fn change_settings(
+        &self,
+        service: &ServiceId,
+        change: impl FnMut(&mut ServiceSettings) -> Result<(), NamingError>,
+    ) -> Result<(), NamingError> {
+        ServiceSettings::change(&self.member, service, change).await
+    }
+
+    /// Follows a service.
+    pub(crate) fn subscribe(self: &Arc<Self>, service: &ServiceId) -> Result<NamingSubscription, NamingError> {
+        let settings = self.settings.changed.subscribe();
+        let instances = self
+            .instances
+            .subscribe(service.path())
+            .ok_or(NamingError::TooManyServices)?;
+        Ok(NamingSubscription {
+            naming: self.clone(),
+            service: service.clone(),
+            instances,
+            settings,
+        })
+    }
+
+    /// One page of the names of the services in a group, without the group. `page` counts from 1; page 0 is the
+    /// first one, too. A page after the last one is empty.
+    pub(crate) async fn services(&self, namespace: &str, group: &str, page: u64, size: u64) -> ServicePage {
+        let services = self.all_services(namespace, Some(group_or_default(group))).await;
+        ServicePage::select(services.iter().map(|service| service.name.to_string()), page, size)
+    }
+
+    /// The services of a group, or of all groups, in their order.
+    pub(crate) async fn all_services(&self, namespace: &str, group: Option<&str>) -> Vec<ServiceId> {
+        let Ok(namespace) = check_namespace(namespace) else {
+            return Vec::new();
+        };
+        let (names, state) = (self.names.clone(), self.member.clone_state());
+        let (namespace, group) = (namespace.to_owned(), group.map(str::to_owned));
+        // A large tree takes time to read.
+        let listing = tokio::task::spawn_blocking(move || names.list(&state, &namespace, group.as_deref()));
+        listing.await.unwrap_or_else(|error| {
+            tracing::error!(%error, "cannot list the services of a Nacos client");
+            Vec::new()
+        })
+    }
+}
+
+/// The registrations of a connection for a service.
+fn published(state: &State, service: &ServiceId, lease: LeaseId) -> Vec<RegistrationKey> {
+    let registrations = state.registrations(&service.path().namespace, &service.path().directory);
+    let own = registrations.filter(|registration| {
+        registration.lease == Some(lease)
+            && service
+                .provider()
+                .is_none_or(|provider| registration::is_provider_of(provider, registration.name))
+    });
+    own.map(|registration| service.path().key(ClientProtocol::Nacos, registration.name))
+        .collect()
+}
+
+impl NamingSubscription {
+    /// Waits for a change of the service since the last [`NamingSubscription::current`]. Cancel safe.
+    pub(crate) async fn changed(&mut self) {
+        let name = self.service.grouped_name();
+        let own = (&*self.service.namespace, &*name);
+        loop {
+            tokio::select! {
+                () = self.instances.changed() => return,
+                changed = self.settings.recv() => match changed {
+                    Ok(path) if settings::changed_service(&path) != Some(own) => {}
+                    // It may have missed the change.
+                    _ => return,
+                },
+            }
+        }
+    }
+
+    /// As [`NamingService::query`].
+    pub(crate) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> Bytes {
+        let instances = self.instances.instances();
+        self.naming.encode(&self.service, &instances, filter, style)
+    }
+}

@@ -1,0 +1,178 @@
+//! Responses and pushes, as a server writes them.
+
+use std::collections::HashMap;
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+use super::config::NacosConfigKey;
+use super::payload::Payload;
+
+/// The status fields of a response.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ResponseBody<'a, B> {
+    result_code: i64,
+    error_code: i64,
+    success: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<&'a str>,
+    #[serde(flatten)]
+    fields: B,
+}
+
+/// A request of the server with its id.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct PushBody<'a, B> {
+    headers: HashMap<(), ()>,
+    request_id: &'a str,
+    module: &'static str,
+    #[serde(flatten)]
+    fields: B,
+}
+
+/// The fields of a `ConfigQueryResponse`.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct QueriedConfig<'a> {
+    /// The text.
+    pub content: &'a str,
+    /// Its type, for example `yaml`.
+    pub content_type: &'a str,
+    /// Its checksum.
+    pub md5: &'a str,
+    /// Milliseconds since 1970.
+    pub last_modified: i64,
+    /// Set if the client has encrypted the text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub encrypted_data_key: Option<&'a str>,
+    /// Whether this is the release for certain addresses.
+    #[serde(rename = "beta")]
+    pub is_beta: bool,
+    /// The tag whose release this is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tag: Option<&'a str>,
+}
+
+/// The fields of a response or push with the instances of a service.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct EncodedService<'a> {
+    service_info: &'a RawValue,
+}
+
+impl<'a> EncodedService<'a> {
+    /// Wraps the JSON object of a service.
+    ///
+    /// # Errors
+    /// The bytes are not JSON.
+    pub fn new(json: &'a [u8]) -> Result<EncodedService<'a>, serde_json::Error> {
+        let service_info = serde_json::from_slice(json)?;
+        Ok(EncodedService { service_info })
+    }
+}
+
+/// The fields of a `ConfigChangeBatchListenResponse`.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ChangedConfigs<'a> {
+    /// The keys whose text differs from the client's.
+    pub changed_configs: &'a [NacosConfigKey],
+}
+
+/// Encodes a successful response. `kind` is the class of the response.
+pub fn encode_success(kind: &str, fields: impl Serialize) -> Payload {
+    encode(
+        kind,
+        &ResponseBody {
+            result_code: 200,
+            error_code: 0,
+            success: true,
+            message: None,
+            fields,
+        },
+    )
+}
+
+/// Encodes a failure. Clients recognise it by its codes, whatever `kind` is.
+pub fn encode_failure(kind: &str, result_code: i64, error_code: i64, message: &str) -> Payload {
+    encode(
+        kind,
+        &ResponseBody {
+            result_code,
+            error_code,
+            success: false,
+            message: Some(message),
+            fields: NoFields {},
+        },
+    )
+}
+
+/// Encodes a request of the server. The client's response repeats `request_id`.
+pub fn encode_push(kind: &str, module: &'static str, request_id: &str, fields: impl Serialize) -> Payload {
+    encode(
+        kind,
+        &PushBody {
+            headers: HashMap::new(),
+            request_id,
+            module,
+            fields,
+        },
+    )
+}
+
+/// For messages without fields of their own.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct NoFields {}
+
+fn encode(kind: &str, body: &impl Serialize) -> Payload {
+    // Keys are texts and writing to memory cannot fail.
+    Payload::new(kind, serde_json::to_vec(body).unwrap_or_default(), HashMap::new())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::config::{ConfigChangeBatchListenResponse, ConfigQueryResponse};
+    use super::super::naming::SubscribeServiceResponse;
+    use super::super::{PushRequest, ResponseError, ServerPush, decode_response};
+    use super::*;
+
+    #[test]
+    fn our_client_reads_responses_as_they_were_written() {
+        let config = QueriedConfig {
+            content: "text",
+            content_type: "text",
+            md5: "0",
+            last_modified: 1,
+            encrypted_data_key: None,
+            is_beta: false,
+            tag: None,
+        };
+        let response: ConfigQueryResponse = decode_response(&encode_success("ConfigQueryResponse", config)).unwrap();
+        assert_eq!((&*response.content, &*response.md5), ("text", "0"));
+
+        let failure = encode_failure("ConfigQueryResponse", 500, 300, "config data not exist");
+        let failure = decode_response::<ConfigQueryResponse>(&failure);
+        assert!(matches!(failure, Err(ResponseError::Refused { code: 300, .. })));
+
+        let keys = [NacosConfigKey {
+            data_id: "d".into(),
+            group: "g".into(),
+            tenant: "public".into(),
+        }];
+        let changed = ChangedConfigs { changed_configs: &keys };
+        let changed = encode_success("ConfigChangeBatchListenResponse", changed);
+        let changed: ConfigChangeBatchListenResponse = decode_response(&changed).unwrap();
+        assert_eq!(changed.changed_configs, keys);
+
+        let service = EncodedService::new(br#"{"name":"shop","hosts":[]}"#).unwrap();
+        let response = encode_success("SubscribeServiceResponse", service.clone());
+        let response: SubscribeServiceResponse = decode_response(&response).unwrap();
+        assert_eq!(response.service_info.unwrap().name, "shop");
+        let push = encode_push("NotifySubscriberRequest", "naming", "7", service);
+        let push = PushRequest::read(&push).unwrap().unwrap();
+        assert_eq!(push.request_id, "7");
+        assert!(matches!(push.push, ServerPush::Service(info) if info.hosts.is_some()));
+    }
+}
