@@ -36,6 +36,9 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<ExitCode> {
     command
         .args(["run", "--profile", "dist", "--quiet", "-p", &package, "--"])
         .args(arguments);
+    if name == "clients" {
+        command.env("RNACOS_BIN", install::optimised_rnacos(&mut io::stdout())?);
+    }
     let status = command.status().context("cannot start cargo")?;
     Ok(if status.success() {
         ExitCode::SUCCESS

@@ -1,7 +1,7 @@
 //! Installs missing programs by package name.
 
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -115,23 +115,36 @@ pub(crate) fn packages(log: &mut dyn Write) -> Result<()> {
 /// Builds r-nacos in `target/interop/rnacos/bin`, unless this version is installed. The build is not
 /// optimised, and it has a target directory of its own so that other builds do not wait.
 pub(crate) fn rnacos(log: &mut dyn Write) -> Result<()> {
-    let root = paths::built("interop/rnacos");
-    let program = root.join("bin/rnacos");
-    if [Path::new("rnacos"), &program].into_iter().any(is_rnacos) {
+    if is_rnacos(Path::new("rnacos")) {
         return Ok(());
     }
-    let concurrency = root.join("build");
+    let unoptimised = [
+        ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0"),
+        ("CARGO_PROFILE_RELEASE_LTO", "off"),
+        ("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "256"),
+    ];
+    build_rnacos(log, "interop/rnacos", &unoptimised).map(drop)
+}
+
+/// Builds r-nacos with its own release profile, for comparisons of the servers. Returns the program.
+pub(crate) fn optimised_rnacos(log: &mut dyn Write) -> Result<PathBuf> {
+    build_rnacos(log, "interop/rnacos-optimised", &[])
+}
+
+fn build_rnacos(log: &mut dyn Write, folder: &str, profile: &[(&str, &str)]) -> Result<PathBuf> {
+    let root = paths::built(folder);
+    let program = root.join("bin/rnacos");
+    if is_rnacos(&program) {
+        return Ok(program);
+    }
+    let scratch = root.join("build");
     let mut build = Command::new("cargo");
     build
         .args(["install", "--locked", "rnacos", "--version", RNACOS_VERSION, "--root"])
         .arg(&root)
-        .env("CARGO_TARGET_DIR", &concurrency)
-        .envs([
-            ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0"),
-            ("CARGO_PROFILE_RELEASE_LTO", "off"),
-            ("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "256"),
-            ("CARGO_PROFILE_RELEASE_DEBUG", "0"),
-        ]);
+        .env("CARGO_TARGET_DIR", &scratch)
+        .env("CARGO_PROFILE_RELEASE_DEBUG", "0")
+        .envs(profile.iter().copied());
     perform(log, build)?;
     ensure!(
         is_rnacos(&program),
@@ -139,7 +152,8 @@ pub(crate) fn rnacos(log: &mut dyn Write) -> Result<()> {
         program.display()
     );
     // The build directory takes a gigabyte and is not needed any more.
-    std::fs::remove_dir_all(&concurrency).with_context(|| format!("cannot remove {}", concurrency.display()))
+    std::fs::remove_dir_all(&scratch).with_context(|| format!("cannot remove {}", scratch.display()))?;
+    Ok(program)
 }
 
 fn is_rnacos(program: &Path) -> bool {

@@ -24,16 +24,13 @@ async fn main() -> Result<()> {
     };
     let dir = tempfile::tempdir()?;
     let config = NodeConfig {
-        dir: dir.path().to_owned(),
         tick: Duration::from_secs(2),
         event_window: Duration::from_millis(50),
         max_outstanding_bytes: 64 << 20,
-        disk_reserve: 0,
         // The benchmark triggers snapshots itself.
         snapshot_log_bytes: u64::MAX,
         snapshot_log_entries: u64::MAX,
-        write_timeout: Duration::from_secs(10),
-        reap_interval: Duration::from_secs(60),
+        ..NodeConfig::new(dir.path())
     };
     let node = NodeHandle::start(config.clone(), Default::default()).await?;
     let started = Instant::now();

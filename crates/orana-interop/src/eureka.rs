@@ -1,13 +1,7 @@
 //! A server for Eureka clients: that of Spring Cloud with short intervals, or Orana. And direct HTTP requests to it,
 //! as an operator or another application would send them.
 
-use std::{
-    fs,
-    io::{Read, Write},
-    net::{Ipv4Addr, TcpStream},
-    path::PathBuf,
-    time::Duration,
-};
+use std::{fs, path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 
@@ -143,18 +137,7 @@ fn request(port: u16, method: &str, path: &str, body: &str) -> Result<String> {
 }
 
 fn send(port: u16, method: &str, path: &str, headers: &str, body: &str) -> Result<(u16, String)> {
-    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-    write!(
-        stream,
-        "{method} /eureka/{path} HTTP/1.0\r\nHost: localhost\r\n{headers}Content-Length: {}\r\n\r\n{body}",
-        body.len()
-    )?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    let (head, body) = answer.split_once("\r\n\r\n").context("a response without a header")?;
-    let status = head.split(' ').nth(1).context("a response without a status")?;
-    Ok((status.parse()?, body.to_owned()))
+    crate::http::request(port, method, &format!("/eureka/{path}"), headers, body)
 }
 
 impl RestartableServer for EurekaServer {

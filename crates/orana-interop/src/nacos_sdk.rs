@@ -37,6 +37,12 @@ pub const JAVA_2: JavaProgram = java("nacos2");
 /// `nacos-client` 3.0.3.
 pub const JAVA_3: JavaProgram = java("nacos3");
 
+/// The client for JavaScript, which uses HTTP.
+pub const NODE: crate::NodeProgram = crate::NodeProgram {
+    project: "nacos",
+    script: "naming.js",
+};
+
 const fn java(project: &'static str) -> JavaProgram {
     JavaProgram {
         project,

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Clients derive the gRPC port from the HTTP port.
-const GRPC_PORT_OFFSET: u16 = 1_000;
+pub(crate) const GRPC_PORT_OFFSET: u16 = 1_000;
 
 /// Limit for its start on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -260,7 +260,7 @@ impl NacosServer {
             .env("RNACOS_SDK_HOST", "127.0.0.1")
             .env("RNACOS_RAFT_NODE_ADDR", format!("127.0.0.1:{}", self.grpc_port()))
             .env("RNACOS_DATA_DIR", self.data())
-            .env("RNACOS_HTTP_WORKERS", "1");
+            .env("RNACOS_HTTP_WORKERS", "2");
         if let Some((user, password)) = &self.user {
             command
                 .env("RNACOS_ENABLE_OPEN_API_AUTH", "true")

@@ -76,6 +76,17 @@ impl MemberPort {
 impl TestCluster {
     /// Starts `count` members of `product`, which form a cluster.
     pub fn start(scenario: &TestScenario, product: ServerProduct, count: usize, tick: Duration) -> Result<TestCluster> {
+        TestCluster::start_with(scenario, product, count, tick, |_, setup| setup)
+    }
+
+    /// Like [`TestCluster::start`]. `adjust` changes the setup of the member with a number.
+    pub fn start_with(
+        scenario: &TestScenario,
+        product: ServerProduct,
+        count: usize,
+        tick: Duration,
+        adjust: impl Fn(usize, ServerSetup) -> ServerSetup,
+    ) -> Result<TestCluster> {
         let peers: Vec<u16> = (0..count).map(|_| scenario.reserve_port()).collect::<Result<_>>()?;
         let setups = match product {
             ServerProduct::Orana => orana_setups(&peers, tick),
@@ -84,6 +95,8 @@ impl TestCluster {
         let servers = thread::scope(|scope| {
             let starting = setups
                 .into_iter()
+                .enumerate()
+                .map(|(number, setup)| adjust(number, setup))
                 .map(|setup| scope.spawn(|| scenario.start_server(setup)));
             let starting: Vec<_> = starting.collect();
             starting.into_iter().map(join_thread).collect::<Result<Vec<_>>>()

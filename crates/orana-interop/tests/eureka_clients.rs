@@ -148,7 +148,7 @@ fn start_applications(scenario: &TestScenario, server: &EurekaServer) -> Result<
         start_spring(scenario, server, "spring2021", "eurekaclient2021")?,
         start_python(scenario, server)?,
         EurekaApplication::start(scenario, "node", &node, |port| {
-            vec![server.port().to_string(), port.to_string()]
+            vec![server.service_url(), port.to_string()]
         })?,
     ];
     for application in &mut applications {

@@ -8,7 +8,7 @@
 //!  the whole process was paused ─▶ every deadline is extended by the pause
 //! ```
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use orana_state::{LeaseId, LeaseSilence, State};
 use parking_lot::Mutex;
 
+use crate::mass_expiry::OverdueLease;
 use crate::wakeup::PendingWakeups;
 
 /// The current user of a lease, for example a connection that is attached to a session.
@@ -38,6 +39,10 @@ pub struct LeaseDeadline {
     silence_ms: AtomicU32,
     /// Whether the state says that it is.
     is_silent: AtomicBool,
+    /// Whether the state says that the expiry is held back. `renewed_ms` is the start of that time then.
+    is_suspect: AtomicBool,
+    /// Whether the client has renewed the lease since it was granted, or since it became a suspect.
+    was_renewed: AtomicBool,
     revoking: AtomicBool,
     /// The secret, until the command that creates the lease is applied.
     unwritten_secret: Mutex<Option<[u8; 16]>>,
@@ -54,6 +59,8 @@ impl LeaseDeadline {
             period_ms: AtomicU32::new(period_ms),
             silence_ms: AtomicU32::new(0),
             is_silent: AtomicBool::new(false),
+            is_suspect: AtomicBool::new(false),
+            was_renewed: AtomicBool::new(false),
             revoking: AtomicBool::new(false),
             unwritten_secret: Mutex::new(None),
             is_claimed: AtomicBool::new(false),
@@ -63,6 +70,12 @@ impl LeaseDeadline {
 
     /// Renews the lease.
     pub fn touch(&self, now: Instant) {
+        self.postpone(now);
+        self.was_renewed.store(true, Ordering::Relaxed);
+    }
+
+    /// Starts the period again, without a sign of life from the client.
+    fn postpone(&self, now: Instant) {
         self.renewed_ms.fetch_max(millis(self.epoch, now), Ordering::Relaxed);
     }
 
@@ -78,8 +91,30 @@ impl LeaseDeadline {
         Duration::from_millis(u64::try_from(remaining).unwrap_or(0))
     }
 
-    /// Follows the state.
-    pub(crate) fn set_silence(&self, silence: Option<LeaseSilence>) {
+    /// Adopts the period and the health that the lease has in the state.
+    pub(crate) fn follow(&self, state: &State, id: LeaseId, now: Instant) {
+        if let Some(lease) = state.lease(id) {
+            self.period_ms.store(lease.period_ms, Ordering::Relaxed);
+        }
+        self.set_silence(state.silence(id));
+        let is_suspect = state.is_suspect(id);
+        if is_suspect && !self.is_suspect() {
+            self.was_renewed.store(false, Ordering::Relaxed);
+            self.postpone(now);
+            self.revoking.store(false, Ordering::Release);
+        }
+        self.is_suspect.store(is_suspect, Ordering::Release);
+    }
+
+    fn is_suspect(&self) -> bool {
+        self.is_suspect.load(Ordering::Acquire)
+    }
+
+    fn was_renewed(&self) -> bool {
+        self.was_renewed.load(Ordering::Relaxed)
+    }
+
+    fn set_silence(&self, silence: Option<LeaseSilence>) {
         let after_ms = silence.map_or(0, |silence| silence.after_ms);
         self.silence_ms.store(after_ms, Ordering::Relaxed);
         let is_silent = silence.is_some_and(|silence| silence.is_silent);
@@ -88,6 +123,9 @@ impl LeaseDeadline {
 
     /// The new value, if the state does not know yet whether the lease is silent.
     fn changed_silence(&self, now_ms: i64) -> Option<bool> {
+        if self.is_suspect() {
+            return self.was_renewed().then_some(false);
+        }
         let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
         let is_silent = silence_ms > 0 && self.renewed_ms.load(Ordering::Relaxed) + silence_ms <= now_ms;
         (is_silent != self.is_silent.load(Ordering::Relaxed)).then_some(is_silent)
@@ -95,13 +133,17 @@ impl LeaseDeadline {
 
     /// Gives the lease its full period. A silent one stays silent until its client renews it.
     fn restart(&self, now: Instant) {
+        // The lease has outlived its period, so its client has renewed it at another member.
+        if !self.is_suspect() && self.is_expired(millis(self.epoch, now) - MAX_EXPIRY_DELAY_MS) {
+            self.was_renewed.store(true, Ordering::Relaxed);
+        }
         match self.is_silent.load(Ordering::Relaxed) {
             true => {
                 let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
                 let renewed_ms = millis(self.epoch, now) - silence_ms;
                 self.renewed_ms.fetch_max(renewed_ms, Ordering::Relaxed);
             }
-            false => self.touch(now),
+            false => self.postpone(now),
         }
     }
 
@@ -153,12 +195,19 @@ const MAX_UNWRITTEN_LEASES: usize = 100_000;
 /// and the shortest usual sessions (5 s) last longer.
 const MIN_ISOLATION: Duration = Duration::from_millis(2500);
 
+/// Time after its period in which an unrenewed lease has ended, even if the leader has changed.
+const MAX_EXPIRY_DELAY_MS: i64 = 3000;
+
+/// A connection that was lost, and the time of the loss.
+type LostConnection = (Weak<dyn LeaseHolder>, Instant);
+
 /// All lease deadlines of a node.
 pub(crate) struct LeaseDeadlines {
     epoch: Instant,
     deadlines: Mutex<HashMap<LeaseId, Arc<LeaseDeadline>, ahash::RandomState>>,
     /// Number of leases with an unwritten secret.
     unwritten: AtomicUsize,
+    lost_connections: Mutex<BTreeMap<LeaseId, LostConnection>>,
 }
 
 impl LeaseDeadlines {
@@ -167,6 +216,7 @@ impl LeaseDeadlines {
             epoch,
             deadlines: Mutex::default(),
             unwritten: AtomicUsize::new(0),
+            lost_connections: Mutex::default(),
         }
     }
 
@@ -174,7 +224,7 @@ impl LeaseDeadlines {
     pub(crate) fn reset(&self, state: &State, now: Instant) {
         let fresh = state.leases().map(|(id, lease)| {
             let deadline = LeaseDeadline::new(self.epoch, lease.period_ms, now);
-            deadline.set_silence(state.silence(id));
+            deadline.follow(state, id, now);
             (id, Arc::new(deadline))
         });
         *self.deadlines.lock() = fresh.collect();
@@ -191,9 +241,8 @@ impl LeaseDeadlines {
         for (id, lease) in state.leases() {
             let new = || Arc::new(LeaseDeadline::new(self.epoch, lease.period_ms, now));
             let deadline = deadlines.entry(id).or_insert_with(new);
-            deadline.touch(now);
-            deadline.set_period(Duration::from_millis(u64::from(lease.period_ms)));
-            deadline.set_silence(state.silence(id));
+            deadline.postpone(now);
+            deadline.follow(state, id, now);
             self.mark_written(deadline);
         }
         drop(deadlines);
@@ -268,7 +317,7 @@ impl LeaseDeadlines {
         let deadlines = self.deadlines.lock();
         let renewed = deadlines
             .iter()
-            .filter(|(_, deadline)| deadline.renewed_ms.load(Ordering::Relaxed) >= since);
+            .filter(|(_, deadline)| deadline.was_renewed() && deadline.renewed_ms.load(Ordering::Relaxed) >= since);
         renewed.map(|(id, _)| *id).collect()
     }
 
@@ -286,11 +335,12 @@ impl LeaseDeadlines {
     }
 
     /// The lease has become part of the state.
-    pub(crate) fn insert(&self, id: LeaseId, period_ms: u32, now: Instant) {
+    pub(crate) fn insert(&self, id: LeaseId, period_ms: u32, now: Instant) -> Arc<LeaseDeadline> {
         let new = || Arc::new(LeaseDeadline::new(self.epoch, period_ms, now));
         let deadline = self.deadlines.lock().entry(id).or_insert_with(new).clone();
-        deadline.touch(now);
+        deadline.postpone(now);
         self.mark_written(&deadline);
+        deadline
     }
 
     /// Prepares a lease whose command is on its way. Returns false if there are too many of them.
@@ -327,15 +377,58 @@ impl LeaseDeadlines {
     pub(crate) fn start_expired_revocations(&self, now: Instant) -> Vec<LeaseId> {
         let now_ms = millis(self.epoch, now);
         let deadlines = self.deadlines.lock();
-        let expired = deadlines
-            .iter()
-            .filter(|(_, deadline)| deadline.is_expired(now_ms) && deadline.unwritten_secret().is_none());
+        let expired = deadlines.iter().filter(|(_, deadline)| {
+            deadline.is_expired(now_ms) && !deadline.is_suspect() && deadline.unwritten_secret().is_none()
+        });
         let mut expired: Vec<_> = expired
             .filter(|(_, deadline)| !deadline.revoking.swap(true, Ordering::AcqRel))
             .map(|(id, _)| *id)
             .collect();
         expired.sort_unstable();
         expired
+    }
+
+    /// Marks a suspect as being revoked, if it was not renewed for `hold`.
+    pub(crate) fn start_suspect_revocation(&self, id: LeaseId, hold: Duration, now: Instant) -> bool {
+        self.get(id).is_some_and(|deadline| {
+            let held_ms = millis(self.epoch, now) - deadline.renewed_ms.load(Ordering::Relaxed);
+            let is_due = u128::try_from(held_ms).is_ok_and(|held_ms| held_ms >= hold.as_millis());
+            is_due && !deadline.was_renewed() && !deadline.revoking.swap(true, Ordering::AcqRel)
+        })
+    }
+
+    /// The leases whose clients have missed a renewal, oldest renewal first, and `now` by the same clock.
+    pub(crate) fn overdue(&self, now: Instant) -> (Vec<OverdueLease>, i64) {
+        let now_ms = millis(self.epoch, now);
+        let deadlines = self.deadlines.lock();
+        let renewed = deadlines.iter().filter(|(_, deadline)| deadline.was_renewed());
+        let leases = renewed.map(|(id, deadline)| OverdueLease {
+            id: *id,
+            renewed_ms: deadline.renewed_ms.load(Ordering::Relaxed),
+            period_ms: deadline.period_ms.load(Ordering::Relaxed),
+        });
+        // Clients renew two or three times per period.
+        let mut overdue: Vec<_> = leases
+            .filter(|lease| now_ms - lease.renewed_ms >= i64::from(lease.period_ms) * 3 / 5)
+            .collect();
+        drop(deadlines);
+        overdue.sort_unstable_by_key(|lease| (lease.renewed_ms, lease.id));
+        (overdue, now_ms)
+    }
+
+    /// The client of this holder has disconnected without ending its lease.
+    pub(crate) fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
+        if self.holder(id).is_some_and(|current| current.ptr_eq(&holder)) {
+            self.lost_connections.lock().insert(id, (holder, now));
+        }
+    }
+
+    /// Returns the leases whose client has not returned within `grace`, each one once.
+    pub(crate) fn take_abandoned(&self, grace: Duration, now: Instant) -> Vec<LeaseId> {
+        let is_due = |_: &LeaseId, (_, lost_at): &mut LostConnection| now.saturating_duration_since(*lost_at) >= grace;
+        let mut due: Vec<_> = self.lost_connections.lock().extract_if(.., is_due).collect();
+        due.retain(|(id, (lost, _))| self.holder(*id).is_some_and(|holder| holder.ptr_eq(lost)));
+        due.into_iter().map(|(id, _)| id).collect()
     }
 
     /// The leases that have become silent or are no longer so, with the new value.

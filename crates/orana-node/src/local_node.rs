@@ -21,6 +21,7 @@ use crate::error::{NodeError, StartError};
 use crate::fan_out::FanOutPool;
 use crate::leases::LeaseDeadlines;
 use crate::maintenance::{self, sweep_interval};
+use crate::mass_expiry::MassExpiryConfig;
 use crate::membership::MemberAddresses;
 use crate::node_handle::NodeHandle;
 use crate::peer::{
@@ -56,6 +57,10 @@ pub struct NodeConfig {
     pub write_timeout: Duration,
     /// Interval between two searches for containers and expired TTL nodes.
     pub reap_interval: Duration,
+    /// When the expiry of leases is held back.
+    pub mass_expiry: MassExpiryConfig,
+    /// Time after which a lease ends if its connection was lost. Zero means that it lasts its whole period.
+    pub lost_connection_grace: Duration,
 }
 
 impl NodeConfig {
@@ -72,6 +77,8 @@ impl NodeConfig {
             snapshot_log_entries: 1 << 30,
             write_timeout: Duration::from_secs(10),
             reap_interval: Duration::from_secs(60),
+            mass_expiry: MassExpiryConfig::default(),
+            lost_connection_grace: Duration::ZERO,
         }
     }
 }

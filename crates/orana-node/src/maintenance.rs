@@ -9,6 +9,7 @@ use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason
 use crate::clock::unix_ms;
 use crate::error::NodeError;
 use crate::local_node::{LocalNode, NodeConfig};
+use crate::mass_expiry::MassExpiryDetector;
 use crate::raft::Leadership;
 use crate::replica::{Completion, IgnoreOutcome};
 use crate::restore;
@@ -29,6 +30,7 @@ pub(crate) async fn run(node: Weak<LocalNode>, config: NodeConfig) {
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let (mut last, mut reaped) = (Instant::now(), Instant::now());
     let mut no_space = false;
+    let mut detector = MassExpiryDetector::new(config.mass_expiry.clone());
     let mut last_leader = Leadership::Unknown;
     loop {
         timer.tick().await;
@@ -47,13 +49,15 @@ pub(crate) async fn run(node: Weak<LocalNode>, config: NodeConfig) {
         last_leader = leader;
         if let Leadership::Own { term } = leader {
             if node.raft.has_majority() {
-                revoke_expired_leases(&node, term, now);
+                revoke_expired_leases(&node, &mut detector, term, now);
+                revoke_suspects(&node, config.mass_expiry.hold, term, now);
                 report_silent_leases(&node, term, now);
             } else {
                 // Other members cannot report renewals now.
                 node.replica.lease_deadlines.extend_all(interval, now);
             }
         }
+        revoke_abandoned_leases(&node, config.lost_connection_grace, now);
         // Alone, a member waits for its own disk only, and the clients have nowhere else to go.
         if (node.raft.has_other_members() || node.disk.has_failed())
             && let Some(start) = now.checked_sub(config.write_timeout)
@@ -100,20 +104,61 @@ fn measure_disk(node: &LocalNode, store: &NodeStore) {
     }
 }
 
-fn revoke_expired_leases(node: &Arc<LocalNode>, term: u64, now: Instant) {
-    for lease in node.replica.lease_deadlines.start_expired_revocations(now) {
+fn revoke_expired_leases(node: &Arc<LocalNode>, detector: &mut MassExpiryDetector, term: u64, now: Instant) {
+    let expired = node.replica.lease_deadlines.start_expired_revocations(now);
+    if expired.is_empty() {
+        return;
+    }
+    let (overdue, now_ms) = node.replica.lease_deadlines.overdue(now);
+    let held = detector.select(|| node.replica.state.read().clone(), &expired, &overdue, now_ms);
+    for lease in expired {
         tracing::debug!(%lease, "lease expired");
-        let retry = Arc::new(RevocationRetry {
-            node: Arc::downgrade(node),
-            lease,
-        });
-        let action = CommandAction::Expire { lease, term };
+        let action = match held.contains(&lease) {
+            true => CommandAction::HoldBack { lease, term },
+            false => CommandAction::Expire { lease, term },
+        };
         #[cfg(test)]
         let action = match crate::simulation::has_bug(crate::simulation::Bug::DeposedRevocation) {
             true => CommandAction::Revoke(lease),
             false => action,
         };
-        submit(node, action, retry);
+        submit(node, action, RevocationRetry::new(node, lease));
+    }
+}
+
+/// Ends the suspects whose time is over, and those whose clients have registered everything with new leases.
+fn revoke_suspects(node: &Arc<LocalNode>, hold: Duration, term: u64, now: Instant) {
+    let state = node.replica.state.read();
+    let is_empty = |id| state.lease(id).is_none_or(|lease| lease.owned == 0);
+    let suspects: Vec<_> = state.suspects().map(|lease| (lease, is_empty(lease))).collect();
+    drop(state);
+    for (lease, is_empty) in suspects {
+        let hold = if is_empty { Duration::ZERO } else { hold };
+        if node.replica.lease_deadlines.start_suspect_revocation(lease, hold, now) {
+            submit(
+                node,
+                CommandAction::Expire { lease, term },
+                RevocationRetry::new(node, lease),
+            );
+        }
+    }
+}
+
+/// Ends the leases of clients that have lost their connection to this member, and have not returned.
+fn revoke_abandoned_leases(node: &LocalNode, grace: Duration, now: Instant) {
+    let abandoned = node.replica.lease_deadlines.take_abandoned(grace, now);
+    // Without a majority, other members cannot record that a client has moved to them.
+    if abandoned.is_empty() || grace.is_zero() || !node.cluster.has_majority() {
+        return;
+    }
+    for lease in abandoned {
+        tracing::debug!(%lease, "the client has not returned within `lost-connection-grace`");
+        // With this issuer, the state refuses the command if the client has moved to another member.
+        let command = Command {
+            issuer: Some(lease),
+            ..Command::of_server(CommandAction::Revoke(lease))
+        };
+        node.proposer.submit(command, 256, Arc::new(IgnoreOutcome), 0);
     }
 }
 
@@ -142,11 +187,7 @@ fn submit(node: &LocalNode, action: CommandAction, completion: Arc<dyn Completio
         CommandAction::Reap(path) => path.len(),
         _ => 0,
     };
-    let command = Command {
-        issuer: None,
-        identities: Arc::from([]),
-        action,
-    };
+    let command = Command::of_server(action);
     node.proposer.submit(command, 256 + path_bytes, completion, 0);
 }
 
@@ -211,6 +252,13 @@ fn space_for_snapshot(node: &LocalNode, config: &NodeConfig, bytes: u64) -> u64 
 struct RevocationRetry {
     node: Weak<LocalNode>,
     lease: LeaseId,
+}
+
+impl RevocationRetry {
+    fn new(node: &Arc<LocalNode>, lease: LeaseId) -> Arc<RevocationRetry> {
+        let node = Arc::downgrade(node);
+        Arc::new(RevocationRetry { node, lease })
+    }
 }
 
 impl Completion for RevocationRetry {

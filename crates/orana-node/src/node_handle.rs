@@ -1,6 +1,6 @@
 //! The public interface of a node: submit commands, read the state, watch paths, renew leases.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandOutcome, LeaseId, State, StateStats};
@@ -10,7 +10,7 @@ use crate::backup::Backup;
 use crate::cluster::{ClusterConfig, ClusterReport};
 use crate::error::{NodeError, StartError};
 use crate::lease_claim;
-use crate::leases::LeaseDeadline;
+use crate::leases::{LeaseDeadline, LeaseHolder};
 use crate::local_node::{LocalNode, NodeConfig, NodeStatus};
 use crate::membership::{ChangeRequest, MemberAddresses, MemberReport};
 use crate::peer::PeerService;
@@ -147,6 +147,15 @@ impl NodeHandle {
         if attachments > 0 || self.node.raft.has_other_members() {
             lease_claim::submit(&self.node, id, attachments);
         }
+    }
+
+    /// The client of `holder` has disconnected without ending its lease. The lease ends early if the client does
+    /// not return within [`NodeConfig::lost_connection_grace`].
+    pub fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
+        self.node
+            .replica
+            .lease_deadlines
+            .report_lost_connection(id, holder, now);
     }
 
     /// Renews a lease in memory; nothing is written to the log. Returns false if the lease does not

@@ -222,7 +222,7 @@ impl Replica {
             (
                 CommandAction::Grant { period_ms, .. } | CommandAction::GrantDrawn { period_ms, .. },
                 Ok(CommandEffect::Granted(id)),
-            ) => self.lease_deadlines.insert(*id, *period_ms, now),
+            ) => _ = self.lease_deadlines.insert(*id, *period_ms, now),
             // Registering again renews the lease, and can change its period.
             (
                 CommandAction::Register(Registration {
@@ -230,17 +230,24 @@ impl Replica {
                         RegistrationOwner::OwnLease { period_ms, .. } | RegistrationOwner::BeatLease { period_ms, .. },
                     ..
                 }),
-                Ok(CommandEffect::Registered { lease: Some(id), .. }),
+                Ok(CommandEffect::Registered {
+                    lease: Some(id),
+                    is_new,
+                }),
             ) => {
-                self.lease_deadlines.insert(*id, *period_ms, now);
-                if let Some(deadline) = self.lease_deadlines.get(*id) {
-                    deadline.set_period(Duration::from_millis(u64::from(*period_ms)));
-                    deadline.set_silence(state.silence(*id));
+                let deadline = self.lease_deadlines.insert(*id, *period_ms, now);
+                deadline.follow(state, *id, now);
+                if !is_new {
+                    deadline.touch(now);
                 }
+            }
+            (_, Ok(CommandEffect::HeldBack(id))) => {
+                let period_ms = state.lease(*id).map_or(0, |lease| lease.period_ms);
+                self.lease_deadlines.insert(*id, period_ms, now).follow(state, *id, now);
             }
             (CommandAction::ReportSilence { lease, .. }, Ok(_)) => {
                 if let Some(deadline) = self.lease_deadlines.get(*lease) {
-                    deadline.set_silence(state.silence(*lease));
+                    deadline.follow(state, *lease, now);
                 }
             }
             _ => {}
@@ -297,6 +304,9 @@ impl EntryApplier<'_> {
                 // After the completion, so that the client receives its response before the connection is
                 // closed.
                 CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } if is_revoked => {
+                    replica.lease_deadlines.remove(*lease, &mut wakeups);
+                }
+                CommandAction::HoldBack { lease, .. } if state.lease(*lease).is_none() => {
                     replica.lease_deadlines.remove(*lease, &mut wakeups);
                 }
                 CommandAction::Attach { lease, period_ms, .. } if is_attached => {

@@ -2,8 +2,11 @@
 
 mod backup;
 mod cluster;
+mod documents;
 mod events;
 mod http_listener;
+mod http_members;
+mod http_server;
 mod imports;
 mod instance_list;
 mod instances;
@@ -18,13 +21,11 @@ mod shared_lease;
 mod status;
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{FromRequestParts, Query};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
-use axum::middleware;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use orana_node::StartProgress;
@@ -34,14 +35,19 @@ use tokio::sync::watch;
 use crate::app::RunningServer;
 
 pub(crate) use http_listener::{HttpConnection, HttpListener};
+pub(crate) use http_members::announce_address;
+pub(crate) use http_server::serve;
+pub(crate) use problem::shorten;
 pub(crate) use request_body::read_limited_body;
 pub(crate) use request_guard::RequestGuard;
 
 /// State shared by all handlers.
-#[derive(Clone)]
-pub(crate) struct AdminState {
+pub(crate) type AdminState = Arc<ServerLifecycle>;
+
+/// The server from its start to its end.
+pub(crate) struct ServerLifecycle {
     /// Empty until the data are loaded.
-    pub(crate) running: Arc<OnceLock<RunningServer>>,
+    pub(crate) running: OnceLock<RunningServer>,
     pub(crate) starting: watch::Receiver<StartProgress>,
     pub(crate) stopping: watch::Receiver<bool>,
 }
@@ -61,37 +67,7 @@ pub(crate) fn routes(guard: &RequestGuard) -> Router<AdminState> {
         .merge(imports::routes())
 }
 
-/// Serves requests until the server stops, then waits up to `timeout` for the connections to close.
-pub(crate) async fn serve(
-    listener: HttpListener,
-    routes: Router<AdminState>,
-    admin: AdminState,
-    guard: RequestGuard,
-    timeout: Duration,
-) {
-    let stopping = admin.stopping.clone();
-    let stopped = |mut stopping: watch::Receiver<bool>| async move {
-        let _ = stopping.wait_for(|stop| *stop).await;
-    };
-    let router = routes
-        .layer(middleware::from_fn_with_state(guard, RequestGuard::filter))
-        .with_state(admin)
-        .into_make_service_with_connect_info::<HttpConnection>();
-    let serving = axum::serve(listener, router).with_graceful_shutdown(stopped(stopping.clone()));
-    // A client may send a part of a request and then nothing.
-    let expired = async {
-        stopped(stopping).await;
-        tokio::time::sleep(timeout).await;
-    };
-    tokio::select! {
-        served = serving.into_future() => if let Err(error) = served {
-            tracing::error!(%error, "an HTTP port stopped");
-        },
-        () = expired => tracing::warn!("some HTTP connections did not close in time; they are aborted"),
-    }
-}
-
-impl AdminState {
+impl ServerLifecycle {
     /// The server while it runs, otherwise the reason why it does not.
     pub(crate) fn running_server(&self) -> Result<RunningServer, String> {
         if *self.stopping.borrow() {
@@ -174,6 +150,8 @@ async fn services(server: RunningServer, Query(page): Query<PageQuery>) -> Respo
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
 
@@ -185,11 +163,11 @@ mod tests {
         let address = listener.local_addr().expect("an address");
         let (progress, starting) = watch::channel(StartProgress::default());
         let (stop, stopping) = watch::channel(false);
-        let state = AdminState {
-            running: Arc::default(),
+        let state = Arc::new(ServerLifecycle {
+            running: OnceLock::new(),
             starting,
             stopping,
-        };
+        });
         let guard = RequestGuard::new(address, Vec::new());
         let listener = HttpListener::new(listener, None);
         let serving = tokio::spawn(serve(listener, routes(&guard), state, guard, Duration::from_millis(50)));

@@ -13,7 +13,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use orana_node::peer::{PeerListener, PeerTransport, TcpTransport};
-use orana_node::{ClusterConfig, NodeConfig, NodeHandle, StartError, StartProgress};
+use orana_node::{ClusterConfig, MassExpiryConfig, NodeConfig, NodeHandle, StartError, StartProgress};
 use orana_tls::{TlsError, TlsIdentity, TlsPolicy};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
@@ -65,9 +65,20 @@ pub enum ServerError {
     Failed(String),
 }
 
-/// The member and its front-ends. Each front-end exists even if it is switched off.
+/// Shared by all requests.
 #[derive(Clone)]
-pub(crate) struct RunningServer {
+pub(crate) struct RunningServer(Arc<ServerParts>);
+
+impl std::ops::Deref for RunningServer {
+    type Target = ServerParts;
+
+    fn deref(&self) -> &ServerParts {
+        &self.0
+    }
+}
+
+/// The member and its front-ends. Each front-end exists even if it is switched off.
+pub(crate) struct ServerParts {
     pub(crate) member: NodeHandle,
     pub(crate) zookeeper: Arc<zookeeper::ZooKeeperFrontend>,
     pub(crate) dubbo: Arc<dubbo::DubboFrontend>,
@@ -103,18 +114,16 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
     let http_listener = bind("http", config.http, async |address| {
         bind_socket(address)?.listen(ACCEPT_BACKLOG)
     });
-    let (nacos_listener, nacos_grpc_port) = bind_nacos(&config).await?.unzip();
-    let nacos_grpc_port = nacos_grpc_port.filter(|_| config.http_tls != TlsMode::Required);
+    let http_tls = tls(config.http_tls)?;
+let (nacos_listener, nacos_grpc_port) = bind_nacos(&config, http_tls.clone()).await?.unzip();
     let eureka_listener = bind_http(&config, "eureka", config.eureka).await?;
     let cluster = cluster_config(&config, identity.as_ref()).await?;
     let (progress, starting) = watch::channel(StartProgress::default());
-    let running = Arc::new(OnceLock::new());
-    let admin = admin::AdminState {
-        running: running.clone(),
+    let admin = Arc::new(admin::ServerLifecycle {
+        running: OnceLock::new(),
         starting,
         stopping: stopping.clone(),
-    };
-    let http_tls = tls(config.http_tls)?;
+    });
     let mut http_ports = Vec::new();
     for (key, listener) in [
         ("http", http_listener.await?),
@@ -142,16 +151,16 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
     let naming = nacos::naming::NamingService::new(member.clone(), instances.clone());
     let (udp_pushes, udp_push_task) = nacos::UdpPushes::new(naming.clone());
     tasks.spawn(udp_push_task.run(stopping.clone()));
-    let server = RunningServer {
+    let server = RunningServer(Arc::new(ServerParts {
         zookeeper: zookeeper::ZooKeeperFrontend::new(member.clone(), config.clone()),
-        dubbo: dubbo::DubboFrontend::new(member.clone(), config),
+        dubbo: dubbo::DubboFrontend::new(member.clone(), config.clone()),
         naming,
         udp_pushes,
         instances,
         eureka: eureka::EurekaFrontend::new(member.clone()),
         configs: nacos::config::ConfigService::new(member.clone()),
         member,
-    };
+    }));
     tasks.spawn(server.instances.clone().run(stopping.clone()));
     tasks.spawn(server.naming.clone().check_instances(stopping.clone()));
     tasks.spawn(server.eureka.clone().run(stopping.clone()));
@@ -182,6 +191,18 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
             .map(|(_, address)| address)
     };
     let http = port_of("http").map_or("off".to_owned(), ToString::to_string);
+    let client_host = config
+        .client_address
+        .as_deref()
+        .and_then(|address| address.rsplit_once(':'));
+    let announced = client_host
+        .zip(port_of("http"))
+        .map(|((host, _), http)| format!("{host}:{}", http.port()));
+    tasks.spawn(admin::announce_address(
+        server.member.clone(),
+        announced,
+        stopping.clone(),
+    ));
     // Only present when the front-end is on, so that scripts that parse the `ready` line without it keep
     // working.
     let mut others = String::new();
@@ -199,7 +220,7 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
     }
     let member = server.member.clone();
     // Set once, because this is the only place.
-    let _ = running.set(server);
+    let _ = admin.running.set(server);
     // Scripts wait for this line. It is not a log line, so it appears at every log level and in every
     // format. A member that was removed serves no clients; the log and `srvr` give the reason.
     if member.removal().is_none() {
@@ -336,16 +357,13 @@ type BoundGrpcPort = (orana_rpc::dubbo::ReservedPort, BoundAddress);
 
 /// Listens for Nacos clients over HTTP and reserves the port for those over gRPC. Clients derive one from the other,
 /// so the front-end has both or none.
-async fn bind_nacos(config: &ServerConfig) -> Result<Option<(BoundHttpPort, BoundGrpcPort)>, ServerError> {
+async fn bind_nacos(config: &ServerConfig, tls: Option<Arc<TlsPolicy>>) -> Result<Option<(BoundHttpPort, BoundGrpcPort)>, ServerError> {
     let Some((listener, bound)) = bind_http(config, "nacos", config.nacos).await? else {
         return Ok(None);
     };
     let address = listener.local_addr().map_err(|source| bound.error(source))?;
     let grpc_address = nacos::grpc::grpc_address(address).map_err(|source| bound.error(source))?;
-    let reserve = async |address| nacos::grpc::NacosGrpcListener::reserve(address, config).await;
-    if config.http_tls == TlsMode::Required {
-        tracing::warn!("Nacos clients over gRPC are refused, because `http-tls` requires TLS, which they cannot use");
-    }
+    let reserve = async |address| nacos::grpc::NacosGrpcListener::reserve(address, config, tls.clone()).await;
     let port = if config.optional_ports.contains(&"nacos") {
         match reserve(grpc_address).await {
             Ok(port) => Some((
@@ -429,6 +447,14 @@ fn member_config(config: &ServerConfig) -> NodeConfig {
         snapshot_log_entries: config.snapshot_log_entries as u64,
         write_timeout: config.write_timeout,
         reap_interval: config.reap_interval,
+        mass_expiry: MassExpiryConfig {
+            min_clients: config.mass_expiry_clients,
+            percent: config.mass_expiry_percent,
+            interval: config.mass_expiry_interval,
+            hold: config.mass_expiry_hold,
+            describe_client: crate::frontend::describe_client,
+        },
+        lost_connection_grace: config.lost_connection_grace,
     }
 }
 

@@ -83,6 +83,16 @@ pub struct ServerConfig {
     pub min_session: SessionBound,
     /// Longest session time-out; [`ServerConfig::max_session_timeout`] converts it to a duration.
     pub max_session: SessionBound,
+    /// Minimum number of clients that fall silent together for a mass expiry.
+    pub mass_expiry_clients: usize,
+    /// Percentage of the clients that they must exceed.
+    pub mass_expiry_percent: usize,
+    /// Time within which they fall silent; zero for their renewal interval.
+    pub mass_expiry_interval: Duration,
+    /// How long a mass expiry is held back.
+    pub mass_expiry_hold: Duration,
+    /// Time after which the lease of a lost connection ends; zero if it lasts its whole period.
+    pub lost_connection_grace: Duration,
     /// Maximum length of a request frame, without the length prefix.
     pub max_request_bytes: usize,
     /// Maximum number of connections.
@@ -209,6 +219,7 @@ impl ServerConfig {
 
 impl Default for ServerConfig {
     fn default() -> ServerConfig {
+        let mass_expiry = orana_node::MassExpiryConfig::default();
         ServerConfig {
             zookeeper: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 2181))),
             dubbo: None,
@@ -236,6 +247,11 @@ impl Default for ServerConfig {
             tick_time: Duration::from_secs(2),
             min_session: SessionBound::Ticks(2),
             max_session: SessionBound::Ticks(20),
+            mass_expiry_clients: mass_expiry.min_clients,
+            mass_expiry_percent: mass_expiry.percent,
+            mass_expiry_interval: mass_expiry.interval,
+            mass_expiry_hold: mass_expiry.hold,
+            lost_connection_grace: Duration::ZERO,
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
             max_request_bytes: 1_048_575,
             // One misbehaving host is expected to open up to 10,000 idle connections. The other half stays

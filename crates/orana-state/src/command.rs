@@ -38,6 +38,15 @@ pub struct Command {
 }
 
 impl Command {
+    /// A command that belongs to no session and has no identities.
+    pub fn of_server(action: CommandAction) -> Command {
+        Command {
+            issuer: None,
+            identities: Arc::default(),
+            action,
+        }
+    }
+
     /// The size of the data that the command writes.
     pub fn data_len(&self) -> usize {
         match &self.action {
@@ -133,6 +142,13 @@ pub enum CommandAction {
         record: Vec<u8>,
         /// The update is refused unless the record was last changed by this command.
         expected: Zxid,
+    },
+    /// Instead of [`CommandAction::Expire`]: the lease becomes a suspect and keeps its registrations.
+    HoldBack {
+        /// The lease.
+        lease: LeaseId,
+        /// Term of the leader.
+        term: u64,
     },
 }
 

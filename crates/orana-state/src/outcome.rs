@@ -73,6 +73,8 @@ pub enum CommandEffect {
     RecordWritten,
     /// The state knows whether the lease is silent.
     SilenceReported,
+    /// This suspect owns the registrations now. If it is a new lease, the expired one has ended.
+    HeldBack(LeaseId),
 }
 
 /// The reason why a command had no effect. Infrastructure errors are not included, because such commands

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::acl::{AclEntry, AclTable};
+use crate::acl::{AclEntry, AclTable, Permission};
 use crate::change::{ChangeKind, TreeChange};
 use crate::command::Command;
 use crate::id::{LeaseId, Zxid};
@@ -352,12 +352,16 @@ impl State {
             return Err(RefusalReason::NodeExists);
         }
         if *key.namespace == *PUBLIC_NAMESPACE {
-            self.create_parents(
-                by,
-                &format!("{}/{}", key.directory, key.name),
-                &[AclEntry::open()],
-                changes,
-            )?;
+            match self.tree.find(&key.directory) {
+                // Otherwise another protocol would be a way around the access list.
+                Some(directory) => self.check_permission(directory, Permission::Create, &by.identities)?,
+                None => self.create_parents(
+                    by,
+                    &format!("{}/{}", key.directory, key.name),
+                    &[AclEntry::open()],
+                    changes,
+                )?,
+            }
         }
         let directory = self.create_registration_directory(&key.namespace, &key.directory);
         let found = self.find_registration(directory, key.protocol, &key.name);
@@ -387,6 +391,9 @@ impl State {
             (_, Some(slot)) => {
                 self.change_owner(slot, owner);
                 self.update_record(slot, record, changes);
+                if matches!(previous, Some(NodeOwner::Lease(lease)) if self.is_suspect(lease)) {
+                    self.touch_registration(slot, changes);
+                }
             }
             (found, None) => {
                 if let Some(slot) = found {
@@ -467,7 +474,7 @@ impl State {
         Ok(CommandEffect::Deregistered { ended })
     }
 
-    fn create_registration_directory(&mut self, namespace: &str, directory: &str) -> NodeSlot {
+    pub(crate) fn create_registration_directory(&mut self, namespace: &str, directory: &str) -> NodeSlot {
         let name = directory.trim_start_matches('/');
         if let Some(slot) = self.system_node(&[AREA, namespace, name]) {
             return slot;
@@ -517,16 +524,13 @@ impl State {
     /// Clients read the registration again, because its lease is silent or no longer so.
     pub(crate) fn touch_registration(&mut self, slot: NodeSlot, changes: &mut Vec<TreeChange>) {
         let path = PathBuilder::new().of(&self.tree, slot);
-        if !path.starts_with(SYSTEM_PREFIX) {
-            return;
-        }
         let (zxid, parent) = (self.zxid, self.tree.node(slot).parent);
         self.tree.node_mut(slot).mzxid = zxid;
         self.tree.node_mut(parent).pzxid = zxid;
         changes.push(self.change(ChangeKind::DataSet, path, AclTable::OPEN, parent));
     }
 
-    fn change_owner(&mut self, slot: NodeSlot, owner: NodeOwner) {
+    pub(crate) fn change_owner(&mut self, slot: NodeSlot, owner: NodeOwner) {
         if self.tree.node(slot).owner == owner {
             return;
         }

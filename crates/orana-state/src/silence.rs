@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::change::TreeChange;
 use crate::id::LeaseId;
-use crate::node::NodeSlot;
 use crate::outcome::{CommandEffect, RefusalReason};
 use crate::state::State;
 
@@ -28,7 +27,7 @@ impl State {
 
     /// The client has registered something and promises to renew the lease in this time. `None` if it does not.
     pub(crate) fn expect_renewals(&mut self, lease: LeaseId, after_ms: Option<u32>, changes: &mut Vec<TreeChange>) {
-        if self.silence(lease).is_some_and(|silence| silence.is_silent) {
+        if self.is_suspect(lease) || self.silence(lease).is_some_and(|silence| silence.is_silent) {
             // The lease exists, so this cannot fail.
             let _ = self.report_silence(lease, false, changes);
         }
@@ -46,25 +45,21 @@ impl State {
         }
     }
 
-    /// The registrations of the lease count as changed.
+    /// The registrations of the lease count as changed. A lease that is not silent is no suspect either.
     pub(crate) fn report_silence(
         &mut self,
         lease: LeaseId,
         is_silent: bool,
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RefusalReason> {
-        let silence = self.silence(lease).ok_or(RefusalReason::LeaseGone)?;
-        if silence.is_silent != is_silent {
-            let silence = LeaseSilence { is_silent, ..silence };
-            Arc::make_mut(&mut self.silences).insert(lease, silence);
-            let first = self
-                .leases
-                .get(&lease)
-                .map_or(NodeSlot::NONE, |lease| lease.owned_nodes.first);
-            let owned: Vec<NodeSlot> = self.owned_from(first).collect();
-            for slot in owned {
-                self.touch_registration(slot, changes);
-            }
+        self.lease(lease).ok_or(RefusalReason::LeaseGone)?;
+        let is_healed = !is_silent && self.forget_suspect(lease);
+        let changed = self.silence(lease).filter(|silence| silence.is_silent != is_silent);
+        if let Some(silence) = changed {
+            Arc::make_mut(&mut self.silences).insert(lease, LeaseSilence { is_silent, ..silence });
+        }
+        if is_healed || changed.is_some() {
+            self.touch_registrations(lease, changes);
         }
         Ok(CommandEffect::SilenceReported)
     }

@@ -113,6 +113,7 @@ impl State {
             .chain(system_root)
             .chain(leases)
             .chain(silences)
+            .chain(self.suspects().map(SnapshotRecord::Suspect))
             .chain(members)
             .chain(lists)
             .chain(places)

@@ -1,6 +1,6 @@
 //! The state and its mutation by log entries.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::acl::{AclEntry, AclTable, Permission};
@@ -27,6 +27,8 @@ pub struct State {
     pub(crate) leases: Arc<BTreeMap<LeaseId, Lease>>,
     /// Of those leases whose clients promise to renew them early.
     pub(crate) silences: Arc<BTreeMap<LeaseId, LeaseSilence>>,
+    /// The leases whose expiry is held back.
+    pub(crate) suspects: Arc<BTreeSet<LeaseId>>,
     pub(crate) members: Members,
     pub(crate) zxid: Zxid,
     pub(crate) index: u64,
@@ -83,6 +85,7 @@ impl State {
             acls,
             leases: Arc::default(),
             silences: Arc::default(),
+            suspects: Arc::default(),
             members: Members::default(),
             zxid: Zxid::ORIGIN,
             index: 0,
@@ -173,6 +176,8 @@ impl State {
             CommandAction::WriteRecord(write) => self.write_record(write, changes),
             CommandAction::ReportSilence { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
             CommandAction::ReportSilence { lease, is_silent, .. } => self.report_silence(*lease, *is_silent, changes),
+            CommandAction::HoldBack { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
+            CommandAction::HoldBack { lease, .. } => self.hold_back(*lease, changes),
             CommandAction::UpdateRegistration { key, record, expected } => {
                 self.update_registration(key, record, *expected, changes)
             }
@@ -215,6 +220,7 @@ impl State {
         Arc::make_mut(&mut self.leases).remove(&id);
         self.forget_attachment(id);
         self.forget_silence(id);
+        self.forget_suspect(id);
         Ok(CommandEffect::Revoked)
     }
 

@@ -22,6 +22,24 @@ impl State {
         write: &WriteOp,
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RefusalReason> {
+        // A client that returns with a new session replaces its registration. After "node exists", Curator would
+        // only set the data, and the node would disappear with the suspect.
+        if let WriteOp::Create {
+            path,
+            sequential: false,
+            ..
+        }
+        | WriteOp::CreateWithParents { path, .. } = write
+            && self.is_suspect_node(path)
+        {
+            let delete = WriteOp::Delete {
+                path: path.clone(),
+                version: -1,
+            };
+            if let Some(Ok(effect)) = self.multi(by, &[delete, write.clone()], changes).pop() {
+                return Ok(effect);
+            }
+        }
         let (effect, undo) = self.apply_write(by, write, changes)?;
         self.discard_undo(undo);
         Ok(effect)
@@ -385,7 +403,7 @@ impl State {
         self.tree.find(path).ok_or(RefusalReason::NoNode)
     }
 
-    fn check_permission(
+    pub(crate) fn check_permission(
         &self,
         slot: NodeSlot,
         wanted: Permission,

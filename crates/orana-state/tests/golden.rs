@@ -238,6 +238,7 @@ fn later_commands() -> Vec<Command> {
                 expected: Zxid(7),
             },
         ),
+        command(None, CommandAction::HoldBack { lease: LEASE, term: 3 }),
     ]
 }
 
@@ -279,7 +280,9 @@ fn is_covered(command: &Command) {
         CommandAction::Grant { .. } | CommandAction::Revoke(_) | CommandAction::Reap(_) => {}
         CommandAction::Expire { .. } | CommandAction::Attach { .. } | CommandAction::GrantDrawn { .. } => {}
         CommandAction::UseLogFormat(_) | CommandAction::Deregister { .. } | CommandAction::WriteRecord(_) => {}
-        CommandAction::ReportSilence { .. } | CommandAction::UpdateRegistration { .. } => {}
+        CommandAction::ReportSilence { .. }
+        | CommandAction::HoldBack { .. }
+        | CommandAction::UpdateRegistration { .. } => {}
         CommandAction::Register(registration) => match registration.owner {
             RegistrationOwner::Persistent | RegistrationOwner::Lease(_) | RegistrationOwner::OwnLease { .. } => {}
             RegistrationOwner::BeatLease { .. } => {}

@@ -279,3 +279,44 @@ fn body_of(frame: &[u8]) -> &[u8] {
         other => panic!("the encoded bytes are not a single frame: {other:?}"),
     }
 }
+
+/// A request of the HTTP API that can be decoded is encoded to the same request. Other documents do not panic.
+pub(crate) fn instance_api(bytes: &[u8]) {
+    use orana_wire::instance_api::{InstanceList, InstanceRequest};
+    if let Ok(request) = InstanceRequest::decode(bytes) {
+        // The last digit of a fraction can change.
+        let request = InstanceRequest {
+            weight: None,
+            ..request
+        };
+        let encoded = serde_json::to_vec(&request).expect("JSON");
+        assert_eq!(InstanceRequest::decode(&encoded), Ok(request));
+    }
+    if let Ok(event) = serde_json::from_slice::<InstanceList>(bytes) {
+        let mut list = event.clone();
+        list.apply(event.clone());
+        assert!(list.removed.is_none() && list.instances.ends_with(&event.instances));
+    }
+    let _ = serde_json::from_slice::<orana_wire::import_api::CopyRequest>(bytes);
+}
+
+/// Instances, metadata documents and mappings survive another encoding.
+pub(crate) fn discovery(bytes: &[u8]) {
+    use orana_wire::discovery::{ApplicationNames, CuratorInstance, MetadataInfo, ServiceInstance};
+    if let Ok(CuratorInstance::Dubbo(instance)) = CuratorInstance::from_json(bytes) {
+        let again = CuratorInstance::from_json(instance.to_curator_json(1).as_bytes());
+        assert_eq!(again, Ok(CuratorInstance::Dubbo(instance)));
+    }
+    if let Some(instance) = ServiceInstance::from_plain_json(bytes) {
+        assert_eq!(
+            ServiceInstance::from_plain_json(instance.to_plain_json("id", 1).as_bytes()),
+            Some(instance)
+        );
+    }
+    let text = String::from_utf8_lossy(bytes);
+    if let Ok(document) = MetadataInfo::from_json(&text) {
+        let again = MetadataInfo::from_json(&document.to_json()).expect("our own document");
+        assert_eq!((again.app, again.revision), (document.app, document.revision));
+    }
+    assert!(ApplicationNames::parse(&text).iter().all(|name| !name.is_empty()));
+}

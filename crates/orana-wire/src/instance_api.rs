@@ -165,8 +165,42 @@ pub struct InstanceList {
     pub revision: i64,
     /// Whether the service has or had instances.
     pub known: bool,
+    /// Only in a delta: the ids that are no longer valid. `instances` then has the new and the changed ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed: Option<Vec<String>>,
     /// The instances.
     pub instances: Vec<ListedInstance>,
+}
+
+impl InstanceList {
+    /// Applies the next event of a stream: a complete list, or a delta.
+    pub fn apply(&mut self, mut event: InstanceList) {
+        if let Some(mut removed) = event.removed.take() {
+            removed.sort_unstable();
+            self.instances
+                .retain(|instance| removed.binary_search(&instance.id).is_err());
+            event.instances.splice(..0, self.instances.drain(..));
+        }
+        *self = event;
+    }
+}
+
+/// A configuration, a mapping or the metadata of an application.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredDocument {
+    /// The place in the tree, such as `/dubbo/config/dubbo/shop.tag-router`.
+    pub path: String,
+    /// Counts the changes; -1 if the document does not exist.
+    pub version: i32,
+    /// `None` if the document does not exist.
+    pub text: Option<String>,
+}
+
+/// The members of a cluster that have declared an address for clients.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HttpMemberList {
+    /// `HOST:PORT` of the HTTP API of each member.
+    pub members: Vec<String>,
 }
 
 /// An instance in an [`InstanceList`].
@@ -181,6 +215,9 @@ pub struct ListedInstance {
     pub weight: f64,
     /// Whether clients may call the instance.
     pub healthy: bool,
+    /// Whether the client has fallen silent together with many others, so that its expiry is held back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suspect: bool,
     /// For the clients of the instance.
     pub metadata: BTreeMap<String, String>,
     /// `http`, `eureka`, `nacos` or `zookeeper`.

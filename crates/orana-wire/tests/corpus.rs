@@ -42,6 +42,8 @@ fn seeds_and_regressions_keep_the_invariants() {
         ("url_object", invariants::url_object),
         ("eureka", invariants::eureka),
         ("eureka_registration", invariants::eureka_registration),
+        ("discovery", invariants::discovery),
+        ("instance_api", invariants::instance_api),
         ("multicast", invariants::multicast),
         ("nacos_payload", nacos_invariants::payload),
         ("nacos_service", nacos_invariants::service),

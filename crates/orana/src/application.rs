@@ -9,8 +9,10 @@ use orana_cluster::configurator::ServiceSide;
 use orana_cluster::filter::{CustomFilter, FilterContext};
 use orana_core::{Filter, RpcError, RpcErrorCode, ServiceUrl};
 use orana_registry::config_center::{ConfigCenter, ConfigCenterFactory};
+use orana_registry::discovery::{InstanceRegistration, InstanceWatch, PlainServices};
 use orana_registry::{Registry, RegistryError, RegistryFactory, multiple};
 use orana_rpc::ServiceDefinition;
+use orana_wire::discovery::ServiceInstance;
 
 use crate::Result;
 use crate::config::{Configuration, EndpointConfig, Layers, Settings};
@@ -26,6 +28,7 @@ pub struct Application {
     name: Arc<str>,
     registry_urls: Vec<String>,
     registries: Arc<RegistryFactory>,
+    plain_services: Arc<PlainServices>,
     /// The parameters that code sets for the whole application.
     pub(crate) parameters: Vec<(String, String)>,
     pub(crate) consumer_filters: Vec<CustomFilter>,
@@ -47,6 +50,7 @@ impl Application {
             name: name.into(),
             registry_urls: Vec::new(),
             registries: Arc::new(RegistryFactory::default()),
+            plain_services: Arc::default(),
             parameters: Vec::new(),
             consumer_filters: Vec::new(),
             provider_filters: Vec::new(),
@@ -87,12 +91,7 @@ impl Application {
     pub async fn configure_from_center(self, layers: Layers) -> Result<Application> {
         let mut application = self.configure(layers.clone())?;
         let of_registry = || {
-            let endpoints = application.endpoints()?;
-            let mut urls = Vec::new();
-            for endpoint in endpoints.iter().filter(|endpoint| endpoint.default) {
-                let expanded = multiple::expand(&endpoint.url);
-                urls.extend(expanded.map_err(|error| registry_error("registry", error))?);
-            }
+            let urls = application.registries_with("use-as-config-center")?;
             Ok::<_, RpcError>(urls.iter().find_map(ConfigCenter::url_from_registry))
         };
         let url = match application.explicit_config_center()? {
@@ -208,6 +207,60 @@ impl Application {
     /// Creates a consumer.
     pub fn consumer(&self) -> Consumer {
         Consumer::new(self.clone())
+    }
+
+    /// Follows the instances of a plain service, such as an HTTP server, in the first registry without
+    /// `subscribe=false`: `orana://`, `zookeeper://`, `nacos://` or `eureka://`.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> orana::Result<()> {
+    /// let app = orana::Application::new("web").registry("memory://instances");
+    /// let instance = orana::ServiceInstance::new("shop", "10.0.0.5", 8080);
+    /// let registration = app.register_instance(&instance).await?;
+    ///
+    /// let mut shop = app.instances("shop").await?;
+    /// assert_eq!(shop.current()[0].address(), "10.0.0.5:8080");
+    /// registration.unregister().await;
+    /// assert!(shop.changed().await.is_empty());
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// There is no such registry, or it is unreachable.
+    pub async fn instances(&self, service: &str) -> Result<InstanceWatch> {
+        let registries = self.registries_with("subscribe")?;
+        let registry = registries.first().ok_or_else(|| no_registry(service))?;
+        self.plain_services
+            .watch(registry, service)
+            .await
+            .map_err(|error| registry_error(service, error))
+    }
+
+    /// Registers an instance of a plain service in all registries without `register=false`, until the result is
+    /// dropped. [`Application::instances`] has an example.
+    ///
+    /// # Errors
+    /// There is no such registry, or one of them is unreachable or refuses the instance.
+    pub async fn register_instance(&self, instance: &ServiceInstance) -> Result<InstanceRegistration> {
+        let registries = self.registries_with("register")?;
+        if registries.is_empty() {
+            return Err(no_registry(&instance.application));
+        }
+        PlainServices::register(&registries, instance)
+            .await
+            .map_err(|error| registry_error(&instance.application, error))
+    }
+
+    /// The addresses of the default registries in which `flag` is not switched off.
+    fn registries_with(&self, flag: &str) -> Result<Vec<ServiceUrl>> {
+        let mut urls = Vec::new();
+        for endpoint in self.endpoints()?.iter().filter(|endpoint| endpoint.default) {
+            urls.extend(multiple::expand(&endpoint.url).map_err(|error| registry_error("registry", error))?);
+        }
+        urls.retain(|url| url.flag_or(flag, true));
+        Ok(urls)
     }
 
     /// Disconnects from all registries of the application, so that its registrations are removed at once
@@ -341,6 +394,14 @@ fn registry_urls(address: &ServiceUrl, side: ServiceSide) -> Result<Vec<ServiceU
     let registries = multiple::expand(address)?;
     let urls = registries.iter().map(|url| register_mode::addresses(url, side));
     Ok(urls.collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+fn no_registry(service: &str) -> RpcError {
+    RpcError::new(
+        RpcErrorCode::Registry,
+        "the application has no registry; add one with `registry`",
+    )
+    .with_subject(service)
 }
 
 /// The error of a registry or configuration centre, or of its address.

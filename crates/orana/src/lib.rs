@@ -92,10 +92,12 @@ pub use orana_macros::HessianOfOrana as Hessian;
 /// ```
 pub use orana_macros::service;
 pub use orana_registry as registry;
+pub use orana_registry::discovery::{InstanceRegistration, InstanceWatch};
 pub use orana_rpc::dubbo::{ErrorResponse, ServerOptions, ShutdownReport};
 pub use orana_rpc::{
     Context, JsonTooLong, MethodDefinition, Service, ServiceDefinition, json_text, json_value, pretty_json_text,
 };
+pub use orana_wire::discovery::ServiceInstance;
 pub use orana_wire::hessian::{self, Value};
 pub use provider::{Provider, ProviderBuilder};
 pub use reference::Reference;

@@ -16,17 +16,24 @@ import (
 )
 
 // newInstance starts the framework. An empty address or "N/A" means no registry.
-func newInstance(name, zookeeper string) *dubbo.Instance {
+func newInstance(name, address string) *dubbo.Instance {
 	options := []dubbo.InstanceOption{
 		dubbo.WithName(name),
 		// The metadata service would listen on all addresses of the machine, with the port of the provider.
 		dubbo.WithRemoteMetadata(),
 		dubbo.WithLogger(logger.WithZap(), logger.WithLevel("info")),
 	}
-	if zookeeper != "" && zookeeper != "N/A" {
+	if servers, isNacos := strings.CutPrefix(address, "nacos://"); isNacos {
+		// This registry is the configuration centre and the metadata report, too.
+		options = append(options, dubbo.WithRegistry(
+			registry.WithNacos(),
+			registry.WithAddress(strings.Replace(servers, "?backup=", ",", 1)),
+			registry.WithRegisterInterface(),
+		))
+	} else if address != "" && address != "N/A" {
 		options = append(options, dubbo.WithRegistry(
 			registry.WithZookeeper(),
-			registry.WithAddress(strings.TrimPrefix(zookeeper, "zookeeper://")),
+			registry.WithAddress(strings.TrimPrefix(address, "zookeeper://")),
 			registry.WithRegisterInterface(),
 			registry.WithoutUseAsMetaReport(),
 			registry.WithoutUseAsConfigCenter(),

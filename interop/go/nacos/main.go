@@ -47,10 +47,14 @@ func main() {
 }
 
 func connect(address string, options map[string]string) (naming_client.INamingClient, error) {
-	host, port, _ := strings.Cut(address, ":")
-	number, err := strconv.ParseUint(port, 10, 16)
-	if err != nil {
-		return nil, err
+	var servers []constant.ServerConfig
+	for _, server := range strings.Split(address, ",") {
+		host, port, _ := strings.Cut(server, ":")
+		number, err := strconv.ParseUint(port, 10, 16)
+		if err != nil {
+			return nil, err
+		}
+		servers = append(servers, *constant.NewServerConfig(host, number))
 	}
 	// The client writes its files to the working directory, which belongs to this program.
 	client := constant.NewClientConfig(
@@ -65,7 +69,7 @@ func connect(address string, options map[string]string) (naming_client.INamingCl
 	)
 	return clients.NewNamingClient(vo.NacosClientParam{
 		ClientConfig:  client,
-		ServerConfigs: []constant.ServerConfig{*constant.NewServerConfig(host, number)},
+		ServerConfigs: servers,
 	})
 }
 

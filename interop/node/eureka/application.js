@@ -1,6 +1,6 @@
 // An application with eureka-js-client that registers itself and prints the instances that its client knows.
 //
-//     application.js SERVER_PORT OWN_PORT
+//     application.js SERVICE_URL[,SERVICE_URL] OWN_PORT
 //
 // The commands and the output are those of EurekaApplication.java. The path of the server is the client's default.
 
@@ -9,7 +9,7 @@
 const readline = require('readline');
 const { Eureka } = require('eureka-js-client');
 
-const [serverPort, ownPort] = process.argv.slice(2);
+const [servers, ownPort] = process.argv.slice(2);
 const logger = {};
 for (const level of ['debug', 'info', 'warn', 'error']) {
   logger[level] = (...words) => console.error(level, ...words);
@@ -19,8 +19,7 @@ const client = new Eureka({
   logger,
   shouldUseDelta: true,
   eureka: {
-    host: '127.0.0.1',
-    port: Number(serverPort),
+    serviceUrls: { default: servers.split(',').map((url) => `${url}v2/apps/`) },
     heartbeatInterval: 1000,
     registryFetchInterval: 500,
     filterUpInstances: false,

@@ -144,6 +144,10 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
         &["run", "--locked", "--quiet", "-p", "xtask", "--", "bench", "cluster"],
     ),
     bench(
+        "bench clients",
+        &["run", "--locked", "--quiet", "-p", "xtask", "--", "bench", "clients"],
+    ),
+    bench(
         "bench rpc",
         &["run", "--locked", "--quiet", "-p", "xtask", "--", "bench", "rpc"],
     ),

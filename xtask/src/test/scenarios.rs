@@ -77,7 +77,15 @@ const SCENARIOS: &[Scenario] = &[
     file("sdk_impostors"),
     file("sdk_deadlines").orana_only(),
     file("nacos_grpc").orana_only(),
-    file("nacos_peers").orana_only(),
+    file("nacos_clients").orana_only(),
+    file("nacos_requests").orana_only(),
+    file("mixed_clients").orana_only().long_only(),
+    file("registry_orana").orana_only().with(&[("SUITE", "short", "long")]),
+    file("trusted_lists").alone().orana_only(),
+    file("http_hostile").orana_only(),
+    file("nacos_peers")
+        .orana_only()
+        .with(&[("NACOS_SUBJECT", "orana", "rnacos")]),
     file("nacos_sdks").orana_only(),
     file("triple_grpc").orana_only(),
     file("curator"),

@@ -423,6 +423,7 @@ mod tests {
 
     fn instance(id: &str, weight: f64, expires_in_ms: u64) -> ListedInstance {
         ListedInstance {
+            suspect: false,
             id: id.to_owned(),
             address: "10.0.0.5:8080".to_owned(),
             weight,

@@ -96,7 +96,7 @@ pub(super) fn excerpt(body: &[u8]) -> String {
 }
 
 /// An error with all its sources, because the outermost one says little.
-fn error_chain(error: &(dyn std::error::Error + 'static)) -> String {
+pub(super) fn error_chain(error: &(dyn std::error::Error + 'static)) -> String {
     let below = std::iter::successors(error.source(), |error| error.source());
     let texts = std::iter::once(error.to_string()).chain(below.map(ToString::to_string));
     texts.collect::<Vec<_>>().join(": ")

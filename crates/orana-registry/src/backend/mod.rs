@@ -3,10 +3,12 @@
 //! A back-end does not retry requests, cache results or judge them; [`Registry`](crate::Registry) does.
 //! It only maintains its connection and its watches.
 
+#[cfg(any(feature = "orana", feature = "zookeeper"))]
+mod child_list;
 mod connection_status;
 mod description;
 #[cfg(feature = "eureka")]
-mod eureka;
+pub(crate) mod eureka;
 #[cfg(feature = "http")]
 mod http_client;
 mod memory;
@@ -14,6 +16,8 @@ mod memory;
 mod multicast;
 #[cfg(feature = "nacos")]
 pub(crate) mod nacos;
+#[cfg(feature = "orana")]
+pub(crate) mod orana;
 mod parameter_reader;
 pub(crate) mod reconnect_loop;
 #[cfg(feature = "redis")]
@@ -23,7 +27,9 @@ pub(crate) mod server_address;
 mod simple;
 mod snapshot_channel;
 mod table;
-#[cfg(any(feature = "nacos", feature = "redis", feature = "zookeeper"))]
+#[cfg(any(feature = "orana", feature = "zookeeper"))]
+pub(crate) mod tls;
+#[cfg(any(feature = "nacos", feature = "orana", feature = "redis", feature = "zookeeper"))]
 mod watch_list;
 #[cfg(feature = "zookeeper")]
 pub(crate) mod zookeeper;
@@ -121,6 +127,8 @@ pub const BACKENDS: &[BackendEntry] = &[
     multicast::ENTRY,
     #[cfg(feature = "nacos")]
     nacos::ENTRY,
+    #[cfg(feature = "orana")]
+    orana::ENTRY,
     #[cfg(feature = "redis")]
     redis::ENTRY,
     #[cfg(feature = "service-discovery-registry")]

@@ -31,6 +31,8 @@ mod key;
 mod memory;
 #[cfg(feature = "nacos")]
 pub(crate) mod nacos;
+#[cfg(feature = "orana")]
+mod orana;
 mod settings;
 mod subscription;
 #[cfg(any(test, feature = "suite"))]
@@ -96,6 +98,8 @@ pub const CONFIG_BACKENDS: &[BackendEntry<dyn ConfigBackend>] = &[
     memory::ENTRY,
     #[cfg(feature = "nacos")]
     nacos::ENTRY,
+    #[cfg(feature = "orana")]
+    orana::ENTRY,
     #[cfg(feature = "zookeeper")]
     zookeeper::ENTRY,
 ];

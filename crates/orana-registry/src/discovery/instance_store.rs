@@ -11,6 +11,15 @@ use crate::backend::ConnectionStatus;
 use crate::error::RegistryError;
 use crate::snapshot::SkippedEntries;
 
+/// The instances that a store reads and writes. One name can have both kinds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum InstanceFormat {
+    /// Dubbo applications.
+    Dubbo,
+    /// Any other server. Only healthy instances are listed.
+    Plain,
+}
+
 /// The instances of an application, as listed at one moment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct InstanceList {
@@ -18,6 +27,17 @@ pub struct InstanceList {
     pub instances: Vec<Arc<ServiceInstance>>,
     /// Entries that are not instances of a Dubbo application.
     pub skipped: SkippedEntries,
+}
+
+impl FromIterator<ServiceInstance> for InstanceList {
+    fn from_iter<I: IntoIterator<Item = ServiceInstance>>(instances: I) -> InstanceList {
+        let mut instances: Vec<_> = instances.into_iter().map(Arc::new).collect();
+        instances.sort_by(|one, other| (&one.host, one.port).cmp(&(&other.host, other.port)));
+        InstanceList {
+            instances,
+            skipped: SkippedEntries::default(),
+        }
+    }
 }
 
 /// The lists of a watched application, from the current one on. A slow reader gets only the newest. The

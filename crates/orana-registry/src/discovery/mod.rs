@@ -22,6 +22,9 @@ mod metadata_report;
 mod metadata_service;
 #[cfg(feature = "nacos")]
 mod nacos;
+#[cfg(feature = "orana")]
+mod orana;
+mod plain_services;
 mod product;
 mod provider_index;
 mod publication;
@@ -40,5 +43,6 @@ pub use instance_store::{InstanceList, InstanceStore, InstanceStream, NameStream
 pub use memory::{MemoryDiscovery, MemoryDiscoveryClient};
 pub use metadata_report::{MappingRecord, MetadataReport};
 pub use metadata_service::MetadataService;
+pub use plain_services::{InstanceRegistration, InstanceWatch, PlainServices};
 pub(crate) use product::ENTRY;
 pub use product::{SCHEME, application_registry};

@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
-use super::instance_store::{InstanceList, InstanceStore, InstanceStream, NameStream, newest_values};
+use super::instance_store::{InstanceFormat, InstanceList, InstanceStore, InstanceStream, NameStream, newest_values};
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
 use crate::backend::ConnectionStatus;
 use crate::backend::nacos::connection::{NacosConnection, NacosSessionEnd};
@@ -33,7 +33,6 @@ use crate::backend::reconnect_loop::{ResponseSender, SessionHandle};
 use crate::config_center::nacos::NacosConfigBackend;
 use crate::config_center::{ConfigBackend, ConfigKey};
 use crate::error::RegistryError;
-use crate::snapshot::SkippedEntries;
 
 /// The group of all mappings.
 const MAPPING_GROUP: &str = "mapping";
@@ -59,6 +58,7 @@ struct InstanceWatchRequest {
 
 /// Watches the instances of applications in each session. A subscription lasts as long as the session.
 struct InstanceWatchHandler {
+    format: InstanceFormat,
     settings: Arc<NacosSettings>,
 }
 
@@ -74,9 +74,10 @@ impl NacosDiscovery {
     ///
     /// # Errors
     /// [`RegistryErrorKind::Invalid`] with the invalid parameter.
-    pub(super) fn connect(url: &ServiceUrl) -> Result<NacosDiscovery, RegistryError> {
+    pub(super) fn connect(url: &ServiceUrl, format: InstanceFormat) -> Result<NacosDiscovery, RegistryError> {
         let settings = Arc::new(NacosSettings::from_url(url)?);
         let handler = InstanceWatchHandler {
+            format,
             settings: Arc::clone(&settings),
         };
         Ok(NacosDiscovery {
@@ -267,7 +268,7 @@ impl NacosSessionHandler for InstanceWatchHandler {
                 push = connection.next_push() => match push {
                     Ok(ServerPush::Service(info)) => {
                         if let Some(application) = applications.get_mut(info.plain_name()) {
-                            application.apply(&info);
+                            application.apply(&info, self.format);
                         }
                     }
                     Ok(_) => {}
@@ -288,7 +289,7 @@ impl NacosSessionHandler for InstanceWatchHandler {
                                 list: watch::Sender::default(),
                                 updated_at: i64::MIN,
                             });
-                            watched.apply(&info);
+                            watched.apply(&info, self.format);
                             Ok(watched.list.subscribe())
                         }
                         Err(failure) => {
@@ -308,28 +309,27 @@ impl NacosSessionHandler for InstanceWatchHandler {
 
 impl WatchedApplication {
     /// Applies a list unless it is older than the known one.
-    fn apply(&mut self, info: &ServiceInfo) {
+    fn apply(&mut self, info: &ServiceInfo, format: InstanceFormat) {
         let Some(hosts) = info.hosts.as_ref().filter(|_| info.last_ref_time >= self.updated_at) else {
             return;
         };
         self.updated_at = info.last_ref_time;
-        let instances = hosts.instances.iter().filter(|instance| instance.enabled);
-        let mut instances: Vec<_> = instances
-            .map(|instance| {
-                Arc::new(ServiceInstance {
-                    application: info.plain_name().to_owned(),
-                    host: instance.ip.clone(),
-                    port: instance.port,
-                    metadata: instance.metadata.clone(),
-                })
-            })
-            .collect();
-        instances.sort_by(|one, other| (&one.host, one.port).cmp(&(&other.host, other.port)));
-        let mut skipped = SkippedEntries::default();
+        // Dubbo's consumers check their connections themselves.
+        let is_listed =
+            |instance: &&Instance| instance.enabled && (instance.healthy || format == InstanceFormat::Dubbo);
+        let instances = hosts
+            .instances
+            .iter()
+            .filter(is_listed)
+            .map(|instance| ServiceInstance {
+                metadata: instance.metadata.clone(),
+                ..ServiceInstance::new(info.plain_name(), &instance.ip, instance.port)
+            });
+        let mut list: InstanceList = instances.collect();
         for _ in 0..hosts.skipped {
-            skipped.add(|| format!("{}: invalid instance", info.plain_name()));
+            list.skipped.add(|| format!("{}: invalid instance", info.plain_name()));
         }
-        let list = Arc::new(InstanceList { instances, skipped });
+        let list = Arc::new(list);
         self.list.send_if_modified(|known| {
             let changed = *known != list;
             *known = list;

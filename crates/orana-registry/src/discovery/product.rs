@@ -9,11 +9,13 @@ use orana_rpc::triple::TripleConnector;
 use orana_wire::discovery::StorageType;
 
 use super::backend::{ApplicationBackend, ApplicationBackendParts};
-use super::instance_store::InstanceStore;
+use super::instance_store::{InstanceFormat, InstanceStore};
 use super::memory::MemoryDiscoveryClient;
 use super::metadata_report::MetadataReport;
 #[cfg(feature = "nacos")]
 use super::nacos::NacosDiscovery;
+#[cfg(feature = "orana")]
+use super::orana::OranaDiscovery;
 #[cfg(feature = "redis")]
 use super::redis::RedisReport;
 #[cfg(feature = "zookeeper")]
@@ -47,7 +49,11 @@ pub(crate) const ENTRY: BackendEntry = BackendEntry {
                 "local",
                 "where consumers read the services of this program: local (from it) or remote (from the registry)",
             ),
-            parameter("registry", "", "the product: zookeeper, nacos or memory; required"),
+            parameter(
+                "registry",
+                "",
+                "the product: orana, zookeeper, nacos or memory; required",
+            ),
         ],
     },
 };
@@ -59,37 +65,58 @@ struct ProductClients {
     report: Arc<dyn MetadataReport>,
 }
 
-type ConnectProductFn = fn(&ServiceUrl) -> Result<ProductClients, RegistryError>;
+type ConnectProductFn = fn(&ServiceUrl, InstanceFormat) -> Result<ProductClients, RegistryError>;
+
+impl ProductClients {
+    fn new(address: Arc<str>, client: impl InstanceStore + MetadataReport) -> ProductClients {
+        let client = Arc::new(client);
+        ProductClients {
+            address,
+            instances: Arc::clone(&client) as _,
+            report: client,
+        }
+    }
+}
 
 /// The products by the value of `registry`.
 const PRODUCTS: &[(&str, ConnectProductFn)] = &[
-    ("memory", |url| {
-        let client = Arc::new(MemoryDiscoveryClient::from_url(url)?);
-        Ok(ProductClients {
-            address: url.address().into(),
-            instances: Arc::clone(&client) as _,
-            report: client,
-        })
+    ("memory", |url, _| {
+        MemoryDiscoveryClient::from_url(url).map(|client| ProductClients::new(url.address().into(), client))
     }),
     #[cfg(feature = "nacos")]
-    ("nacos", |url| {
-        let client = Arc::new(NacosDiscovery::connect(url)?);
-        Ok(ProductClients {
-            address: client.address(),
-            instances: Arc::clone(&client) as _,
-            report: client,
-        })
+    ("nacos", |url, format| {
+        NacosDiscovery::connect(url, format).map(|client| ProductClients::new(client.address(), client))
+    }),
+    #[cfg(feature = "orana")]
+    ("orana", |url, format| {
+        OranaDiscovery::connect(url, format).map(|client| ProductClients::new(client.address(), client))
     }),
     #[cfg(feature = "zookeeper")]
-    ("zookeeper", |url| {
-        let client = Arc::new(ZooKeeperDiscovery::connect(url)?);
-        Ok(ProductClients {
-            address: client.address(),
-            instances: Arc::clone(&client) as _,
-            report: client,
-        })
+    ("zookeeper", |url, format| {
+        ZooKeeperDiscovery::connect(url, format).map(|client| ProductClients::new(client.address(), client))
     }),
 ];
+
+/// Connects to the instances of plain services in the registry at `url`.
+pub(super) fn connect_plain(url: &ServiceUrl) -> Result<Arc<dyn InstanceStore>, RegistryError> {
+    let scheme = url.protocol().unwrap_or_default();
+    #[cfg(feature = "eureka")]
+    if scheme == "eureka" {
+        return Ok(Arc::new(crate::backend::eureka::EurekaInstances::connect(url)?));
+    }
+    match PRODUCTS.iter().find(|(name, _)| *name == scheme) {
+        Some((_, connect)) => Ok(connect(url, InstanceFormat::Plain)?.instances),
+        None => {
+            let message =
+                format!("`{scheme}` has no instances of plain services; use `orana`, `zookeeper`, `nacos` or `eureka`");
+            Err(RegistryError::new(
+                RegistryErrorKind::Unsupported,
+                url.address(),
+                message,
+            ))
+        }
+    }
+}
 
 /// The address of application-level discovery in the product of a registry. `None` if the product has none.
 pub fn application_registry(registry: &ServiceUrl) -> Option<ServiceUrl> {
@@ -106,7 +133,7 @@ fn connect_report(url: &ServiceUrl) -> Result<Arc<dyn MetadataReport>, RegistryE
         return Ok(Arc::new(RedisReport::connect(url)?));
     }
     match PRODUCTS.iter().find(|(name, _)| *name == scheme) {
-        Some((_, connect)) => Ok(connect(url)?.report),
+        Some((_, connect)) => Ok(connect(url, InstanceFormat::Dubbo)?.report),
         None => {
             let message = format!("`{scheme}` is no metadata report; use `nacos`, `redis` or `zookeeper`");
             Err(RegistryError::new(RegistryErrorKind::Invalid, url.address(), message))
@@ -137,7 +164,7 @@ fn connect(url: &ServiceUrl) -> Result<Arc<dyn RegistryBackend>, RegistryError> 
         address,
         instances,
         mut report,
-    } = connect(url)?;
+    } = connect(url, InstanceFormat::Dubbo)?;
     if let Some(text) = url.parameter("metadata-report").filter(|text| !text.is_empty()) {
         let address =
             ServiceUrl::parse(text).map_err(|error| invalid(format!("invalid `metadata-report`: {error}")))?;

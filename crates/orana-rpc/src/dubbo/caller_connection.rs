@@ -3,7 +3,7 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use ahash::AHashMap;
@@ -25,6 +25,8 @@ struct CallerConnectionInner {
     address: SocketAddr,
     handle: Weak<ConnectionHandle>,
     closed: watch::Sender<bool>,
+    is_silent: AtomicBool,
+    was_heard: AtomicBool,
     /// The callbacks in use.
     callbacks: Mutex<AHashMap<CallbackKey, Weak<CallbackInner>>>,
 }
@@ -46,6 +48,8 @@ impl CallerConnection {
             address,
             handle,
             closed: watch::Sender::new(false),
+            is_silent: AtomicBool::new(false),
+            was_heard: AtomicBool::new(false),
             callbacks: Mutex::default(),
         }))
     }
@@ -63,6 +67,16 @@ impl CallerConnection {
     /// Whether the connection is open.
     pub fn is_open(&self) -> bool {
         !*self.0.closed.borrow()
+    }
+
+    /// Whether the caller has sent anything, even a heartbeat, since the previous call of this method.
+    pub fn take_was_heard(&self) -> bool {
+        self.0.was_heard.swap(false, Ordering::Relaxed)
+    }
+
+    /// Whether the server has closed the connection because the caller did not answer heartbeats.
+    pub fn is_silent(&self) -> bool {
+        self.0.is_silent.load(Ordering::Acquire)
     }
 
     /// Waits until the connection ends for any reason. A service uses it to remove state that is bound to the
@@ -117,6 +131,14 @@ impl CallerConnection {
 
     pub(super) fn handle(&self) -> Option<Arc<ConnectionHandle>> {
         self.0.handle.upgrade().filter(|_| self.is_open())
+    }
+
+    pub(super) fn mark_heard(&self) {
+        self.0.was_heard.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn mark_silent(&self) {
+        self.0.is_silent.store(true, Ordering::Release);
     }
 
     pub(super) fn mark_closed(&self) {

@@ -131,6 +131,7 @@ impl ServerConnection {
             self.last_activity = self.last_read;
             self.measured_at = self.last_read;
             self.heartbeats_sent = 0;
+            handle.caller.mark_heard();
             match self.handle_buffered_frames(handle, cx) {
                 ReadOutcome::Drained => {}
                 step => return step,
@@ -440,6 +441,7 @@ impl Future for ServerConnection {
                 }
                 IdleAction::Close => {
                     tracing::debug!(peer = %this.peer, "connection closed: the consumer does not answer heartbeats");
+                    handle.caller.mark_silent();
                     return this.abort(&handle, cx);
                 }
             }

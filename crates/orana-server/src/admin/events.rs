@@ -1,11 +1,12 @@
-//! `/v1/events`: the changes of services as server-sent events. Each event contains the complete list of a
-//! service, so a slow client misses only lists that are out of date.
+//! `/v1/events`: the changes of services as server-sent events. An event is made when the client can
+//! receive it, so a slow client misses only lists that are out of date.
 //!
 //! The id of an event is the revision of its service. Revisions are numbers of commands, and events are sent in
 //! their order, so the last id tells which changes a client has received of all its services.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -13,16 +14,21 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures_util::future::OptionFuture;
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use orana_node::NodeHandle;
+use orana_state::ClientProtocol;
 use serde::Deserialize;
 
-use super::instance_list::{encode, to_json, too_many_services};
+use super::documents::{self, document_path};
+use super::instance_list::{InstanceSelector, encode, encode_since, to_json, too_many_services};
 use super::instances::InstanceServer;
 use super::interfaces::{self, root_path};
 use super::new_instance::service_path;
 use super::problem::ApiError;
 use super::request_body::read_body;
+use super::shared_lease::LeaseBinding;
 use crate::instances::{ServiceInstances, ServicePath, ServiceSubscription};
 
 /// Maximum number of topics of one request.
@@ -33,10 +39,15 @@ const KEEPALIVE: &str = ":\n\n";
 /// How long a client that has lost its connection waits before it connects again.
 const RETRY: &str = "retry: 1000\n\n";
 
-/// The parameters of a `GET`.
+/// The parameters of a request.
 #[derive(Deserialize)]
 pub(super) struct EventQuery {
     topics: Option<String>,
+    /// Whether events have the name of their topic, and contain only the changes of a list.
+    #[serde(default)]
+    deltas: bool,
+    /// The path of a lease that the stream belongs to.
+    lease: Option<String>,
 }
 
 /// `GET`: sends the list of each topic, and again after each change. If the client names the last event that it has
@@ -55,18 +66,25 @@ pub(super) async fn follow_topics(
     // A greater number is older than a backup that was restored.
     let last = last.filter(|last| *last <= applied_commands(&server));
     let is_known = |revision: i64| last.is_some_and(|last| revision <= last);
-    let topics = topics.into_iter().map(|(subject, path)| {
-        let mut topic = Topic::new(&server, subject, path, None)?;
-        topic.sent = Some(topic.subscription.instances().revision).filter(|revision| is_known(*revision));
+    let topics = topics.into_iter().map(|name| {
+        let mut topic = Topic::new(&server, name, None)?;
+        let revision = topic.read(&server.member).0;
+        // A missing document has no revision, so the client may have missed its removal.
+        let is_missing = topic.name.subject == TopicSubject::Document && revision == 0;
+        topic.sent = Some(revision).filter(|revision| is_known(*revision) && !is_missing);
         Ok(topic)
     });
     let topics = topics.collect::<Result<_, ApiError>>()?;
-    Ok(EventStream { topics, server }.into_response())
+    EventStream::start(server, topics, &query).await
 }
 
 /// `POST`: the body has the topics, each with the revision that the client has, or `null`. Without topics, the stream
 /// only shows whether the connection works.
-pub(super) async fn follow_revisions(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
+pub(super) async fn follow_revisions(
+    server: InstanceServer,
+    query: Result<Query<EventQuery>, QueryRejection>,
+    body: Body,
+) -> Result<Response, ApiError> {
     let body = read_body(body).await?;
     let revisions: BTreeMap<String, Option<i64>> = serde_json::from_slice(&body).map_err(|error| {
         let detail =
@@ -75,12 +93,11 @@ pub(super) async fn follow_revisions(server: InstanceServer, body: Body) -> Resu
     })?;
     check_count(revisions.len())?;
     catch_up_with(&server, revisions.values().copied().flatten().max()).await?;
-    let topics = revisions.into_iter().map(|(topic, revision)| {
-        let (subject, path) = parse_topic(&topic)?;
-        Topic::new(&server, subject, path, revision)
-    });
+    let topics = revisions
+        .into_iter()
+        .map(|(topic, revision)| Topic::new(&server, parse_topic(&topic)?, revision));
     let topics = topics.collect::<Result<_, ApiError>>()?;
-    Ok(EventStream { topics, server }.into_response())
+    EventStream::start(server, topics, &query?.0).await
 }
 
 /// The client may have been connected to another member, which is ahead of this one.
@@ -92,7 +109,7 @@ async fn catch_up_with(server: &InstanceServer, revision: Option<i64>) -> Result
 }
 
 /// Parses a list such as `service:shop,service:cart`.
-fn parse_topics(topics: &str) -> Result<Vec<(TopicSubject, ServicePath)>, ApiError> {
+fn parse_topics(topics: &str) -> Result<Vec<TopicName>, ApiError> {
     let topics: Vec<&str> = topics.split(',').collect();
     check_count(topics.len())?;
     topics.into_iter().map(parse_topic).collect()
@@ -105,15 +122,27 @@ fn check_count(topics: usize) -> Result<(), ApiError> {
     }
 }
 
-fn parse_topic(topic: &str) -> Result<(TopicSubject, ServicePath), ApiError> {
-    match topic.split_once(':') {
-        Some(("service", service)) => Ok((TopicSubject::Service, service_path("topics", service)?)),
-        Some(("interfaces", root)) => Ok((TopicSubject::Interfaces, root_path("topics", root)?)),
-        _ => Err(ApiError::field(
-            "topics",
-            "expected `service:NAME`, several with commas",
-        )),
-    }
+fn parse_topic(topic: &str) -> Result<TopicName, ApiError> {
+    let (subject, path) = match topic.split_once(':') {
+        Some(("service", service)) => (TopicSubject::Service, service_path("topics", service)?),
+        Some(("application", service)) => (TopicSubject::Application, service_path("topics", service)?),
+        Some(("interfaces", root)) => (TopicSubject::Interfaces, root_path("topics", root)?),
+        Some(("document", path)) => (
+            TopicSubject::Document,
+            root_path("topics", &document_path("topics", path)?)?,
+        ),
+        _ => {
+            return Err(ApiError::field(
+                "topics",
+                "expected `service:NAME`, several with commas",
+            ));
+        }
+    };
+    Ok(TopicName {
+        text: topic.into(),
+        subject,
+        path,
+    })
 }
 
 fn applied_commands(server: &InstanceServer) -> i64 {
@@ -123,6 +152,8 @@ fn applied_commands(server: &InstanceServer) -> i64 {
 /// The events of one client.
 struct EventStream {
     topics: Vec<Topic>,
+    has_deltas: bool,
+    lease: Option<LeaseBinding>,
     server: InstanceServer,
 }
 
@@ -133,47 +164,86 @@ enum TopicSubject {
     Service,
     /// The names of the interfaces in a Dubbo registry.
     Interfaces,
+    /// The instances of a Dubbo application, even if plain instances have the same name.
+    Application,
+    Document,
+}
+
+/// A topic as the client has written it, and its meaning.
+struct TopicName {
+    text: Box<str>,
+    subject: TopicSubject,
+    path: ServicePath,
 }
 
 /// A list that the client follows.
 struct Topic {
-    subject: TopicSubject,
-    path: ServicePath,
+    name: TopicName,
     subscription: ServiceSubscription,
     /// The revision that the client has.
     sent: Option<i64>,
+    /// The list with that revision, if the client gets deltas.
+    base: Option<Arc<ServiceInstances>>,
 }
 
 impl Topic {
-    fn new(
-        server: &InstanceServer,
-        subject: TopicSubject,
-        path: ServicePath,
-        sent: Option<i64>,
-    ) -> Result<Topic, ApiError> {
-        let subscription = server.catalog.subscribe(&path).ok_or_else(too_many_services)?;
+    fn new(server: &InstanceServer, name: TopicName, sent: Option<i64>) -> Result<Topic, ApiError> {
+        let subscription = server.catalog.subscribe(&name.path).ok_or_else(too_many_services)?;
         Ok(Topic {
-            subject,
-            path,
+            name,
             subscription,
             sent,
+            base: None,
         })
     }
 
-    fn encode(&self, member: &NodeHandle, instances: &ServiceInstances) -> Vec<u8> {
-        match self.subject {
-            TopicSubject::Service => encode(member, &self.path, instances),
-            TopicSubject::Interfaces => to_json(&interfaces::read(member, &self.path)),
+    /// The current revision and list.
+    fn read(&mut self, member: &NodeHandle) -> (i64, Arc<ServiceInstances>) {
+        let instances = self.subscription.instances();
+        match self.name.subject {
+            TopicSubject::Document => (documents::revision(member, &self.name.path.directory), instances),
+            _ => (instances.revision, instances),
         }
+    }
+
+    fn encode(&self, member: &NodeHandle, instances: &ServiceInstances, has_deltas: bool) -> Bytes {
+        let TopicName { subject, path, .. } = &self.name;
+        let select: InstanceSelector = match subject {
+            TopicSubject::Interfaces => return to_json(&interfaces::read(member, path)).into(),
+            TopicSubject::Document => return to_json(&documents::read(member, &path.directory)).into(),
+            TopicSubject::Service if !has_deltas => return encode(member, path, instances).into(),
+            TopicSubject::Service => |list| list.visible_to(ClientProtocol::Http).collect(),
+            TopicSubject::Application => |list| list.dubbo_applications().collect(),
+        };
+        let base = self.base.as_deref();
+        let key = format!("http {subject:?} {:?}", base.map(|base| base.revision));
+        instances.encoded(&key, |instances| encode_since(path, base, instances, select))
     }
 }
 
 impl EventStream {
+    async fn start(server: InstanceServer, topics: Vec<Topic>, query: &EventQuery) -> Result<Response, ApiError> {
+        let lease = match &query.lease {
+            Some(path) => Some(LeaseBinding::new(&server, path).await?),
+            None => None,
+        };
+        Ok(EventStream {
+            topics,
+            has_deltas: query.deltas,
+            lease,
+            server,
+        }
+        .into_response())
+    }
+
     fn into_response(self) -> Response {
         let first = stream::iter([Ok::<_, Infallible>(RETRY.as_bytes().to_vec())]);
         let events = stream::unfold(self, |mut events| async move {
-            let part = events.next().await?;
-            Some((Ok(part), events))
+            let part = events.next().await;
+            if let Some(lease) = &mut events.lease {
+                lease.is_released = part.is_none();
+            }
+            Some((Ok(part?), events))
         });
         let headers = [
             (header::CONTENT_TYPE, "text/event-stream"),
@@ -198,6 +268,7 @@ impl EventStream {
             let mut changes: FuturesUnordered<_> = changes.collect();
             tokio::select! {
                 Some(()) = changes.next() => {}
+                Some(()) = OptionFuture::from(self.lease.as_ref().map(LeaseBinding::ended)) => return None,
                 () = tokio::time::sleep(KEEPALIVE_INTERVAL) => {
                     return self.server.member.removal().is_none().then(|| KEEPALIVE.as_bytes().to_vec());
                 }
@@ -212,22 +283,25 @@ impl EventStream {
         let complete = applied_commands(&self.server);
         let (mut due, mut has_later) = (Vec::new(), false);
         for topic in &mut self.topics {
-            let instances = topic.subscription.instances();
-            if topic.sent == Some(instances.revision) {
-                continue;
-            }
-            if instances.revision > complete {
+            let (revision, instances) = topic.read(&self.server.member);
+            if revision > complete {
                 has_later = true;
                 continue;
             }
-            topic.sent = Some(instances.revision);
-            due.push((&*topic, instances));
+            if topic.sent.replace(revision) != Some(revision) {
+                let data = topic.encode(&self.server.member, &instances, self.has_deltas);
+                due.push((revision, &topic.name.text, data));
+            }
+            topic.base = self.has_deltas.then_some(instances);
         }
-        due.sort_by_key(|(_, instances)| instances.revision);
+        due.sort_by_key(|(revision, ..)| *revision);
         let mut events = Vec::new();
-        for (topic, instances) in &due {
-            events.extend(format!("id: {}\ndata: ", instances.revision).bytes());
-            events.extend(topic.encode(&self.server.member, instances));
+        for (revision, name, data) in &due {
+            if self.has_deltas {
+                events.extend(format!("event: {name}\n").bytes());
+            }
+            events.extend(format!("id: {revision}\ndata: ").bytes());
+            events.extend_from_slice(data);
             events.extend(b"\n\n");
         }
         match (events.is_empty(), has_later) {
@@ -257,7 +331,7 @@ mod tests {
             Some(
                 paths
                     .iter()
-                    .map(|(_, path)| path.service().to_owned())
+                    .map(|name| name.path.service().to_owned())
                     .collect::<Vec<_>>(),
             )
         };

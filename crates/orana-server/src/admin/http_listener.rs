@@ -9,8 +9,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use axum::extract::connect_info::Connected;
-use axum::serve::{IncomingStream, Listener};
 use orana_core::LogThrottle;
 use orana_tls::{AcceptedStream, HandshakeError, TlsPolicy};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
@@ -54,10 +52,11 @@ pub(crate) struct HttpConnection {
     pub(super) server: SocketAddr,
 }
 
-/// An accepted connection. Reading fails after [`IDLE_TIMEOUT`] without traffic.
+/// An accepted connection. It fails if the server has sent nothing for [`IDLE_TIMEOUT`]. Received bytes do
+/// not count, so a client cannot keep the connection with an endless request.
 pub(crate) struct HttpStream {
     stream: AcceptedStream,
-    ends: HttpConnection,
+    pub(super) ends: HttpConnection,
     idle: Pin<Box<Sleep>>,
     _permit: OwnedSemaphorePermit,
 }
@@ -80,6 +79,7 @@ impl HttpListener {
             return Ok(None);
         };
         let server = stream.local_addr()?;
+        stream.set_nodelay(true)?;
         let accepted = move |stream| HttpStream {
             stream,
             ends: HttpConnection { client, server },
@@ -111,13 +111,9 @@ impl HttpListener {
             tracing::warn!(%client, withheld, "HTTP client disconnected: {reason}");
         }
     }
-}
 
-impl Listener for HttpListener {
-    type Io = HttpStream;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (HttpStream, SocketAddr) {
+    /// Waits for the next connection. Cancel safe.
+    pub(super) async fn accept(&mut self) -> HttpStream {
         loop {
             let opened = tokio::select! {
                 accepted = self.listener.accept() => {
@@ -136,10 +132,7 @@ impl Listener for HttpListener {
                 },
             };
             match opened {
-                Ok(Some(stream)) => {
-                    let client = stream.ends.client;
-                    return (stream, client);
-                }
+                Ok(Some(stream)) => return stream,
                 Ok(None) => {}
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept an HTTP connection; retrying");
@@ -148,25 +141,18 @@ impl Listener for HttpListener {
             }
         }
     }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
-    }
-}
-
-impl Connected<IncomingStream<'_, HttpListener>> for HttpConnection {
-    fn connect_info(stream: IncomingStream<'_, HttpListener>) -> HttpConnection {
-        stream.io().ends
-    }
 }
 
 impl HttpStream {
-    /// Postpones the time-out if there was traffic.
-    fn watch<T>(&mut self, polled: Poll<T>) -> Poll<T> {
-        if polled.is_ready() {
-            self.idle.as_mut().reset(tokio::time::Instant::now() + IDLE_TIMEOUT);
+    fn or_timeout<T>(&mut self, context: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        match polled {
+            Poll::Pending => self
+                .idle
+                .as_mut()
+                .poll(context)
+                .map(|()| Err(io::ErrorKind::TimedOut.into())),
+            ready => ready,
         }
-        polled
     }
 }
 
@@ -177,21 +163,17 @@ impl AsyncRead for HttpStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let read = Pin::new(&mut self.stream).poll_read(context, buffer);
-        match self.watch(read) {
-            Poll::Pending => self
-                .idle
-                .as_mut()
-                .poll(context)
-                .map(|()| Err(io::ErrorKind::TimedOut.into())),
-            read => read,
-        }
+        self.or_timeout(context, read)
     }
 }
 
 impl AsyncWrite for HttpStream {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.watch(written)
+        if written.is_ready() {
+            self.idle.as_mut().reset(tokio::time::Instant::now() + IDLE_TIMEOUT);
+        }
+        self.or_timeout(context, written)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -1,6 +1,6 @@
 //! `GET /v1/instances/{service}`: the instances of a service, immediately or at the next change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 use axum::extract::Query;
@@ -112,6 +112,44 @@ pub(super) fn encode(member: &NodeHandle, path: &ServicePath, instances: &Servic
     fill_template(&template, |lease| member.lease_remaining(lease, now))
 }
 
+/// Selects the instances of a list.
+pub(super) type InstanceSelector = fn(&ServiceInstances) -> Vec<&Instance>;
+
+/// The [`InstanceList`] without remaining times; a delta if the client has the list `before`.
+pub(super) fn encode_since(
+    path: &ServicePath,
+    before: Option<&ServiceInstances>,
+    instances: &ServiceInstances,
+    select: InstanceSelector,
+) -> Bytes {
+    // Two protocols can use the same id, so all instances with one id change together.
+    fn by_id(instances: Vec<&Instance>) -> HashMap<&str, Vec<&Instance>, ahash::RandomState> {
+        let mut groups = HashMap::<_, Vec<_>, _>::default();
+        for instance in instances {
+            groups.entry(&*instance.id).or_default().push(instance);
+        }
+        groups
+    }
+    let mut selected = select(instances);
+    let removed = before.map(|before| {
+        let (old, new) = (by_id(select(before)), by_id(selected.clone()));
+        let has_changed = |id: &str| old.get(id) != new.get(id);
+        selected.retain(|instance| has_changed(&instance.id));
+        old.keys()
+            .filter(|id| has_changed(id))
+            .map(|id| (*id).to_owned())
+            .collect()
+    });
+    let list = InstanceList {
+        service: service_name(path).to_owned(),
+        revision: instances.revision,
+        known: instances.is_known,
+        removed,
+        instances: selected.into_iter().map(listed).collect(),
+    };
+    to_json(&list).into()
+}
+
 /// As in requests: the name, or the directory of a Dubbo registry.
 fn service_name(path: &ServicePath) -> &str {
     match tree::is_application_directory(&path.directory) {
@@ -128,6 +166,7 @@ fn encode_template(service: &str, instances: &ServiceInstances) -> Bytes {
         service: service.to_owned(),
         revision: instances.revision,
         known: instances.is_known,
+        removed: None,
         instances: Vec::new(),
     };
     let mut template = to_json(&head);
@@ -140,7 +179,7 @@ fn encode_template(service: &str, instances: &ServiceInstances) -> Bytes {
         template.extend(to_json(&listed(instance)));
         template.pop();
         template.extend(b",\"expires_in_ms\":");
-        match instance.lease {
+        match instance.lease.filter(|_| !instance.is_suspect) {
             Some(LeaseId(lease)) => {
                 template.push(LEASE_MARK);
                 template.extend(lease.to_string().bytes());
@@ -166,6 +205,7 @@ fn listed(instance: &Instance) -> ListedInstance {
         address: record.address(),
         weight: record.weight,
         healthy: record.healthy && record.enabled,
+        suspect: instance.is_suspect,
         metadata: match instance.kind {
             // The id contains it, and there may be thousands of providers.
             InstanceKind::DubboProvider => BTreeMap::new(),
@@ -207,6 +247,7 @@ mod tests {
             protocol: Some(ClientProtocol::Http),
             record: InstanceRecord::new("h", port, BTreeMap::from([("a\0".to_owned(), "\"".to_owned())])),
             lease,
+            is_suspect: false,
             registered_at: 0,
             changed_at: 0,
         };

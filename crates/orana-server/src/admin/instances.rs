@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use super::new_instance::{InstanceOwner, NewInstance, check_name, service_path};
 use super::problem::ApiError;
 use super::request_body::read_body;
-use super::{AdminState, events, instance_list, interfaces, shared_lease};
+use super::{AdminState, documents, events, http_members, instance_list, interfaces, shared_lease};
 use crate::config::format_duration;
 use crate::instances::InstanceCatalog;
 
@@ -41,6 +41,8 @@ pub(super) fn routes() -> Router<AdminState> {
             routing::get(events::follow_topics).post(events::follow_revisions),
         )
         .merge(shared_lease::routes())
+        .merge(documents::routes())
+        .route("/v1/members", routing::get(http_members::list))
         .method_not_allowed_fallback(async || {
             let detail = "this path does not support the method; the header `Allow` lists the supported ones";
             ApiError::new(StatusCode::METHOD_NOT_ALLOWED, detail)
@@ -62,8 +64,8 @@ impl FromRequestParts<AdminState> for InstanceServer {
         match running.member.removal() {
             Some(removal) => Err(ApiError::unavailable(removal)),
             None => Ok(InstanceServer {
-                member: running.member,
-                catalog: running.instances,
+                member: running.member.clone(),
+                catalog: running.instances.clone(),
                 stopping: admin.stopping.clone(),
             }),
         }
@@ -76,11 +78,7 @@ impl InstanceServer {
         action: CommandAction,
     ) -> Result<Result<CommandEffect, RefusalReason>, ApiError> {
         self.member.wait_for_capacity().await;
-        let command = Command {
-            issuer: None,
-            identities: [].into(),
-            action,
-        };
+        let command = Command::of_server(action);
         Ok(self.member.propose(command).await?.result)
     }
 

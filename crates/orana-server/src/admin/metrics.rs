@@ -41,6 +41,8 @@ pub(super) fn render(server: &RunningServer) -> String {
         .gauge("tree_bytes", census.bytes);
     page.about("Leases, including ZooKeeper sessions")
         .gauge("leases", census.leases as u64);
+    page.about("Leases whose expiry is held back, because many clients fell silent together")
+        .gauge("suspect_leases", member.read(|state| state.suspects().len()) as u64);
     page.about("Watches of all clients")
         .gauge("watches", watches.watches as u64);
     page.about("Paths with at least one watch")

@@ -12,7 +12,7 @@ use orana_wire::instance_api::InstanceRequest;
 use super::problem::ApiError;
 use super::shared_lease::LeaseToken;
 use crate::config::parse_duration;
-use crate::instances::{InstanceRecord, ServicePath, read_tree_node};
+use crate::instances::{InstanceRecord, ServicePath, kind_of_metadata, read_tree_node};
 
 const DEFAULT_TTL: Duration = Duration::from_secs(15);
 const TTL_LIMITS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
@@ -30,9 +30,13 @@ pub(super) fn service_path(field: &str, service: &str) -> Result<ServicePath, Ap
     Ok(ServicePath::public(service))
 }
 
-/// A directory of a Dubbo registry.
+/// A directory of a Dubbo registry: a category of an interface, or `/GROUP/APPLICATION`.
 fn directory_path(field: &str, directory: &str) -> Result<ServicePath, ApiError> {
-    let is_valid = tree::category_of_directory(directory).is_some()
+    let is_application = directory.matches('/').count() == 2
+        && !["/dubbo/", "/zookeeper/"]
+            .iter()
+            .any(|root| directory.starts_with(root));
+    let is_valid = (is_application || tree::category_of_directory(directory).is_some())
         && path::is_valid(directory)
         && directory.len() <= 4 * MAX_NAME_CHARS;
     match is_valid {
@@ -84,12 +88,12 @@ impl NewInstance {
     pub(super) fn new(request: InstanceRequest) -> Result<NewInstance, ApiError> {
         let service = service_path("service", &request.service)?;
         let owner = InstanceOwner::new(&request)?;
-        let is_dubbo_directory = request.service.starts_with('/');
+        let is_dubbo_directory = tree::category_of_directory(&service.directory).is_some();
         let (kind, record) = match &request.id {
             Some(url) if is_dubbo_directory => read_tree_node(&service.directory, url, None)
                 .ok_or_else(|| ApiError::field("id", "expected a percent-encoded URL, as Dubbo writes it"))?,
             None if is_dubbo_directory => return Err(ApiError::field("id", "missing")),
-            _ => (InstanceKind::Plain, plain_record(&request)?),
+            _ => (kind_of_metadata(&request.metadata), plain_record(&request)?),
         };
         let id = request.id.unwrap_or_else(|| record.address());
         match is_dubbo_directory {

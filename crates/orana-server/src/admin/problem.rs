@@ -72,12 +72,22 @@ impl From<RefusalReason> for ApiError {
     }
 }
 
+/// The text of an error for a client. It can quote a value of the request, which can have a megabyte.
+pub(crate) fn shorten(error: &impl ToString) -> String {
+    const MAX_BYTES: usize = 2000;
+    let mut text = error.to_string();
+    if text.len() > MAX_BYTES {
+        text.replace_range(text.floor_char_boundary(MAX_BYTES / 2)..text.ceil_char_boundary(text.len() - MAX_BYTES / 2), "…");
+    }
+    text
+}
+
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let problem = Problem {
             title: self.status.canonical_reason().unwrap_or_default().to_owned(),
             status: self.status.as_u16(),
-            detail: self.detail,
+            detail: shorten(&self.detail),
             field: self.field,
         };
         let mut response = (self.status, axum::Json(problem)).into_response();

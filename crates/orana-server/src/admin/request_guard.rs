@@ -38,14 +38,6 @@ impl RequestGuard {
         }
     }
 
-    /// The middleware.
-    pub(super) async fn filter(State(guard): State<RequestGuard>, request: Request, next: Next) -> Response {
-        match guard.check(request.headers()) {
-            Ok(()) => next.run(request).await,
-            Err(refusal) => refusal.into_response(),
-        }
-    }
-
     /// The middleware for backups and requests that change something.
     pub(super) async fn filter_changes(
         State(guard): State<RequestGuard>,
@@ -74,7 +66,8 @@ impl RequestGuard {
         Err((StatusCode::FORBIDDEN, refusal))
     }
 
-    fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
+    /// The check of every request.
+    pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
         // An address that other machines can reach may have any name. But browsers send the origin with each request
         // that changes something, and then the name may be that of a page.
         if self.address.is_loopback() || headers.contains_key(header::ORIGIN) {

@@ -1,6 +1,7 @@
 //! `/v1/leases`: leases of several instances, so that a client with many of them sends one renewal for all. The path
 //! of a lease contains its secret, so only its client can renew or end it.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use axum::body::Body;
@@ -9,10 +10,12 @@ use axum::extract::rejection::PathRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router, routing};
+use orana_node::{LeaseHolder, NodeHandle, PendingWakeups};
 use orana_state::{CommandAction, CommandEffect, LeaseId};
 use orana_wire::instance_api::GrantedLease;
 use serde_json::{Map, Value};
 use subtle::ConstantTimeEq;
+use tokio::sync::Notify;
 
 use super::AdminState;
 use super::instances::{InstanceServer, decode_path, random_secret};
@@ -73,6 +76,65 @@ impl LeaseToken {
                 Err(ApiError::new(StatusCode::NOT_FOUND, detail))
             }
         }
+    }
+}
+
+/// Binds a lease to a stream of events. If the client drops the stream, its connection counts as lost.
+pub(super) struct LeaseBinding {
+    member: NodeHandle,
+    lease: LeaseId,
+    holder: Arc<StreamHolder>,
+    /// Set if the server has ended the stream.
+    pub(super) is_released: bool,
+}
+
+/// Signals that the stream must end.
+#[derive(Default)]
+struct StreamHolder(Notify);
+
+impl LeaseBinding {
+    pub(super) async fn new(server: &InstanceServer, path: &str) -> Result<LeaseBinding, ApiError> {
+        let token =
+            LeaseToken::from_path(path).ok_or_else(|| ApiError::field("lease", "expected the path of a lease"))?;
+        let (lease, holder) = (token.find(server).await?, Arc::<StreamHolder>::default());
+        if let Some(deadline) = server.member.lease_deadline(lease) {
+            deadline.attach(Arc::downgrade(&holder) as _);
+            server.member.claim_lease(lease);
+        }
+        Ok(LeaseBinding {
+            member: server.member.clone(),
+            lease,
+            holder,
+            is_released: false,
+        })
+    }
+
+    /// Waits until the lease has ended, or must be renewed at another member.
+    pub(super) async fn ended(&self) {
+        self.holder.0.notified().await;
+    }
+}
+
+impl Drop for LeaseBinding {
+    fn drop(&mut self) {
+        if !self.is_released {
+            self.member
+                .report_lost_connection(self.lease, Arc::downgrade(&self.holder) as _, Instant::now());
+        }
+    }
+}
+
+impl LeaseHolder for StreamHolder {
+    fn revoked(&self, _: &mut PendingWakeups) {
+        self.0.notify_one();
+    }
+
+    fn replaced(&self) {
+        self.0.notify_one();
+    }
+
+    fn isolated(&self) {
+        self.0.notify_one();
     }
 }
 

@@ -32,6 +32,8 @@ pub(super) fn status_document(server: &RunningServer) -> Value {
             "snapshot": status.last_snapshot,
         },
         "leases": census.leases,
+        // Leases whose expiry is held back, because many clients fell silent together.
+        "suspects": member.read(|state| state.suspects().len()),
         "nodes": census.nodes,
         "ephemerals": census.ephemerals,
         "watches": {

@@ -281,6 +281,31 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::SessionBound(|c| &mut c.max_session),
     },
     SettingKey {
+        name: "mass-expiry-clients",
+        doc: "Minimum number of clients that fall silent together for a mass expiry, which is held back",
+        field: SettingField::Count(|c| &mut c.mass_expiry_clients, 1),
+    },
+    SettingKey {
+        name: "mass-expiry-percent",
+        doc: "Percentage of the clients of a service, or of all clients, that a mass expiry exceeds",
+        field: SettingField::Count(|c| &mut c.mass_expiry_percent, 0),
+    },
+    SettingKey {
+        name: "mass-expiry-interval",
+        doc: "Time within which the clients of a mass expiry fall silent; 0 means their renewal interval",
+        field: SettingField::Duration(|c| &mut c.mass_expiry_interval, ANY_DURATION),
+    },
+    SettingKey {
+        name: "mass-expiry-hold",
+        doc: "How long the instances of a mass expiry stay listed as suspects; 0 disables this",
+        field: SettingField::Duration(|c| &mut c.mass_expiry_hold, ANY_DURATION),
+    },
+    SettingKey {
+        name: "lost-connection-grace",
+        doc: "Time after which a client whose connection was closed or reset expires early; 0 disables this",
+        field: SettingField::Duration(|c| &mut c.lost_connection_grace, ANY_DURATION),
+    },
+    SettingKey {
         name: "max-request-bytes",
         doc: "Maximum size of a request; the connection is closed if a request is larger",
         // The frame length is a signed 32-bit number.

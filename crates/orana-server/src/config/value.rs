@@ -120,7 +120,7 @@ pub(super) fn parse_address(text: &str) -> Result<Option<SocketAddr>, String> {
 /// Parses a duration within `limits`.
 pub(crate) fn parse_duration(text: &str, limits: &RangeInclusive<Duration>) -> Result<Duration, String> {
     let millis = match text {
-        "0" => Some(0),
+        "0" | "off" => Some(0),
         _ => parse_with_unit(text, DURATION_UNITS),
     };
     match millis.map(Duration::from_millis) {

@@ -5,3 +5,21 @@ pub mod dubbo;
 pub(crate) mod eureka;
 pub(crate) mod nacos;
 pub mod zookeeper;
+
+use orana_node::ClientDescription;
+use orana_state::{ClientProtocol, RegistrationRef};
+
+use crate::instances::InstanceRecord;
+
+/// The client of a registration, for the detection of a mass expiry.
+pub(crate) fn describe_client(registration: &RegistrationRef<'_>) -> Option<ClientDescription> {
+    let record = InstanceRecord::decode(registration.record)?;
+    Some(ClientDescription {
+        address: record.address(),
+        renewal_interval: match registration.protocol {
+            ClientProtocol::Nacos => nacos::naming::beat_interval(&record),
+            ClientProtocol::Eureka => eureka::renewal_interval(&record),
+            ClientProtocol::Http | ClientProtocol::Import => None,
+        },
+    })
+}

@@ -11,7 +11,7 @@ mod service_instances;
 mod tree_node;
 
 pub(crate) use catalog::{InstanceCatalog, ServiceSubscription};
-pub(crate) use record::InstanceRecord;
+pub(crate) use record::{InstanceRecord, kind_of_metadata};
 pub(crate) use service_instances::{Instance, ServiceInstances};
 pub(crate) use tree_node::{copied_node_details, read_tree_node, tree_data};
 

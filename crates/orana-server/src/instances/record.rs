@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_state::InstanceKind;
 use serde::{Deserialize, Serialize};
 
 /// An instance as its client has registered it. The fields are encoded by position: add new ones only with a new
@@ -19,6 +20,21 @@ pub(crate) struct InstanceRecord {
     pub(crate) healthy: bool,
     /// A JSON object with the fields that only clients of the same protocol see.
     pub(crate) details: Option<String>,
+}
+
+/// Metadata that only instances of Dubbo 3 have.
+const DUBBO_APPLICATION_KEYS: [&str; 3] = [
+    "dubbo.metadata.revision",
+    "dubbo.metadata-service.url-params",
+    "dubbo.endpoints",
+];
+
+/// The kind of an instance with these metadata.
+pub(crate) fn kind_of_metadata(metadata: &BTreeMap<String, String>) -> InstanceKind {
+    match DUBBO_APPLICATION_KEYS.iter().any(|key| metadata.contains_key(*key)) {
+        true => InstanceKind::DubboApplication,
+        false => InstanceKind::Plain,
+    }
 }
 
 /// The first byte of an encoded record.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ahash::RandomState;
 use bytes::Bytes;
 use orana_state::registration::{KindSet, PUBLIC_NAMESPACE};
-use orana_state::{ClientProtocol, InstanceKind, LeaseId, State};
+use orana_state::{ClientProtocol, InstanceKind, LeaseId, Permission, State};
 use parking_lot::Mutex;
 
 use super::ServicePath;
@@ -24,6 +24,8 @@ pub(crate) struct Instance {
     pub(crate) record: InstanceRecord,
     /// `None` for a persistent instance.
     pub(crate) lease: Option<LeaseId>,
+    /// Whether the expiry of the lease is held back.
+    pub(crate) is_suspect: bool,
     /// Milliseconds since 1970.
     pub(crate) registered_at: i64,
     /// The last change of the record, in milliseconds since 1970.
@@ -71,10 +73,16 @@ impl ServiceInstances {
         let mut instances = Vec::new();
         if let Some(directory) = directory {
             revision = revision.max(directory.stat().pzxid.0);
-            for node in directory.children().filter(|node| node.registration().is_none()) {
+            // Clients of the other protocols are anonymous.
+            let is_open = directory.permits(Permission::Read, &[]);
+            for node in directory
+                .children()
+                .filter(|node| is_open && node.registration().is_none())
+            {
                 let stat = node.stat();
                 revision = revision.max(stat.mzxid.0);
-                let Some((kind, record)) = read_tree_node(&path.directory, node.name(), node.data()) else {
+                let data = node.data().filter(|_| node.permits(Permission::Read, &[]));
+                let Some((kind, record)) = read_tree_node(&path.directory, node.name(), data) else {
                     continue;
                 };
                 instances.push(Instance {
@@ -83,6 +91,7 @@ impl ServiceInstances {
                     protocol: None,
                     record,
                     lease: (stat.ephemeral_owner != 0).then_some(LeaseId(stat.ephemeral_owner)),
+                    is_suspect: state.is_suspect(LeaseId(stat.ephemeral_owner)),
                     registered_at: stat.ctime,
                     changed_at: stat.mtime,
                 });
@@ -94,13 +103,15 @@ impl ServiceInstances {
                 continue;
             };
             let silence = registration.lease.and_then(|lease| state.silence(lease));
-            record.healthy &= silence.is_none_or(|silence| !silence.is_silent);
+            let is_suspect = registration.lease.is_some_and(|lease| state.is_suspect(lease));
+            record.healthy &= is_suspect || silence.is_none_or(|silence| !silence.is_silent);
             instances.push(Instance {
                 id: registration.name.into(),
                 kind: registration.kind,
                 protocol: Some(registration.protocol),
                 record,
                 lease: registration.lease,
+                is_suspect,
                 registered_at: registration.registered_at,
                 changed_at: registration.changed_at,
             });
@@ -137,7 +148,11 @@ impl ServiceInstances {
     /// kind that were registered elsewhere. An address that was registered through several protocols appears
     /// once.
     pub(crate) fn visible_to(&self, protocol: ClientProtocol) -> impl Iterator<Item = &Instance> {
-        let is_own = move |instance: &&Instance| instance.protocol == Some(protocol);
+        // The SDK registers Dubbo applications over HTTP, but they are foreign to the scripts that use this API.
+        let is_own = move |instance: &&Instance| {
+            instance.protocol == Some(protocol)
+                && (protocol, instance.kind) != (ClientProtocol::Http, InstanceKind::DubboApplication)
+        };
         let kinds = |is_wanted: bool| -> KindSet {
             let instances = self.instances.iter().filter(|instance| is_own(instance) == is_wanted);
             instances.map(|instance| instance.kind).collect()
@@ -153,6 +168,14 @@ impl ServiceInstances {
                 && seen.insert(identity(instance))
         });
         self.instances.iter().filter(is_own).chain(others)
+    }
+
+    /// The instances of Dubbo applications, each address once.
+    pub(crate) fn dubbo_applications(&self) -> impl Iterator<Item = &Instance> {
+        let mut seen = HashSet::<_, RandomState>::default();
+        self.instances
+            .iter()
+            .filter(move |instance| instance.kind == InstanceKind::DubboApplication && seen.insert(identity(instance)))
     }
 
     /// Returns the encoding with this key, and calls `encode` if it is the first request for it. The key names
@@ -192,6 +215,7 @@ mod tests {
             protocol,
             record: InstanceRecord::new("h", port, BTreeMap::new()),
             lease: None,
+            is_suspect: false,
             registered_at: 0,
             changed_at: 0,
         }

@@ -7,7 +7,6 @@ use orana_core::ServiceUrl;
 use orana_core::registry::tree;
 use orana_state::{ClientProtocol, InstanceKind, RegistrationRef};
 use orana_wire::discovery::{CuratorInstance, ServiceInstance};
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::record::InstanceRecord;
@@ -36,31 +35,17 @@ pub(crate) fn tree_data(service: &str, registration: &RegistrationRef<'_>) -> Ve
         return data.into_bytes();
     }
     let registered_at = registration.registered_at;
+    let instance = ServiceInstance {
+        application: service.to_owned(),
+        host: record.host,
+        port: record.port,
+        metadata: record.metadata,
+    };
     match registration.kind {
-        InstanceKind::Plain => json!({
-            "name": service,
-            "id": registration.name,
-            "address": record.host,
-            "port": record.port,
-            "sslPort": null,
-            "payload": record.metadata,
-            "registrationTimeUTC": registered_at,
-            "serviceType": "DYNAMIC",
-            "uriSpec": null,
-        })
-        .to_string()
-        .into_bytes(),
-        InstanceKind::DubboApplication => {
-            let instance = ServiceInstance {
-                application: service.to_owned(),
-                host: record.host,
-                port: record.port,
-                metadata: record.metadata,
-            };
-            instance.to_curator_json(registered_at).into_bytes()
-        }
+        InstanceKind::Plain => instance.to_plain_json(registration.name, registered_at).into_bytes(),
+        InstanceKind::DubboApplication => instance.to_curator_json(registered_at).into_bytes(),
         // Dubbo's own clients write the address of their host, and read nothing.
-        InstanceKind::DubboProvider => record.host.into_bytes(),
+        InstanceKind::DubboProvider => instance.host.into_bytes(),
     }
 }
 
@@ -74,13 +59,14 @@ pub(crate) fn read_tree_node(
         return read_provider(name).map(|record| (InstanceKind::DubboProvider, record));
     }
     let data = data?;
-    match CuratorInstance::from_json(data) {
-        Ok(CuratorInstance::Dubbo(instance)) => {
-            let record = InstanceRecord::new(&instance.host, instance.port, instance.metadata);
-            Some((InstanceKind::DubboApplication, record))
-        }
-        _ => read_plain(data).map(|record| (InstanceKind::Plain, record)),
-    }
+    let (kind, instance) = match CuratorInstance::from_json(data) {
+        Ok(CuratorInstance::Dubbo(instance)) => (InstanceKind::DubboApplication, instance),
+        _ => (InstanceKind::Plain, ServiceInstance::from_plain_json(data)?),
+    };
+    Some((
+        kind,
+        InstanceRecord::new(&instance.host, instance.port, instance.metadata),
+    ))
 }
 
 fn read_provider(name: &str) -> Option<InstanceRecord> {
@@ -93,40 +79,6 @@ fn read_provider(name: &str) -> Option<InstanceRecord> {
     metadata.insert("path".to_owned(), url.path().unwrap_or_default().to_owned());
     metadata.insert("category".to_owned(), url.category_name().to_owned());
     Some(InstanceRecord::new(url.host()?, url.port().unwrap_or(0), metadata))
-}
-
-/// The fields of Curator's `ServiceInstance` that other clients can use.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct PlainInstance {
-    address: String,
-    port: Option<u16>,
-    ssl_port: Option<u16>,
-    payload: Option<Value>,
-}
-
-fn read_plain(data: &[u8]) -> Option<InstanceRecord> {
-    let instance: PlainInstance = serde_json::from_slice(data).ok()?;
-    let metadata = match instance.payload {
-        // Spring Cloud nests them.
-        Some(Value::Object(mut payload)) => match payload.remove("metadata") {
-            Some(Value::Object(metadata)) => texts(metadata),
-            _ => texts(payload),
-        },
-        _ => BTreeMap::new(),
-    };
-    let port = instance.port.or(instance.ssl_port)?;
-    Some(InstanceRecord::new(&instance.address, port, metadata))
-}
-
-fn texts(fields: serde_json::Map<String, Value>) -> BTreeMap<String, String> {
-    let fields = fields.into_iter().filter(|(key, _)| key != "@class");
-    let text = |value| match value {
-        Value::String(text) => Some(text),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
-        other => Some(other.to_string()),
-    };
-    fields.filter_map(|(key, value)| Some((key, text(value)?))).collect()
 }
 
 #[cfg(test)]

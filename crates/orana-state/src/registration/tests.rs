@@ -415,3 +415,45 @@ fn a_copy_is_replaced_by_the_registration_of_its_client() {
     assert_eq!(registry.names(), ["a1"]);
     assert_eq!(registry.apply(None, copy()).0, Err(RefusalReason::NodeExists));
 }
+
+const CURATOR: &[u8] = br#"{"address":"h","port":1,"registrationTimeUTC":1}"#;
+
+#[test]
+fn a_suspect_keeps_its_registrations_and_loses_its_locks() {
+    let mut registry = Registry::new();
+    registry.register(ClientProtocol::Http, InstanceKind::Plain, "other");
+    let session = registry.session();
+    registry.create(session, "a1", CURATOR);
+    registry.create(session, "lock-1", b"h");
+    let (result, changes) = registry.apply(
+        None,
+        CommandAction::HoldBack {
+            lease: session,
+            term: 0,
+        },
+    );
+    assert_eq!(describe(&changes), ["Deleted /services/shop/lock-1"]);
+    let Ok(CommandEffect::HeldBack(suspect)) = result else {
+        panic!("{result:?}")
+    };
+    assert!(registry.state.lease(session).is_none() && registry.state.is_suspect(suspect));
+    assert_eq!(registry.names(), ["a1", "other"]);
+
+    let returned = registry.session();
+    registry.create(returned, "a1", CURATOR);
+    assert!(registry.apply(None, CommandAction::Revoke(suspect)).1.is_empty());
+    assert_eq!(registry.names(), ["a1", "other"]);
+    assert_eq!(registry.state.suspects().len(), 0);
+}
+
+#[test]
+fn a_new_registration_heals_a_suspect() {
+    let mut registry = Registry::new();
+    let (lease, _) = registry.register(ClientProtocol::Http, InstanceKind::Plain, "a1");
+    let deposed = registry.apply(None, CommandAction::HoldBack { lease, term: 1 });
+    assert_eq!(deposed.0, Err(RefusalReason::LeaseRenewed));
+    let held = registry.apply(None, CommandAction::HoldBack { lease, term: 0 });
+    assert_eq!(held.0, Ok(CommandEffect::HeldBack(lease)));
+    registry.register(ClientProtocol::Http, InstanceKind::Plain, "a1");
+    assert!(!registry.state.is_suspect(lease));
+}

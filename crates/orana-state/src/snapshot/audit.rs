@@ -53,7 +53,12 @@ impl State {
             }
             ephemerals += owned;
         }
-        if self.silences.keys().any(|lease| !self.leases.contains_key(lease)) {
+        if self
+            .silences
+            .keys()
+            .chain(&*self.suspects)
+            .any(|lease| !self.leases.contains_key(lease))
+        {
             return Err(Inconsistency("a lease that does not exist is silent", NodeSlot::NONE));
         }
         if ephemerals != self.ephemerals {

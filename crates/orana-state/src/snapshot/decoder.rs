@@ -26,6 +26,7 @@ pub(super) struct SnapshotDecoder {
     header: Option<HeaderRecord>,
     leases: Vec<(LeaseId, Lease)>,
     silences: BTreeMap<LeaseId, LeaseSilence>,
+    suspects: Vec<LeaseId>,
     members: Members,
     log_format: Option<u32>,
     system_root: Option<NodeSlot>,
@@ -84,6 +85,7 @@ impl SnapshotDecoder {
                 Arc::make_mut(&mut self.members.attachments).insert(lease, attachment);
             }
             SnapshotRecord::Silence(lease, silence) => _ = self.silences.insert(lease, silence),
+            SnapshotRecord::Suspect(lease) => self.suspects.push(lease),
             SnapshotRecord::LogFormat(format) => self.log_format = Some(format),
             SnapshotRecord::SystemRoot(slot) => self.system_root = Some(slot),
             SnapshotRecord::Acl(id, list) => self.lists.push((id, list)),
@@ -126,6 +128,7 @@ impl SnapshotDecoder {
             acls,
             leases: Arc::new(self.leases.into_iter().collect()),
             silences: Arc::new(self.silences),
+            suspects: Arc::new(self.suspects.into_iter().collect()),
             members: self.members,
             zxid: header.zxid,
             index: header.index,

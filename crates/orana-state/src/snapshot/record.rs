@@ -32,6 +32,7 @@ pub(super) enum SnapshotRecord<'a> {
     /// Missing if the system part is empty.
     SystemRoot(NodeSlot),
     Silence(LeaseId, LeaseSilence),
+    Suspect(LeaseId),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -51,7 +52,8 @@ impl SnapshotRecord<'_> {
         match self {
             SnapshotRecord::Header(_) => 0,
             SnapshotRecord::Lease(..) | SnapshotRecord::Batch(..) | SnapshotRecord::Attachment(..) => 1,
-            SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) | SnapshotRecord::Silence(..) => 1,
+            SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) => 1,
+            SnapshotRecord::Silence(..) | SnapshotRecord::Suspect(_) => 1,
             SnapshotRecord::Acl(..) => 2,
             SnapshotRecord::Vacant(_) | SnapshotRecord::Node(_) => 3,
             SnapshotRecord::End { .. } => 4,

@@ -223,7 +223,7 @@ fn corrupt(record: &mut SnapshotRecord<'_>, field: usize, number: u32) {
         SnapshotRecord::Attachment(lease, _) => *lease = LeaseId(wide),
         SnapshotRecord::Batch(member, _) => *member = u64::from(number),
         SnapshotRecord::LogFormat(format) => *format = number.max(2),
-        SnapshotRecord::Silence(lease, _) => *lease = LeaseId(wide),
+        SnapshotRecord::Silence(lease, _) | SnapshotRecord::Suspect(lease) => *lease = LeaseId(wide),
         SnapshotRecord::SystemRoot(root) => *root = slot,
         SnapshotRecord::End { .. } => {}
     }

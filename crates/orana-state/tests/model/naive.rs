@@ -125,6 +125,7 @@ impl Model {
             | CommandAction::Deregister { .. }
             | CommandAction::WriteRecord(_)
             | CommandAction::ReportSilence { .. }
+            | CommandAction::HoldBack { .. }
             | CommandAction::UpdateRegistration { .. } => {
                 unreachable!("the histories contain only commands of ZooKeeper clients")
             }

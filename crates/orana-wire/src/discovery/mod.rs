@@ -12,6 +12,7 @@ mod instance;
 mod mapping;
 mod metadata_info;
 mod metadata_service;
+mod plain_instance;
 
 pub use instance::{
     CuratorInstance, InstanceEndpoint, InstanceError, MetadataServiceAddress, ServiceInstance, StorageType,

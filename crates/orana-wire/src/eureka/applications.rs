@@ -67,6 +67,16 @@ pub fn decode_applications(bytes: &[u8]) -> Result<Applications, EurekaDecodeErr
     }
 }
 
+/// Decodes the response to `apps/APP`.
+///
+/// # Errors
+/// The body is not such a response.
+pub fn decode_application(bytes: &[u8]) -> Result<Applications, EurekaDecodeError> {
+    decode_response(bytes)?
+        .application
+        .ok_or(EurekaDecodeError::Missing("application"))
+}
+
 /// Decodes the response to `apps/APP/ID`.
 ///
 /// # Errors
@@ -114,6 +124,7 @@ impl SkippedInstances {
 #[derive(Default)]
 struct ResponseFields {
     applications: Option<Applications>,
+    application: Option<Applications>,
     instance: Option<InstanceFields>,
 }
 
@@ -121,6 +132,7 @@ impl ObjectFields for ResponseFields {
     fn read_field<'de, A: MapAccess<'de>>(&mut self, key: &str, map: &mut A) -> Result<(), A::Error> {
         match key {
             "applications" => self.applications = Some(map.next_value::<StrictObject<_>>()?.0),
+            "application" => self.application.insert(Applications::default()).read_field(key, map)?,
             "instance" => self.instance = Some(map.next_value::<LenientObject<_>>()?.0),
             _ => drop(map.next_value::<IgnoredAny>()?),
         }

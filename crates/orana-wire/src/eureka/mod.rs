@@ -15,8 +15,8 @@ mod tests;
 mod xml;
 
 pub use applications::{
-    Applications, EurekaDecodeError, MAX_INSTANCES, SkippedInstances, decode_applications, decode_instance,
-    decode_registration,
+    Applications, EurekaDecodeError, MAX_INSTANCES, SkippedInstances, decode_application, decode_applications,
+    decode_instance, decode_registration,
 };
 pub use document::{ApplicationsHead, DocumentFormat, InstanceDetail};
 pub use fleet::{AppInstanceKey, ApplicationsCache, CachedInstance, InstanceChange, hash_code};

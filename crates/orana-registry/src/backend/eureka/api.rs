@@ -7,7 +7,9 @@ use bytes::Bytes;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, Response, StatusCode};
 use orana_core::percent;
-use orana_wire::eureka::{AppInstanceKey, Applications, InstanceInfo, decode_applications, decode_instance};
+use orana_wire::eureka::{
+    AppInstanceKey, Applications, InstanceInfo, decode_application, decode_applications, decode_instance,
+};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -45,6 +47,18 @@ impl EurekaApi {
         self.request(Method::GET, "apps/delta", None, |response| match response.status() {
             StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => Ok(None),
             _ => decode_registry(response).map(Some),
+        })
+        .await
+    }
+
+    /// Reads the instances of one application.
+    pub(super) async fn fetch_application(&self, name: &str) -> Result<Applications, EurekaFailure> {
+        let path = format!("apps/{}", percent_encoded(&name.to_uppercase()));
+        self.request(Method::GET, &path, None, |response| match exists(&response)? {
+            true => {
+                decode_application(response.body()).map_err(|reason| decode_failure(&response, &reason.to_string()))
+            }
+            false => Ok(Applications::default()),
         })
         .await
     }

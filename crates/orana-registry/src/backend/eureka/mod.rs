@@ -39,6 +39,8 @@ mod connection_loop;
 mod http;
 mod layout;
 mod lease_requests;
+#[cfg(feature = "service-discovery-registry")]
+mod plain_instances;
 mod registrar;
 mod registry_replica;
 mod server_selector;
@@ -54,6 +56,8 @@ use orana_core::{BoxFuture, ServiceUrl};
 use tokio::sync::watch;
 
 use self::connection_loop::{EurekaProtocol, EurekaRequest};
+#[cfg(feature = "service-discovery-registry")]
+pub(crate) use self::plain_instances::EurekaInstances;
 use self::registrar::EurekaChange;
 use self::settings::EurekaSettings;
 use super::reconnect_loop::SessionHandle;

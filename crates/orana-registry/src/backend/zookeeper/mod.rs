@@ -31,7 +31,6 @@
 //! An epoch is a ZooKeeper session. Registrations survive a reconnect within a session. When a session
 //! expires, all watches end, and everything must be registered and watched again in the next session.
 
-mod child_list;
 pub(crate) mod connection_loop;
 mod ensemble;
 pub(crate) mod error;
@@ -55,9 +54,8 @@ use zookeeper_client::Client;
 use self::session::{ZooKeeperRegistryHandler, ZooKeeperWatchRequest};
 use self::settings::ZooKeeperSettings;
 use super::reconnect_loop::SessionHandle;
-use super::{
-    BackendDescription, BackendEntry, ConnectionStatus, RegistryBackend, SnapshotReceiver, UrlParameter, parameter,
-};
+use super::tls::TLS_PARAMETERS;
+use super::{BackendDescription, BackendEntry, ConnectionStatus, RegistryBackend, SnapshotReceiver, parameter};
 use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
@@ -98,26 +96,6 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
         ),
     ],
 };
-
-/// The parameters for servers with TLS.
-pub(crate) const TLS_PARAMETERS: [UrlParameter; 4] = [
-    parameter(
-        "ssl-ca",
-        "",
-        "file with the authority of the servers; by default the authorities of the system",
-    ),
-    parameter(
-        "ssl-certificate",
-        "",
-        "file with the certificate of this client, if servers require one",
-    ),
-    parameter("ssl-enabled", "false", "connect with TLS"),
-    parameter(
-        "ssl-key",
-        "",
-        "file with the private key of this client; by default the file of the certificate",
-    ),
-];
 
 /// A ZooKeeper server or ensemble.
 struct ZooKeeperBackend {

@@ -7,9 +7,9 @@ use futures_util::future::try_join_all;
 use orana_core::{ServiceUrl, UrlPool};
 use zookeeper_client::{Acls, Client, CreateMode, CreateOptions, Error, MultiWriteError};
 
-use super::child_list::ChildList;
 use super::node_path::{WatchedPath, check_interface, interface_of};
 use super::settings::ZooKeeperSettings;
+use crate::backend::child_list::ChildList;
 use crate::error::{RegistryError, RegistryErrorKind};
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;

@@ -15,7 +15,6 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval};
 use zookeeper_client::{Client, EventType, WatchedEvent};
 
-use super::child_list::ChildChange;
 use super::connection_loop::ZooKeeperSessionHandler;
 use super::node_path::WatchedPath;
 use super::node_watcher::{NodeUpdate, NodeWatcher, WatchedServer};
@@ -23,6 +22,7 @@ use super::session_state::{check_watch_limit, is_connected};
 use super::settings::ZooKeeperSettings;
 use super::watch_audit::WatchAudit;
 use super::watch_list::{ZooKeeperWatchDelta, ZooKeeperWatchList};
+use crate::backend::child_list::ChildChange;
 use crate::backend::reconnect_loop::{SessionError, unreachable_error};
 use crate::backend::{ReadySender, SnapshotSender};
 use crate::error::RegistryError;

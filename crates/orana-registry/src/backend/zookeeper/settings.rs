@@ -2,7 +2,6 @@
 //! node.
 
 use std::fmt;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use orana_tls::TlsClientFiles;
 
 use crate::backend::parameter_reader::ParameterReader;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls::parse_tls;
 use crate::error::RegistryError;
 use crate::settings::credentials;
 
@@ -110,26 +110,6 @@ impl fmt::Debug for ZooKeeperSettings {
     }
 }
 
-/// An invalid value is an error, so that no connection lacks TLS by mistake.
-fn parse_tls(parameters: &ParameterReader<'_>) -> Result<Option<TlsClientFiles>, RegistryError> {
-    let file = |name| parameters.get(name).map(PathBuf::from);
-    let files = TlsClientFiles {
-        authority: file("ssl-ca"),
-        certificate: file("ssl-certificate"),
-        key: file("ssl-key"),
-    };
-    match parameters.get("ssl-enabled") {
-        Some("true") => Ok(Some(files)),
-        None | Some("false") if files == TlsClientFiles::default() => Ok(None),
-        None | Some("false") => {
-            Err(parameters.invalid("`ssl-ca`, `ssl-certificate` and `ssl-key` need `ssl-enabled=true`"))
-        }
-        Some(other) => Err(parameters.invalid(format!(
-            "invalid value `{other}` of parameter `ssl-enabled`: must be `true` or `false`"
-        ))),
-    }
-}
-
 /// Splits the servers from the chroot after the last one.
 fn split_chroot(servers: &str) -> (&str, Option<&str>) {
     match servers.split_once('/') {
@@ -201,7 +181,7 @@ mod tests {
         let files = settings("zookeeper://a?ssl-enabled=true&ssl-ca=/etc/ca.pem")
             .tls
             .unwrap();
-        assert_eq!(files.authority, Some(PathBuf::from("/etc/ca.pem")));
+        assert_eq!(files.authority, Some(std::path::PathBuf::from("/etc/ca.pem")));
         assert_eq!((files.certificate, files.key), (None, None));
     }
 

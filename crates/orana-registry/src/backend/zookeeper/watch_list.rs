@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use orana_core::{ServiceUrl, UrlPool};
 
-use super::child_list::{ChildChange, ChildList};
 use super::node_path::{WatchedPath, check_interface, interface_of};
 use super::settings::ZooKeeperSettings;
+use crate::backend::child_list::{ChildChange, ChildList};
 use crate::backend::watch_list::{SourceList, SourceLocation, WatchDelta, WatchList};
 use crate::backend::{ReadySender, SnapshotSender};
 use crate::error::RegistryError;

@@ -33,6 +33,7 @@ use zookeeper_client::{Client, CreateMode, Error};
 use self::node_watcher::{ZooKeeperConfigWatchRequest, read_text};
 use super::{ConfigBackend, ConfigContent, ConfigKey, ConfigReceiver};
 use crate::backend::reconnect_loop::SessionHandle;
+use crate::backend::tls::TLS_PARAMETERS;
 use crate::backend::zookeeper::connection_loop;
 use crate::backend::zookeeper::node_session::NodeSessionHandler;
 use crate::backend::zookeeper::settings::ZooKeeperSettings;
@@ -53,10 +54,10 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
                 "60000 ms",
                 "requested session timeout; the server can grant another value",
             ),
-            zookeeper::TLS_PARAMETERS[0],
-            zookeeper::TLS_PARAMETERS[1],
-            zookeeper::TLS_PARAMETERS[2],
-            zookeeper::TLS_PARAMETERS[3],
+            TLS_PARAMETERS[0],
+            TLS_PARAMETERS[1],
+            TLS_PARAMETERS[2],
+            TLS_PARAMETERS[3],
             parameter("username", "", "user for digest authentication"),
             parameter(
                 "zookeeper.ensemble.tracker",

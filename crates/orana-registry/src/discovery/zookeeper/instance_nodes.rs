@@ -12,7 +12,7 @@ use zookeeper_client::{Client, Error};
 use super::watches::{NodeEvent, NodeReader};
 use crate::backend::zookeeper::node_session::NodeConnection;
 use crate::backend::zookeeper::node_watcher::watch_children_once;
-use crate::discovery::instance_store::InstanceList;
+use crate::discovery::instance_store::{InstanceFormat, InstanceList};
 use crate::snapshot::SkippedEntries;
 
 /// The number of children that are read at the same time.
@@ -21,6 +21,7 @@ const MAX_CONCURRENT_READS: usize = 64;
 /// The children and their watches.
 pub(super) struct InstanceNodes {
     path: String,
+    format: InstanceFormat,
     /// The children by name. The error says why a child is not an instance.
     children: BTreeMap<String, Result<Arc<ServiceInstance>, Arc<str>>>,
     /// Completes when a child appears or disappears.
@@ -30,9 +31,10 @@ pub(super) struct InstanceNodes {
 }
 
 impl InstanceNodes {
-    pub(super) fn new(path: String) -> InstanceNodes {
+    pub(super) fn new(path: String, format: InstanceFormat) -> InstanceNodes {
         InstanceNodes {
             path,
+            format,
             children: BTreeMap::new(),
             child_event: None,
             data_events: FuturesUnordered::new(),
@@ -68,8 +70,8 @@ impl NodeReader for InstanceNodes {
         connection.watched_bytes.set(self.path.len() + path_bytes);
         let unread = names.into_iter().filter(|name| !self.children.contains_key(name));
         let unread: Vec<_> = unread.collect();
-        let path = &self.path;
-        let reads = stream::iter(unread).map(|name| read_child(client, path, name));
+        let (path, format) = (&self.path, self.format);
+        let reads = stream::iter(unread).map(|name| read_child(client, path, name, format));
         let mut reads = reads.buffer_unordered(MAX_CONCURRENT_READS);
         while let Some(read) = reads.next().await {
             // A child can disappear after the list was read.
@@ -116,7 +118,12 @@ type ReadChild = (
     BoxFuture<'static, String>,
 );
 
-async fn read_child(client: &Client, path: &str, name: String) -> Result<Option<ReadChild>, Error> {
+async fn read_child(
+    client: &Client,
+    path: &str,
+    name: String,
+    format: InstanceFormat,
+) -> Result<Option<ReadChild>, Error> {
     let (data, _, watcher) = match client.get_and_watch_data(&format!("{path}/{name}")).await {
         Ok(read) => read,
         Err(Error::NoNode) => return Ok(None),
@@ -128,6 +135,12 @@ async fn read_child(client: &Client, path: &str, name: String) -> Result<Option<
         Err(error) => return Err(error),
     };
     let child = match CuratorInstance::from_json(&data) {
+        Ok(CuratorInstance::Dubbo(_)) if format == InstanceFormat::Plain => {
+            Err("an instance of a Dubbo application".into())
+        }
+        _ if format == InstanceFormat::Plain => ServiceInstance::from_plain_json(&data)
+            .map(Arc::new)
+            .ok_or_else(|| "not an instance of Curator".into()),
         Ok(CuratorInstance::Dubbo(instance)) => Ok(Arc::new(instance)),
         Ok(CuratorInstance::Other) => Err("not an instance of a Dubbo application".into()),
         Err(error) => Err(error.to_string().into()),

@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use zookeeper_client::{Client, CreateMode, Error};
 
 use self::watches::{DiscoveryWatchKind, DiscoveryWatchRequest};
-use super::instance_store::{InstanceStore, InstanceStream, NameStream, newest_values};
+use super::instance_store::{InstanceFormat, InstanceStore, InstanceStream, NameStream, newest_values};
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
 use crate::backend::ConnectionStatus;
 use crate::backend::reconnect_loop::SessionHandle;
@@ -38,6 +38,7 @@ const MAX_DOCUMENT_BYTES: usize = 1_000_000;
 
 /// A ZooKeeper server or ensemble. One session serves both traits.
 pub(super) struct ZooKeeperDiscovery {
+    format: InstanceFormat,
     settings: Arc<ZooKeeperSettings>,
     /// The parent of all applications with their instances.
     instances_root: Arc<str>,
@@ -51,13 +52,14 @@ impl ZooKeeperDiscovery {
     ///
     /// # Errors
     /// [`RegistryErrorKind::Invalid`] with the invalid parameter.
-    pub(super) fn connect(url: &ServiceUrl) -> Result<ZooKeeperDiscovery, RegistryError> {
+    pub(super) fn connect(url: &ServiceUrl, format: InstanceFormat) -> Result<ZooKeeperDiscovery, RegistryError> {
         let directory = |key| url.parameter(key).filter(|name| !name.is_empty());
         let group = directory("group");
         let instances = directory("rootPath").or(group).unwrap_or("services");
         let settings = Arc::new(ZooKeeperSettings::with_directory(url, instances)?);
         let metadata = ZooKeeperSettings::with_directory(url, group.unwrap_or("dubbo"))?;
         Ok(ZooKeeperDiscovery {
+            format,
             instances_root: Arc::clone(&settings.root),
             metadata_root: metadata.root,
             session: connection_loop::start(&settings, NodeSessionHandler::new(Arc::clone(&settings)))?,
@@ -118,7 +120,11 @@ impl InstanceStore for ZooKeeperDiscovery {
         Box::pin(self.session.with_client("cannot register", async |client: Client| {
             let path = self.path(&self.instances_root, &[&instance.application, &instance.id()])?;
             let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-            let record = instance.to_curator_json(i64::try_from(now.as_millis()).unwrap_or_default());
+            let now = i64::try_from(now.as_millis()).unwrap_or_default();
+            let record = match self.format {
+                InstanceFormat::Dubbo => instance.to_curator_json(now),
+                InstanceFormat::Plain => instance.to_plain_json(&instance.id(), now),
+            };
             self.write(&client, &path, record.as_bytes(), true).await
         }))
     }
@@ -144,7 +150,7 @@ impl InstanceStore for ZooKeeperDiscovery {
         Box::pin(async {
             let path = self.path(&self.instances_root, &[application])?;
             let (sender, receiver) = watch::channel(Arc::default());
-            self.start_watch(DiscoveryWatchKind::Instances(sender), path, receiver)
+            self.start_watch(DiscoveryWatchKind::Instances(self.format, sender), path, receiver)
                 .await
         })
     }

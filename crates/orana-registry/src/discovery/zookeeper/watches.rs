@@ -15,7 +15,7 @@ use crate::backend::ReadySender;
 use crate::backend::reconnect_loop::with_jitter;
 use crate::backend::zookeeper::node_session::{NodeConnection, NodeWatchRequest};
 use crate::backend::zookeeper::node_watcher::watch_children_once;
-use crate::discovery::instance_store::InstanceList;
+use crate::discovery::instance_store::{InstanceFormat, InstanceList};
 use crate::error::{RegistryError, RegistryErrorKind};
 
 /// The delay before a failed read is repeated.
@@ -34,7 +34,7 @@ pub(super) struct DiscoveryWatchRequest {
 /// What the node contains, and the channel for it.
 pub(super) enum DiscoveryWatchKind {
     /// The children are instances.
-    Instances(watch::Sender<Arc<InstanceList>>),
+    Instances(InstanceFormat, watch::Sender<Arc<InstanceList>>),
     /// The children are applications.
     Applications(watch::Sender<Arc<ApplicationNames>>),
     /// The data is a mapping.
@@ -68,8 +68,8 @@ impl NodeWatchRequest for DiscoveryWatchRequest {
     async fn run(self, connection: NodeConnection) {
         let DiscoveryWatchRequest { path, kind, ready } = self;
         match kind {
-            DiscoveryWatchKind::Instances(sender) => {
-                let reader = InstanceNodes::new(path.clone());
+            DiscoveryWatchKind::Instances(format, sender) => {
+                let reader = InstanceNodes::new(path.clone(), format);
                 run(connection, &path, reader, sender, ready).await;
             }
             DiscoveryWatchKind::Applications(sender) => {

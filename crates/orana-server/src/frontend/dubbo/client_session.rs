@@ -193,16 +193,21 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Runs the session until `closed` completes.
-    pub(super) async fn run(self: Arc<Self>, closed: impl Future<Output = ()>) {
+    /// Runs the session until `closed` completes, with true if the client has fallen silent. `was_heard` says
+    /// whether the client has sent anything since the previous call.
+    pub(super) async fn run(self: Arc<Self>, closed: impl Future<Output = bool>, was_heard: impl Fn() -> bool) {
+        let (mut is_silent, mut heard_at) = (false, Instant::now());
         let mut notifiers = tokio::task::JoinSet::new();
-        let mut tick = tokio::time::interval(self.frontend.config.dubbo_session_timeout / 3);
+        let mut tick = tokio::time::interval(self.frontend.config.dubbo_session_timeout / 20);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let stopped = self.frontend.stopped();
         tokio::pin!(closed, stopped);
         loop {
             tokio::select! {
-                () = &mut closed => break,
+                silent = &mut closed => {
+                    is_silent = silent;
+                    break;
+                }
                 () = &mut stopped => break,
                 _ = tick.tick() => {
                     // Applications that only subscribe have no lease that would end.
@@ -210,13 +215,20 @@ impl ClientSession {
                         self.must_move.store(true, Ordering::Release);
                         break;
                     }
-                    self.renew();
+                    if was_heard() {
+                        heard_at = Instant::now();
+                        self.renew();
+                        self.register_again().await;
+                    }
                 }
                 () = self.wakeup.notified() => {
                     if self.must_move.load(Ordering::Acquire) {
                         break;
                     }
-                    self.register_again().await;
+                    // If the lease has ended because the client is silent, the client must speak first.
+                    if heard_at.elapsed() < self.frontend.config.dubbo_session_timeout {
+                        self.register_again().await;
+                    }
                 }
                 Some(_) = notifiers.join_next(), if !notifiers.is_empty() => {}
                 due = self.deliveries.next_batch() => {
@@ -227,7 +239,7 @@ impl ClientSession {
             }
         }
         notifiers.abort_all();
-        self.close().await;
+        self.close(is_silent).await;
     }
 
     /// Renews the lease.
@@ -341,7 +353,7 @@ impl ClientSession {
             .unsubscribe(&subscription.query, subscription.id);
     }
 
-    async fn close(&self) {
+    async fn close(&self, is_silent: bool) {
         let subscriptions = {
             let mut state = self.state.lock();
             state.closed = true;
@@ -372,7 +384,8 @@ impl ClientSession {
                 tracing::warn!(peer = %other.peer, %error, "cannot transfer a registration of a closed connection to another one");
             }
         }
-        if let Some(lease) = lease.filter(|_| !stop)
+        // The lease of a silent client expires, unless many clients have fallen silent together.
+        if let Some(lease) = lease.filter(|_| !stop && !is_silent)
             && let Err(error) = self.registrar.revoke(lease.id).await
         {
             // Without renewals, the lease expires.

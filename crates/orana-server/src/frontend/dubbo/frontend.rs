@@ -81,7 +81,11 @@ impl DubboFrontend {
         let mut tasks = self.tasks.lock();
         while tasks.try_join_next().is_some() {}
         tasks.spawn(async move {
-            running.run(connection.closed()).await;
+            let closed = async {
+                connection.closed().await;
+                connection.is_silent()
+            };
+            running.run(closed, || connection.take_was_heard()).await;
             connection.close();
         });
         session

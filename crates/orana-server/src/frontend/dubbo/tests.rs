@@ -34,7 +34,7 @@ fn frontend(member: &NodeHandle) -> Arc<DubboFrontend> {
 /// Opens a session that never closes.
 fn converse(frontend: &Arc<DubboFrontend>) -> Arc<ClientSession> {
     let session = ClientSession::new(frontend.clone(), frontend.next_id(), ([127, 0, 0, 1], 1).into());
-    tokio::spawn(session.clone().run(std::future::pending()));
+    tokio::spawn(session.clone().run(std::future::pending(), || true));
     session
 }
 

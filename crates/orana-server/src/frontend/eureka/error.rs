@@ -61,7 +61,7 @@ impl IntoResponse for EurekaError {
         match self {
             // Clients of Spring Cloud 2021 decode the body as an instance, and never register again if that fails.
             EurekaError::NotFound => self.status().into_response(),
-            error => (error.status(), format!("{error}\n")).into_response(),
+            error => (error.status(), crate::admin::shorten(&error) + "\n").into_response(),
         }
     }
 }

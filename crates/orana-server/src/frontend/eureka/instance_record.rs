@@ -66,6 +66,13 @@ pub(super) fn from_record(app: &str, id: &str, record: InstanceRecord, times: Re
     Some(instance)
 }
 
+/// The time between two renewals, as the client has named it.
+pub(crate) fn renewal_interval(record: &InstanceRecord) -> Option<std::time::Duration> {
+    let instance = decode_instance(record.details.as_ref()?.as_bytes()).ok()?;
+    let seconds = Some(instance.lease.renewal_interval).filter(|seconds| *seconds > 0)?;
+    Some(std::time::Duration::from_secs(seconds))
+}
+
 /// An instance as Eureka clients see it. `service` is the name that callers look up.
 pub(super) fn to_listed(app: &str, service: &str, instance: &Instance) -> InstanceInfo {
     let record = &instance.record;
@@ -196,6 +203,7 @@ mod tests {
     #[test]
     fn an_instance_of_another_protocol_has_the_fields_that_eureka_clients_need() {
         let mut other = Instance {
+            is_suspect: false,
             id: "x".into(),
             kind: InstanceKind::Plain,
             protocol: Some(ClientProtocol::Http),

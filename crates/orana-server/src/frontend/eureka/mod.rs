@@ -17,6 +17,8 @@ mod request;
 mod service_index;
 mod status_rules;
 
+pub(crate) use instance_record::renewal_interval;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;

@@ -328,11 +328,7 @@ impl EurekaRegistrar {
 
     async fn propose(&self, action: CommandAction) -> Result<CommandEffect, EurekaError> {
         self.member.wait_for_capacity().await;
-        let command = Command {
-            issuer: None,
-            identities: [].into(),
-            action,
-        };
+        let command = Command::of_server(action);
         Ok(self.member.propose(command).await?.result?)
     }
 }

@@ -460,6 +460,11 @@ impl ConnectionTask {
         frontend.partial_request_bytes.fetch_sub(self.partial.len(), Relaxed);
         connection.disconnect(end_stream);
         frontend.on_connection_closed(&connection);
+        if let (CloseReason::Disconnected, Some(session)) = (&close_reason, connection.session.get()) {
+            frontend
+                .member
+                .report_lost_connection(session.lease, connection.weak_self.clone(), Instant::now());
+        }
         let overflowed = connection.queue.lock().overflowed;
         let reason = match close_reason {
             CloseReason::Protocol(error) => {

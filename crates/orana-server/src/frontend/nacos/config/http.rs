@@ -142,8 +142,8 @@ fn get_beta(request: &ConfigRequest) -> Result<Response, ConfigError> {
     let releases = request.server.configs.read(&id);
     let data = releases.beta().map(|(scope, text)| {
         let mut item = describe(&id, text);
-        if let ReleaseScope::Beta(addresses) = scope {
-            item["betaIps"] = addresses.join(",").into();
+        if let (ReleaseScope::Beta(addresses), Some(fields)) = (scope, item.as_object_mut()) {
+            fields.insert("betaIps".into(), addresses.join(",").into());
         }
         item
     });

@@ -73,7 +73,7 @@ impl FromRequest<AdminState> for ConfigRequest {
     type Rejection = Response;
 
     async fn from_request(request: Request, admin: &AdminState) -> Result<ConfigRequest, Response> {
-        let server = running_server(admin)?;
+        let server = running_server(admin).map_err(IntoResponse::into_response)?;
         let (mut parts, body) = request.into_parts();
         let connection = ConnectInfo::<HttpConnection>::from_request_parts(&mut parts, admin).await;
         let ConnectInfo(connection) = connection.map_err(IntoResponse::into_response)?;

@@ -294,11 +294,7 @@ pub(super) async fn propose(
     action: CommandAction,
 ) -> Result<Result<Zxid, RefusalReason>, NodeError> {
     member.wait_for_capacity().await;
-    let command = Command {
-        issuer: None,
-        identities: [].into(),
-        action,
-    };
+    let command = Command::of_server(action);
     let outcome = member.propose(command).await?;
     Ok(match outcome.result {
         Ok(CommandEffect::Multi(parts)) => {

@@ -125,7 +125,7 @@ impl StoredConfig {
     /// The attributes, if there are any.
     pub(super) fn attributes(&self) -> ConfigAttributes {
         let record = self.record.as_ref().and_then(|record| record::decode(&record.data));
-        record.unwrap_or_else(ConfigRecord::default).attributes
+        record.map(|record: ConfigRecord| record.attributes).unwrap_or_default()
     }
 
     /// All texts.

@@ -72,6 +72,7 @@ impl ClientConnection {
 
     /// The client has sent a message.
     pub(super) fn hear(&self) {
+        self.lease.renew(Instant::now());
         *self.liveness.lock() = Liveness {
             heard_at: Instant::now(),
             detection_sent: false,
@@ -88,7 +89,7 @@ impl ClientConnection {
         self.lease.current()
     }
 
-    /// Called every second: renews the lease, repeats requests, and closes the connection of a dead client.
+    /// Called every second: repeats requests, and closes the connection of a dead client.
     pub(super) fn supervise(&self, now: Instant) {
         self.pushes.repeat_overdue(now);
         let silence = {
@@ -99,9 +100,9 @@ impl ClientConnection {
             }
             silence
         };
-        match silence >= SILENCE_TIMEOUT + DETECTION_TIMEOUT {
-            true => self.pushes.close(),
-            false => self.lease.renew(now),
+        // The lease expires a moment later, unless many clients have fallen silent together.
+        if silence >= SILENCE_TIMEOUT + DETECTION_TIMEOUT {
+            self.send_elsewhere();
         }
     }
 

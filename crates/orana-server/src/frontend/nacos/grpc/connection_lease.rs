@@ -11,8 +11,6 @@ use parking_lot::Mutex;
 /// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and register
 /// again within a few seconds.
 const LEASE_PERIOD: Duration = Duration::from_secs(30);
-/// Interval of renewals.
-const RENEWAL_INTERVAL: Duration = Duration::from_secs(8);
 
 /// Why there is no lease.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -42,7 +40,6 @@ struct LeaseState {
 struct GrantedLease {
     id: LeaseId,
     deadline: Arc<LeaseDeadline>,
-    renewed_at: Instant,
 }
 
 impl ConnectionLease {
@@ -72,7 +69,7 @@ impl ConnectionLease {
             secret,
         };
         self.member.wait_for_capacity().await;
-        let outcome = self.member.propose(command(grant)).await?;
+        let outcome = self.member.propose(Command::of_server(grant)).await?;
         let Ok(CommandEffect::Granted(id)) = outcome.result else {
             return Err(NodeError::OutcomeUnknown("the grant returned no lease".into()).into());
         };
@@ -83,22 +80,14 @@ impl ConnectionLease {
             self.revoke(id);
             return Err(LeaseError::Closed);
         }
-        state.granted = Some(GrantedLease {
-            id,
-            deadline,
-            renewed_at: Instant::now(),
-        });
+        state.granted = Some(GrantedLease { id, deadline });
         Ok(id)
     }
 
-    /// Renews the lease if it is time to.
+    /// Renews the lease, if there is one.
     pub(super) fn renew(&self, now: Instant) {
-        let mut state = self.state.lock();
-        if let Some(lease) = &mut state.granted
-            && now.saturating_duration_since(lease.renewed_at) >= RENEWAL_INTERVAL
-        {
+        if let Some(lease) = &self.state.lock().granted {
             lease.deadline.touch(now);
-            lease.renewed_at = now;
         }
     }
 
@@ -116,16 +105,8 @@ impl ConnectionLease {
 
     /// Does not wait. If the command is lost, the lease expires.
     fn revoke(&self, lease: LeaseId) {
-        let revoke = command(CommandAction::Revoke(lease));
+        let revoke = Command::of_server(CommandAction::Revoke(lease));
         self.member.submit(revoke, 64, Arc::new(IgnoredOutcome), 0);
-    }
-}
-
-fn command(action: CommandAction) -> Command {
-    Command {
-        issuer: None,
-        identities: [].into(),
-        action,
     }
 }
 

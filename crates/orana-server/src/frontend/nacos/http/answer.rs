@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 
 use super::parameters::RequestParameters;
-use crate::admin::{AdminState, HttpConnection};
+use crate::admin::{shorten, AdminState, HttpConnection};
 use crate::app::RunningServer;
 use crate::frontend::nacos::naming::{NamingError, NamingService, ServiceId};
 
@@ -43,7 +43,7 @@ impl FromRequest<AdminState> for NamingRequest {
     type Rejection = Response;
 
     async fn from_request(request: Request, admin: &AdminState) -> Result<NamingRequest, Response> {
-        let server = running_server(admin)?;
+        let server = running_server(admin).map_err(IntoResponse::into_response)?;
         let connection = request.extensions().get::<ConnectInfo<HttpConnection>>();
         let client = connection.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |ConnectInfo(ends)| ends.client.ip());
         let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
@@ -57,7 +57,7 @@ impl FromRequest<AdminState> for NamingRequest {
 }
 
 /// The server, if it can answer clients.
-pub(crate) fn running_server(admin: &AdminState) -> Result<RunningServer, Response> {
+pub(crate) fn running_server(admin: &AdminState) -> Result<RunningServer, (StatusCode, String)> {
     let running = admin.running_server();
     let running = running.and_then(|server| match server.member.removal() {
         Some(removal) => Err(removal),
@@ -65,7 +65,7 @@ pub(crate) fn running_server(admin: &AdminState) -> Result<RunningServer, Respon
     });
     running.map_err(|reason| {
         let text = format!("server is DOWNnow, detailed error message: Optional[{reason}]");
-        (StatusCode::SERVICE_UNAVAILABLE, text).into_response()
+        (StatusCode::SERVICE_UNAVAILABLE, text)
     })
 }
 
@@ -96,7 +96,7 @@ pub(super) fn plain(answered: Answered) -> Response {
         Ok(Answer::Json(json)) => axum::Json(json).into_response(),
         Ok(Answer::Encoded(json)) => encoded(json),
         Ok(Answer::Code(code, message)) => axum::Json(json!({"code": code, "message": message})).into_response(),
-        Err(error) => (error.status(), error.to_string()).into_response(),
+        Err(error) => (error.status(), shorten(&error)).into_response(),
     }
 }
 
@@ -113,7 +113,7 @@ pub(super) fn enveloped(answered: Answered) -> Response {
         ),
         Ok(Answer::Code(code, message)) => axum::Json(envelope(code, message, Value::Null)).into_response(),
         Err(error) => {
-            let body = envelope(error.code(), error.title(), error.to_string().into());
+            let body = envelope(error.code(), error.title(), shorten(&error).into());
             (error.status(), axum::Json(body)).into_response()
         }
     }

@@ -59,7 +59,11 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
             let instance: Instance = serde_json::from_str(beat).map_err(invalid)?;
             let fields: Value = serde_json::from_str(beat).map_err(invalid)?;
             let name = match parameters.text("serviceName") {
-                "" => fields["serviceName"].as_str().unwrap_or_default().to_owned(),
+                "" => fields
+                    .get("serviceName")
+                    .and_then(Value::as_str)
+                    .unwrap_or_default()
+                    .to_owned(),
                 name => name.to_owned(),
             };
             (name, instance)
@@ -101,7 +105,7 @@ pub(super) async fn list_array(request: NamingRequest) -> Answered {
     let filter = filter(&request.parameters);
     let info = request.naming().query(&service, &filter, NameStyle::Grouped);
     let mut info: Value = serde_json::from_slice(&info).unwrap_or_default();
-    Ok(Answer::Json(info["hosts"].take()))
+    Ok(Answer::Json(info.get_mut("hosts").map(Value::take).unwrap_or_default()))
 }
 
 fn filter(parameters: &RequestParameters) -> InstanceFilter {

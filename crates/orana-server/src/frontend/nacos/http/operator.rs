@@ -69,7 +69,7 @@ pub(super) async fn set_health(request: NamingRequest) -> Answered {
     let checker = settings
         .clusters
         .get(cluster)
-        .map(|cluster| &cluster.health_checker["type"]);
+        .and_then(|cluster| cluster.health_checker.get("type"));
     if checker != Some(&Value::from("NONE")) {
         let reason = format!("health check is still working, service: {service}");
         return Err(NamingError::InvalidParameter(reason));

@@ -1,7 +1,7 @@
 //! The beats of HTTP clients, which keep their instances alive. Each one only renews a lease in memory.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use orana_wire::nacos::Instance;
 
@@ -53,6 +53,12 @@ impl BeatSchedule {
             ..schedule
         })
     }
+}
+
+/// The time between two beats of an instance.
+pub(crate) fn beat_interval(record: &InstanceRecord) -> Option<Duration> {
+    let schedule = BeatSchedule::of_metadata(&record.metadata).ok()?;
+    Some(Duration::from_millis(schedule.interval_ms.into()))
 }
 
 impl NamingService {

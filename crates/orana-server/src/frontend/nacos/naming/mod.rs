@@ -28,7 +28,7 @@ use tokio::sync::broadcast;
 
 use crate::instances::{InstanceCatalog, ServiceInstances, ServiceSubscription};
 
-pub(crate) use beat::BeatResult;
+pub(crate) use beat::{BeatResult, beat_interval};
 pub(crate) use error::NamingError;
 pub(crate) use registration::{DEFAULT_CLUSTER, propose};
 pub(crate) use service_id::{ServiceId, check_group, check_namespace};

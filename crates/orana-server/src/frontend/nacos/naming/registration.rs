@@ -1,7 +1,6 @@
 //! Translates between instances of Nacos clients and registrations, and writes them.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use orana_core::{ServiceUrl, UrlPool};
 use orana_node::NodeHandle;
@@ -16,20 +15,13 @@ use serde::{Deserialize, Serialize};
 use super::beat::BeatSchedule;
 use super::service_id::ProviderFilter;
 use super::{NamingError, ServiceId};
-use crate::instances::InstanceRecord;
+use crate::instances::{InstanceRecord, kind_of_metadata};
 
 /// The cluster of instances without one.
 pub(crate) const DEFAULT_CLUSTER: &str = "DEFAULT";
 /// The weight of Nacos is 1 by default, that of a record 100.
 const WEIGHT_UNIT: f64 = 100.0;
 const MAX_WEIGHT: f64 = 10_000.0;
-
-/// Metadata that only instances of Dubbo 3 have.
-const DUBBO_APPLICATION_KEYS: [&str; 3] = [
-    "dubbo.metadata.revision",
-    "dubbo.metadata-service.url-params",
-    "dubbo.endpoints",
-];
 
 /// What only Nacos clients see.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -88,7 +80,10 @@ pub(super) fn registration(
             InstanceKind::DubboProvider,
             provider_url(provider, instance)?.to_node_name(),
         ),
-        None => (kind_of(instance), instance_id(&instance.ip, instance.port)),
+        None => (
+            kind_of_metadata(&instance.metadata),
+            instance_id(&instance.ip, instance.port),
+        ),
     };
     if !path::is_valid(&format!("/{id}")) {
         return Err(NamingError::illegal(
@@ -131,16 +126,6 @@ fn cluster_of(instance: &Instance) -> Result<&str, NamingError> {
                 format!("Instance 'clusterName' should be characters with only 0-9a-zA-Z-. (current: {cluster})");
             Err(NamingError::InvalidParameter(reason))
         }
-    }
-}
-
-fn kind_of(instance: &Instance) -> InstanceKind {
-    match DUBBO_APPLICATION_KEYS
-        .iter()
-        .any(|key| instance.metadata.contains_key(*key))
-    {
-        true => InstanceKind::DubboApplication,
-        false => InstanceKind::Plain,
     }
 }
 
@@ -208,11 +193,7 @@ pub(super) fn find<'s>(state: &'s State, service: &ServiceId, ip: &str, port: u1
 /// Executes a command of the server itself.
 pub(crate) async fn propose(member: &NodeHandle, action: CommandAction) -> Result<CommandEffect, NamingError> {
     member.wait_for_capacity().await;
-    let command = Command {
-        issuer: None,
-        identities: Arc::from([]),
-        action,
-    };
+    let command = Command::of_server(action);
     member.propose(command).await?.result.map_err(NamingError::Refused)
 }
 

@@ -92,7 +92,7 @@ fn name_instance<'a>(instance: &'a Instance, settings: &ServiceSettings) -> Name
         port: record.port,
         cluster: cluster_of_record(record),
         weight: weight_of_record(record),
-        healthy: record.healthy,
+        healthy: record.healthy && !instance.is_suspect,
         enabled: record.enabled,
         ephemeral: instance.lease.is_some(),
         metadata: Cow::Borrowed(&record.metadata),
@@ -194,6 +194,7 @@ mod tests {
                 ..InstanceRecord::new("h", port, BTreeMap::new())
             },
             lease: None,
+            is_suspect: false,
             registered_at: 0,
             changed_at: 0,
         });

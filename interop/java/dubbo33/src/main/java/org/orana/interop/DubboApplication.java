@@ -4,10 +4,14 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.HashMap;
 import java.util.Map;
+import org.apache.dubbo.common.extension.ExtensionLoader;
 import org.apache.dubbo.config.ApplicationConfig;
 import org.apache.dubbo.config.RegistryConfig;
 import org.apache.dubbo.config.SslConfig;
 import org.apache.dubbo.config.bootstrap.DubboBootstrap;
+import org.apache.dubbo.registry.RegistryFactory;
+import org.apache.dubbo.rpc.model.ApplicationModel;
+import org.apache.dubbo.rpc.model.ProviderModel;
 
 /**
  * A Dubbo provider or consumer that a test controls through standard input and output. It uses only the
@@ -15,7 +19,7 @@ import org.apache.dubbo.config.bootstrap.DubboBootstrap;
  * not know have no effect.
  *
  * <pre>
- *   registry=HOST:PORT|URL name=APPLICATION [mode=interface|instance|all] [session=MILLIS]
+ *   registry=HOST:PORT|URL[|URL] name=APPLICATION [mode=interface|instance|all] [session=MILLIS]
  * [centres=on|off]
  *       [retry=MILLIS] [host=ADDRESS] [metadata=local|remote] [ssl-ca=FILE]
  *   provider: port=PORT [region=NAME]
@@ -35,7 +39,10 @@ public final class DubboApplication {
             application.setMetadataType(arguments.text("metadata"));
         }
         DubboBootstrap bootstrap = DubboBootstrap.getInstance();
-        bootstrap.application(application).registry(registry(arguments));
+        bootstrap.application(application);
+        for (String address : arguments.text("registry").split("\\|")) {
+            bootstrap.registry(registry(address, arguments));
+        }
         if (arguments.has("ssl-ca")) {
             SslConfig ssl = new SslConfig();
             ssl.setClientTrustCertCollectionPath(arguments.text("ssl-ca"));
@@ -47,11 +54,34 @@ public final class DubboApplication {
                 : Consumer.start(bootstrap, arguments);
         BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
         for (String line = commands.readLine(); line != null; line = commands.readLine()) {
-            commanded.command(line.split(" "));
+            String[] words = line.split(" ");
+            if (words[0].equals("ON") || words[0].equals("OFF")) {
+                switchRegistry(words[1], words[0].equals("ON"));
+            } else {
+                commanded.command(words);
+            }
         }
         commanded.end();
         // Runs Dubbo's shutdown hook, which unregisters and closes the sessions.
         System.exit(0);
+    }
+
+    /** Registers or unregisters all services in the registries with this scheme, as Dubbo's QoS commands do. */
+    private static void switchRegistry(String scheme, boolean isOn) {
+        RegistryFactory factory = ExtensionLoader.getExtensionLoader(RegistryFactory.class).getExtension(scheme);
+        for (ProviderModel provider : ApplicationModel.allProviderModels()) {
+            for (ProviderModel.RegisterStatedURL stated : provider.getStatedUrl()) {
+                if (!stated.getRegistryUrl().getProtocol().equals(scheme)) {
+                    continue;
+                }
+                if (isOn) {
+                    factory.getRegistry(stated.getRegistryUrl()).register(stated.getProviderUrl());
+                } else {
+                    factory.getRegistry(stated.getRegistryUrl()).unregister(stated.getProviderUrl());
+                }
+            }
+        }
+        printLine("SWITCHED");
     }
 
     /** Handles commands, one per line. */
@@ -70,8 +100,7 @@ public final class DubboApplication {
         }
     }
 
-    private static RegistryConfig registry(Arguments arguments) {
-        String address = arguments.text("registry");
+    private static RegistryConfig registry(String address, Arguments arguments) {
         RegistryConfig registry = new RegistryConfig(address.contains("://") ? address : "zookeeper://" + address);
         boolean centres = arguments.on("centres", true);
         registry.setUseAsConfigCenter(centres);

@@ -1,0 +1,152 @@
+//! The work of each benchmark. A function returns the figures in the order of the table in `main.rs`.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use bench_zookeeper::usage::ResourceUsage;
+use futures_util::future::join_all;
+use orana::Application;
+use tokio::time::{sleep, timeout};
+
+use crate::http_load::{HttpLoad, HttpTarget, request};
+
+const INSTANCES: usize = 100_000;
+const INSTANCES_PER_SERVICE: usize = 50;
+/// `{"zone":"east","version":"1.0"}`
+const METADATA: &str = "%7B%22zone%22%3A%22east%22%2C%22version%22%3A%221.0%22%7D";
+
+const REGISTRATIONS: HttpLoad = HttpLoad {
+    count: INSTANCES,
+    rate: None,
+    request: |number| {
+        request(
+            &format!("POST /nacos/v1/ns/instance?{}&metadata={METADATA}", instance(number)),
+            "",
+        )
+    },
+    is_right: |body| body == b"ok",
+};
+
+pub(crate) fn run(name: &str, target: HttpTarget) -> Result<Vec<f64>> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?
+        .block_on(async {
+            match name {
+                "registrations" => throughput(REGISTRATIONS, target).await,
+                "lists" => lists(target).await,
+                "beats" => beats(target).await,
+                "pushes" => pushes(target).await,
+                "memory" => memory(target).await,
+                _ => bail!("unknown benchmark `{name}`"),
+            }
+        })
+}
+
+pub(crate) fn idle(process: u32, log: &str) -> Result<Vec<f64>> {
+    let ready = log
+        .lines()
+        .find_map(|line| line.strip_prefix("ready ")?.rsplit(' ').next()?.strip_suffix("ms"));
+    std::thread::sleep(Duration::from_secs(2));
+    Ok(vec![
+        ready.context("no `ready` line")?.parse()?,
+        resident_bytes(process)? / 1e6,
+    ])
+}
+
+/// The parameters that identify an instance.
+fn instance(number: usize) -> String {
+    let (service, [_, a, b, c]) = (number / INSTANCES_PER_SERVICE, (number as u32).to_be_bytes());
+    format!("serviceName=DEFAULT_GROUP%40%40service-{service}&ip=127.{a}.{b}.{c}&port=8080")
+}
+
+async fn throughput(load: HttpLoad, target: HttpTarget) -> Result<Vec<f64>> {
+    let usage = load.run(target).await?;
+    let each = |time| ResourceUsage::micros_each(time, load.count as u64);
+    Ok(vec![1000.0 / each(usage.wall), each(usage.server), each(usage.loader)])
+}
+
+async fn lists(target: HttpTarget) -> Result<Vec<f64>> {
+    HttpLoad {
+        count: INSTANCES_PER_SERVICE,
+        ..REGISTRATIONS
+    }
+    .run(target)
+    .await?;
+    let load = HttpLoad {
+        count: 50_000,
+        rate: None,
+        request: |_| request("GET /nacos/v1/ns/instance/list?serviceName=service-0", ""),
+        is_right: |body| body.len() > 200 * INSTANCES_PER_SERVICE,
+    };
+    throughput(load, target).await
+}
+
+async fn beats(target: HttpTarget) -> Result<Vec<f64>> {
+    REGISTRATIONS.run(target).await?;
+    let load = HttpLoad {
+        count: INSTANCES,
+        rate: Some(20_000),
+        request: |number| request(&format!("PUT /nacos/v1/ns/instance/beat?{}", instance(number)), ""),
+        is_right: |body| body.windows(5).any(|code| code == b"10200"),
+    };
+    let usage = load.run(target).await?;
+    Ok(vec![
+        load.count as f64 / usage.wall.as_secs_f64() / 1000.0,
+        usage.server.div_duration_f64(usage.wall),
+    ])
+}
+
+/// From the start of a registration until each subscriber has decoded the new list.
+async fn pushes(target: HttpTarget) -> Result<Vec<f64>> {
+    let mut watches = Vec::new();
+    for _ in 0..1000 {
+        let application = Application::new("subscriber").registry(&format!("nacos://127.0.0.1:{}", target.port));
+        watches.push(application.instances("service-0").await?);
+    }
+    let mut delays = Vec::new();
+    for number in 0..5 {
+        sleep(Duration::from_millis(600)).await;
+        let (start, path) = (Instant::now(), format!("/nacos/v1/ns/instance?{}", instance(number)));
+        let registered =
+            tokio::task::spawn_blocking(move || orana_interop::http::request(target.port, "POST", &path, "", ""));
+        let received = watches.iter_mut().map(async |watch| {
+            while watch.changed().await.len() <= number {}
+            start.elapsed().as_secs_f64() * 1000.0
+        });
+        delays.extend(timeout(Duration::from_secs(10), join_all(received)).await?);
+        registered.await??;
+    }
+    delays.sort_by(f64::total_cmp);
+    Ok(vec![delays[delays.len() / 2], delays[delays.len() * 99 / 100]])
+}
+
+async fn memory(target: HttpTarget) -> Result<Vec<f64>> {
+    let load = HttpLoad {
+        count: 1_000_000,
+        rate: None,
+        request: |number| {
+            let service = number / INSTANCES_PER_SERVICE;
+            let names =
+                format!(r#""service":"service-{service}","id":"{number:020}","address":"host-{number:010}:8080""#);
+            request(
+                "POST /v1/instances",
+                &format!(r#"{{{names},"metadata":{{"zone":"east","version":"1.0"}},"ttl":"1h"}}"#),
+            )
+        },
+        is_right: |body| body.starts_with(b"{\"id\""),
+    };
+    let before = resident_bytes(target.process)?;
+    load.run(target).await?;
+    // Snapshots and the log need memory for some seconds.
+    sleep(Duration::from_secs(15)).await;
+    Ok(vec![(resident_bytes(target.process)? - before) / load.count as f64])
+}
+
+fn resident_bytes(process: u32) -> Result<f64> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
+    let kilobytes = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
+    Ok(kilobytes.context("no VmRSS")?.trim().parse::<f64>()? * 1024.0)
+}

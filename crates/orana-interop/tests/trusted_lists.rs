@@ -1,0 +1,224 @@
+//! Lists stay right when clients or members fail: a mass expiry is held back, a lost connection is noticed early,
+//! and a member without the data refuses to answer. Each test runs on one member and on three, if it can.
+
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use orana::{Application, ServiceInstance};
+use orana_core::ServiceUrl;
+use orana_interop::frontends::{FrontendCluster, FrontendPorts};
+use orana_interop::http::{self, JSON};
+use orana_interop::raw_client::{ConnectOptions, RawClient};
+use orana_interop::requests::{NodeMode, create};
+use orana_interop::scenario::eventually;
+use orana_interop::tcp_proxy::TcpProxy;
+use orana_interop::{TreeClient, run_scenario};
+use orana_registry::Registry;
+use tokio::runtime::{Builder, Runtime};
+
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+#[test]
+fn clients_that_fall_silent_together_stay_listed_as_suspects() {
+    on_one_and_three("mass-expiry", &[("mass-expiry-hold", "8s")], |cluster, near, far| {
+        for port in 1..=6 {
+            register(near, "shop", port, "4s")?;
+            register(near, "never-renewed", port, "4s")?;
+        }
+        let mut sessions = [7, 8]
+            .map(|port| register_session(near, port, 4000))
+            .into_iter()
+            .collect::<Result<Vec<_>>>()?;
+        ensure!(sessions[1].call(&create("/lock", b"", NodeMode::Ephemeral))?.is_ok());
+        (1..=6).try_for_each(|port| renew(near, port))?;
+
+        wait_for(far, "shop", 8, 8)?;
+        wait_for(far, "never-renewed", 0, 0)?;
+        let tree = TreeClient::new(format!("127.0.0.1:{}", far.zookeeper))?;
+        ensure!(tree.data("/lock")?.is_none() && tree.children("/services/shop")?.len() == 8);
+        ensure!(
+            far.eureka_list("shop")?
+                .iter()
+                .filter(|instance| instance["status"] == "UP")
+                .count()
+                == 8
+        );
+        let leader = cluster.members.roles()?.1;
+        let leader = cluster.members.server(leader);
+        ensure!(leader.status()?["suspects"] == 8);
+        ensure!(
+            leader
+                .http_request("GET", "/metrics", "")?
+                .contains("orana_suspect_leases 8")
+        );
+        ensure!(leader.log().text_from(0).contains("mass expiry held back"));
+
+        // A renewal heals a suspect, and so do a resumed session and a new one.
+        renew(near, 1)?;
+        let _resumed = RawClient::open(far.zookeeper, &ConnectOptions::resume(4000, sessions[0].session()))?;
+        let _new = register_session(near, 8, 4000)?;
+        wait_for(far, "shop", 8, 5)?;
+        ensure!(
+            far.nacos_list("shop")?
+                .iter()
+                .filter(|host| host["healthy"] == false)
+                .count()
+                == 5
+        );
+
+        // Three clients are no mass, and the time of the suspects ends, too.
+        wait_for(far, "shop", 5, 5)?;
+        wait_for(far, "shop", 0, 0)
+    });
+}
+
+#[test]
+fn silent_connections_of_dubbo_clients_become_suspects() {
+    on_one_and_three(
+        "mass-expiry-dubbo",
+        &[("dubbo-session-timeout", "4s")],
+        |_, near, far| {
+            // The clients are frozen as soon as this runtime is not driven any more.
+            let runtime = Builder::new_current_thread().enable_all().build()?;
+            let _clients = runtime.block_on(async {
+                let mut clients = Vec::new();
+                for port in 1..=6 {
+                    let registry =
+                        Registry::builder(&ServiceUrl::parse(&format!("dubbo://127.0.0.1:{}", near.dubbo))?).build()?;
+                    let url = ServiceUrl::parse(&format!("dubbo://127.0.0.1:{port}/a.Shop?interface=a.Shop"))?;
+                    clients.push((registry.register(&url).await?, registry));
+                }
+                // They answer a heartbeat.
+tokio::time::sleep(Duration::from_secs(3)).await;
+anyhow::Ok(clients)
+            })?;
+            wait_for(far, "%2Fdubbo%2Fa.Shop%2Fproviders", 6, 6)
+        },
+    );
+}
+
+#[test]
+fn a_client_whose_connection_was_lost_expires_early_unless_it_returns() {
+    on_one_and_three("lost-connection", &[("lost-connection-grace", "2s")], |_, near, far| {
+        let (runtime, proxy) = (Runtime::new()?, TcpProxy::new(near.http)?);
+        let application = Application::new("shop").registry(&format!("orana://{}?session=600000", proxy.address()));
+        let registration =
+            runtime.block_on(application.register_instance(&ServiceInstance::new("shop", "127.0.0.1", 1)))?;
+        let (dying, moving) = (register_session(near, 2, 20_000)?, register_session(near, 3, 20_000)?);
+        // A script closes its connection after each request.
+        register(near, "shop", 4, "60s")?;
+        sleep(Duration::from_secs(1));
+        wait_for(far, "shop", 4, 0)?;
+
+        let session = moving.session();
+        drop((runtime, registration, proxy, dying, moving));
+        let _moved = RawClient::open(far.zookeeper, &ConnectOptions::resume(20_000, session))?;
+        wait_for(far, "shop", 2, 0)?;
+        sleep(Duration::from_secs(1));
+        let ids: Vec<_> = far
+            .http_list("shop")?
+            .iter()
+            .map(|instance| instance["id"].clone())
+            .collect();
+        ensure!(ids == ["4", "3"], "{ids:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_member_that_has_not_caught_up_gives_no_short_list() {
+    run_scenario("not-ready", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let (other, returning) = (cluster.ports[0], cluster.ports[2]);
+        for (count, is_wiped) in [(100, false), (200, true)] {
+            cluster.members.kill(&[2])?;
+            if is_wiped {
+                std::fs::remove_dir_all(cluster.members.server(2).data())?;
+            }
+            (count - 99..=count).try_for_each(|port| register(other, "shop", port, "1h"))?;
+            thread::scope(|scope| {
+                let readers = [
+                    FrontendPorts::http_list,
+                    FrontendPorts::nacos_list,
+                    FrontendPorts::eureka_list,
+                ]
+                .map(|list| {
+                    scope.spawn(move || {
+                        (0..20_000).find_map(|_| {
+                            list(&returning, "shop")
+                                .inspect_err(|_| sleep(Duration::from_millis(1)))
+                                .ok()
+                        })
+                    })
+                });
+                cluster.members.restart(&[2])?;
+                let first_answers = readers.map(|reader| reader.join().ok().flatten().map(|list| list.len()));
+                ensure!(first_answers == [Some(count.into()); 3], "{first_answers:?}");
+                Ok(())
+            })?;
+        }
+        Ok(())
+    });
+}
+
+/// The test gets the ports of two followers, or twice those of the only member.
+fn on_one_and_three(
+    name: &str,
+    settings: &[(&str, &str)],
+    test: fn(&mut FrontendCluster, FrontendPorts, FrontendPorts) -> Result<()>,
+) {
+    thread::scope(|scope| {
+        for count in [1, 3] {
+            scope.spawn(move || {
+                run_scenario(&format!("{name}-{count}"), 0, |scenario| {
+                    let mut cluster = FrontendCluster::start(scenario, count, settings)?;
+                    let (followers, leader) = cluster.members.roles()?;
+                    let [near, far] = [0, 1].map(|index| cluster.ports[*followers.get(index).unwrap_or(&leader)]);
+                    test(&mut cluster, near, far)
+                })
+            });
+        }
+    });
+}
+
+fn register(at: FrontendPorts, service: &str, port: u16, ttl: &str) -> Result<()> {
+    let body = format!(r#"{{"service":"{service}","id":"{port}","address":"127.0.0.1:{port}","ttl":"{ttl}"}}"#);
+    ensure!(http::request(at.http, "POST", "/v1/instances", JSON, &body)?.0 == 201);
+    Ok(())
+}
+
+fn renew(at: FrontendPorts, port: u16) -> Result<()> {
+    ensure!(http::request(at.http, "PUT", &format!("/v1/instances/shop/{port}/lease"), "", "")?.0 == 204);
+    Ok(())
+}
+
+fn register_session(at: FrontendPorts, port: u16, timeout_ms: i32) -> Result<RawClient> {
+    let mut client = RawClient::connect(at.zookeeper, timeout_ms)?;
+    let data = ServiceInstance::new("shop", "127.0.0.1", port).to_plain_json("id", 1);
+    ensure!(
+        client
+            .call(&create(
+                &format!("/services/shop/{port}"),
+                data.as_bytes(),
+                NodeMode::Ephemeral
+            ))?
+            .is_ok()
+    );
+    Ok(client)
+}
+
+fn wait_for(at: FrontendPorts, service: &str, listed: usize, suspects: usize) -> Result<()> {
+    eventually(TIMEOUT, || {
+        let list = at.http_list(service)?;
+        let found = (
+            list.len(),
+            list.iter().filter(|instance| instance["suspect"] == true).count(),
+        );
+        ensure!(
+            found == (listed, suspects),
+            "{service}: instances and suspects: {found:?} instead of {listed} and {suspects}"
+        );
+        Ok(())
+    })
+}

@@ -1,0 +1,286 @@
+//! Sessions and their connections. A session continues at the next member when its connection is lost, until a
+//! member says that its lease has expired.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::Method;
+use orana_wire::instance_api::{GrantedLease, HttpMemberList};
+use serde_json::json;
+use tokio::sync::{Notify, OnceCell, mpsc};
+use tokio::time::{interval, sleep, timeout};
+
+use super::connection::{ApiConnection, RequestFailure};
+use super::event_stream::EventStream;
+use super::settings::OranaSettings;
+use super::subscriptions::{SessionSubscriptions, SubscribeRequest};
+use crate::backend::reconnect_loop::{
+    CloseSignal, SessionError, SessionProtocol, SessionPublisher, connect_first, with_jitter,
+};
+use crate::backend::server_address::ServerAddress;
+use crate::error::RegistryErrorKind;
+
+/// How often closed subscribers are removed.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
+/// Delay between attempts to continue a session.
+const RESUME_DELAY: Duration = Duration::from_millis(200);
+/// Time in which a server must accept a connection and answer the first request.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time to end the session when the registry is closed.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Number of subscribers that are added together.
+const MAX_BATCH: usize = 1024;
+
+/// Opens sessions.
+pub(super) struct OranaProtocol {
+    settings: Arc<OranaSettings>,
+    epoch: u64,
+    /// The configured servers, then the other members that the cluster has named.
+    servers: Vec<ServerAddress>,
+    /// The index of the server to try first.
+    next_server: usize,
+}
+
+/// The current connection of a session.
+#[derive(Clone)]
+pub(super) struct OranaClient {
+    pub(super) connection: ApiConnection,
+    lease: Arc<LazyLease>,
+}
+
+/// The lease of a session. The first registration requests it, so a client that only reads needs no majority.
+#[derive(Default)]
+struct LazyLease {
+    path: OnceCell<String>,
+    granted: Notify,
+}
+
+impl OranaClient {
+    /// The path of the lease.
+    pub(super) async fn get_or_grant_lease(&self, settings: &OranaSettings) -> Result<String, RequestFailure> {
+        let is_new = !self.lease.path.initialized();
+        let grant = || async {
+            let body = json!({ "ttl": format!("{}ms", settings.session_timeout.as_millis()) });
+            let granted = self
+                .connection
+                .call::<GrantedLease>(Method::POST, "/v1/leases", body.to_string().into());
+            granted.await.map(|granted| granted.lease)
+        };
+        let path = self.lease.path.get_or_try_init(grant).await?;
+        if is_new {
+            self.lease.granted.notify_one();
+        }
+        Ok(path.clone())
+    }
+
+    /// Renews or ends the lease, if there is one.
+    async fn send_to_lease(&self, method: Method) -> Result<(), RequestFailure> {
+        match self.lease.path.get() {
+            Some(path) => self.connection.send(method, path, Vec::new()).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Opens a stream for all topics. The server refuses it if a new topic is invalid; that topic is dropped.
+    async fn follow(&self, subscriptions: &mut SessionSubscriptions) -> Result<EventStream, RequestFailure> {
+        let lease = self
+            .lease
+            .path
+            .get()
+            .map_or(String::new(), |path| format!("&lease={path}"));
+        let path = format!("/v1/events?deltas=true{lease}");
+        let is_invalid = |failure: &RequestFailure| failure.kind == RegistryErrorKind::Invalid;
+        let mut stream = self
+            .connection
+            .send(Method::POST, &path, subscriptions.start_stream())
+            .await;
+        if stream.as_ref().is_err_and(is_invalid) {
+            for topic in subscriptions.unread_topics() {
+                let alone = json!({ &topic: null }).to_string().into();
+                if let Some(failure) = self
+                    .connection
+                    .send(Method::POST, "/v1/events", alone)
+                    .await
+                    .err()
+                    .filter(is_invalid)
+                {
+                    subscriptions.refuse(&topic, &failure);
+                }
+            }
+            stream = self
+                .connection
+                .send(Method::POST, &path, subscriptions.start_stream())
+                .await;
+        }
+        stream.map(EventStream::new)
+    }
+}
+
+impl OranaProtocol {
+    pub(super) fn new(settings: Arc<OranaSettings>) -> OranaProtocol {
+        OranaProtocol {
+            servers: settings.servers.clone(),
+            settings,
+            epoch: 0,
+            next_server: 0,
+        }
+    }
+
+    fn set_members(&mut self, list: &HttpMemberList) {
+        let configured = &self.settings.servers;
+        let members = list.members.iter().filter_map(|member| ServerAddress::parse(member, 0));
+        self.servers.clone_from(configured);
+        self.servers
+            .extend(members.filter(|member| !configured.contains(member)));
+    }
+
+    /// Serves a session until it has expired.
+    async fn serve_session(
+        &mut self,
+        client: &mut OranaClient,
+        mut requests: mpsc::Receiver<SubscribeRequest>,
+        publisher: &SessionPublisher<OranaClient, SubscribeRequest>,
+    ) {
+        let mut subscriptions = SessionSubscriptions::new(Arc::clone(&self.settings));
+        loop {
+            let (current, epoch) = (client.clone(), self.epoch);
+            let on_connected = move || publisher.set_connected(current, epoch);
+            let Err(failure) = tokio::select! {
+                failed = serve_events(client, &mut subscriptions, &mut requests, on_connected) => failed,
+                failed = self.keep_session(client) => failed,
+            };
+            if failure.is_not_found() {
+                return;
+            }
+            tracing::info!(registry = %client.connection.server, reason = failure.reason, "connection lost; the session continues");
+            publisher.set_disconnected(failure.reason);
+            client.connection = loop {
+                sleep(with_jitter(RESUME_DELAY)).await;
+                if let Ok(connection) = self.connect().await {
+                    break connection;
+                }
+            };
+        }
+    }
+
+    /// Renews the lease and follows the members, until that fails.
+    async fn keep_session(&mut self, client: &OranaClient) -> Result<Infallible, RequestFailure> {
+        let renewal_interval = self.settings.session_timeout / 3;
+        loop {
+            let renewed = within(renewal_interval, client.send_to_lease(Method::PUT)).await;
+            // A member without a majority still serves lists, and the others may have none either.
+            if renewed
+                .as_ref()
+                .is_err_and(|failure| failure.status.is_some() && !failure.is_not_found())
+            {
+                sleep(renewal_interval / 3).await;
+            }
+            renewed?;
+            self.set_members(&within(renewal_interval, client.connection.get("/v1/members")).await?);
+            sleep(renewal_interval).await;
+        }
+    }
+}
+
+impl SessionProtocol for OranaProtocol {
+    type Connection = ApiConnection;
+    type Client = OranaClient;
+    type Request = SubscribeRequest;
+
+    async fn connect(&mut self) -> Result<ApiConnection, SessionError> {
+        let settings = &*self.settings;
+        let open = |server| async move {
+            let opened = within(CONNECT_TIMEOUT.min(settings.request_timeout), async {
+                let connection = ApiConnection::connect(server, settings).await?;
+                Ok((connection.get("/v1/members").await?, connection))
+            });
+            opened.await.map_err(|failure| match failure.kind {
+                RegistryErrorKind::Refused => SessionError::Refused(failure.reason),
+                _ => SessionError::Unreachable(failure.reason),
+            })
+        };
+        let servers = self
+            .servers
+            .iter()
+            .enumerate()
+            .cycle()
+            .skip(self.next_server)
+            .take(self.servers.len());
+        let (index, (members, connection)) = connect_first(servers, open).await?;
+        self.next_server = index + 1;
+        self.set_members(&members);
+        Ok(connection)
+    }
+
+    async fn serve(
+        &mut self,
+        connection: ApiConnection,
+        requests: mpsc::Receiver<SubscribeRequest>,
+        publisher: &SessionPublisher<OranaClient, SubscribeRequest>,
+        closing: &mut CloseSignal,
+    ) -> SessionError {
+        self.epoch += 1;
+        tracing::info!(registry = %connection.server, epoch = self.epoch, "session started");
+        let mut client = OranaClient {
+            connection,
+            lease: Arc::default(),
+        };
+        let reason = tokio::select! {
+            () = Box::pin(self.serve_session(&mut client, requests, publisher)) => "the session has expired",
+            () = closing.wait() => "the session is closed",
+        };
+        publisher.set_disconnected(reason);
+        // If this fails, the registrations remain until the lease expires.
+        let _ = timeout(CLOSE_TIMEOUT, client.send_to_lease(Method::DELETE)).await;
+        SessionError::Unreachable(reason.to_owned())
+    }
+}
+
+async fn within<T>(
+    limit: Duration,
+    request: impl Future<Output = Result<T, RequestFailure>>,
+) -> Result<T, RequestFailure> {
+    let no_response = |_| {
+        Err(RequestFailure::new(
+            RegistryErrorKind::TimedOut,
+            format!("no response within {limit:?}"),
+        ))
+    };
+    timeout(limit, request).await.unwrap_or_else(no_response)
+}
+
+/// Applies events and adds subscribers until the connection is lost.
+async fn serve_events(
+    client: &OranaClient,
+    subscriptions: &mut SessionSubscriptions,
+    requests: &mut mpsc::Receiver<SubscribeRequest>,
+    on_connected: impl FnOnce(),
+) -> Result<Infallible, RequestFailure> {
+    let lost = |reason| RequestFailure::new(RegistryErrorKind::Unreachable, reason);
+    let mut events = client.follow(subscriptions).await?;
+    on_connected();
+    let mut maintenance = interval(MAINTENANCE_INTERVAL);
+    loop {
+        let mut has_new_lease = false;
+        tokio::select! {
+            event = events.next() => {
+                let applied = subscriptions.apply(&event.map_err(lost)?);
+                applied.map_err(|error| lost(format!("unexpected event: {error}")))?;
+            }
+            Some(request) = requests.recv() => {
+                subscriptions.add(request);
+                // Each new stream costs a request, so subscribers that come together share it.
+                for request in std::iter::from_fn(|| requests.try_recv().ok()).take(MAX_BATCH) {
+                    subscriptions.add(request);
+                }
+            }
+            () = client.lease.granted.notified() => has_new_lease = true,
+            _ = maintenance.tick() => subscriptions.remove_closed(),
+        }
+        subscriptions.notify();
+        if has_new_lease || subscriptions.has_new_topics() {
+            events = client.follow(subscriptions).await?;
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! The back-end for `orana server` over its HTTP API (`docs/http.md`).
+//!
+//! ```text
+//! session (requests) ─▶ connection_loop (lease, members) ─▶ connection (HTTP/2)
+//!                       subscriptions (topics, revisions) ◀─ event_stream (one response for all topics)
+//! ```
+//!
+//! A session is a lease. It owns all dynamic URLs and survives the loss of a connection. One streamed response
+//! reports the changes of all watched lists. It names the revision of each list, so after a reconnect, to any member,
+//! the server sends only what has changed since.
+
+mod connection;
+mod connection_loop;
+mod event_stream;
+mod session;
+mod settings;
+mod subscriptions;
+
+use std::sync::Arc;
+
+use orana_core::registry::tree;
+use orana_core::{BoxFuture, ServiceUrl};
+use orana_wire::instance_api::InstanceRequest;
+use tokio::sync::watch;
+
+pub(crate) use self::session::OranaSession;
+pub(crate) use self::subscriptions::TopicListener;
+use super::tls::TLS_PARAMETERS;
+use super::{
+    BackendDescription, BackendEntry, ConnectionStatus, RegistryBackend, SnapshotReceiver, parameter, service_location,
+};
+use crate::error::RegistryError;
+use crate::query::ServiceQuery;
+use crate::snapshot::ServiceSnapshot;
+
+/// The entry in the table of back-ends.
+pub(super) const ENTRY: BackendEntry = BackendEntry {
+    scheme: "orana",
+    connect,
+    description: DESCRIPTION,
+};
+
+pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
+    product: "`orana server` over its HTTP API",
+    port: Some(7710),
+    parameters: &[
+        parameter("backup", "", "further members of the cluster: HOST:PORT,HOST:PORT"),
+        parameter(
+            "group",
+            "dubbo",
+            "root node of all services, as ZooKeeper clients see it",
+        ),
+        parameter(
+            "session",
+            "15000 ms",
+            "how long registrations remain without a connection, from 1 s to 1 h",
+        ),
+        TLS_PARAMETERS[0],
+        TLS_PARAMETERS[1],
+        TLS_PARAMETERS[2],
+        TLS_PARAMETERS[3],
+    ],
+};
+
+/// A client of a server or cluster.
+struct OranaBackend {
+    session: OranaSession,
+}
+
+fn connect(url: &ServiceUrl) -> Result<Arc<dyn RegistryBackend>, RegistryError> {
+    let session = OranaSession::start(url)?;
+    Ok(Arc::new(OranaBackend { session }))
+}
+
+impl OranaBackend {
+    fn directory(&self, url: &ServiceUrl) -> Result<String, RegistryError> {
+        let settings = &self.session.settings;
+        let (interface, category) = service_location(url, &settings.address)?;
+        Ok(tree::category_path(&settings.root, interface, category.name()))
+    }
+}
+
+impl RegistryBackend for OranaBackend {
+    fn register<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>> {
+        Box::pin(async {
+            let request = InstanceRequest {
+                service: self.directory(url)?,
+                id: Some(url.to_node_name()),
+                persistent: !url.flag_or("dynamic", true),
+                ..InstanceRequest::default()
+            };
+            self.session.register(&request).await
+        })
+    }
+
+    fn unregister<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>> {
+        Box::pin(async {
+            self.session
+                .unregister(&self.directory(url)?, &url.to_node_name())
+                .await
+        })
+    }
+
+    fn watch<'a>(&'a self, query: &'a ServiceQuery) -> BoxFuture<'a, Result<SnapshotReceiver, RegistryError>> {
+        Box::pin(self.session.watch(query))
+    }
+
+    fn lookup<'a>(&'a self, query: &'a ServiceQuery) -> BoxFuture<'a, Result<Vec<ServiceSnapshot>, RegistryError>> {
+        Box::pin(self.session.look_up(query))
+    }
+
+    fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {
+        self.session.connection_status()
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.session.close()
+    }
+}

@@ -1,0 +1,76 @@
+//! Settings of a connection, read from the URL of a registry.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_core::ServiceUrl;
+use orana_core::registry::tree;
+use orana_tls::TlsClientFiles;
+
+use super::connection::RequestFailure;
+use crate::backend::parameter_reader::ParameterReader;
+use crate::backend::server_address::ServerAddress;
+use crate::backend::tls::parse_tls;
+use crate::error::RegistryError;
+
+/// The settings of one connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct OranaSettings {
+    /// The servers in their order, without duplicates.
+    pub(crate) servers: Vec<ServerAddress>,
+    /// The servers as `host:port,host:port`.
+    pub(crate) address: Arc<str>,
+    /// The parent of all interfaces: `/dubbo`.
+    pub(crate) root: Arc<str>,
+    /// The period of the lease.
+    pub(crate) session_timeout: Duration,
+    /// The timeout of a request.
+    pub(crate) request_timeout: Duration,
+    /// The files for TLS; `None` for plain text.
+    pub(super) tls: Option<TlsClientFiles>,
+}
+
+impl OranaSettings {
+    /// Parses the URL of a registry.
+    ///
+    /// # Errors
+    /// [`Invalid`](crate::RegistryErrorKind::Invalid) with the invalid part.
+    pub(crate) fn from_url(url: &ServiceUrl) -> Result<OranaSettings, RegistryError> {
+        let parameters = ParameterReader::new(url, super::DESCRIPTION, url.parameter("backup").unwrap_or_default())?;
+        let group = parameters.text("group").trim_matches('/');
+        if !group.split('/').all(tree::is_node_name) {
+            return Err(parameters.invalid(format!("invalid `group={group}`: expected the name of a node")));
+        }
+        Ok(OranaSettings {
+            root: format!("/{group}").into(),
+            session_timeout: parameters.duration("session")?,
+            request_timeout: parameters.duration("timeout")?,
+            tls: parse_tls(&parameters)?,
+            address: parameters.address,
+            servers: parameters.servers,
+        })
+    }
+
+    /// `action` is `cannot …`.
+    pub(super) fn request_error(&self, action: &str, subject: &str, failure: &RequestFailure) -> RegistryError {
+        let message = format!("{action}: {}", failure.reason);
+        RegistryError::new(failure.kind, Arc::clone(&self.address), message).with_path(subject)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_group_is_the_root_node() {
+        let root = |text: &str| {
+            let settings = OranaSettings::from_url(&ServiceUrl::parse(text).unwrap());
+            settings.map(|settings| settings.root.to_string()).ok()
+        };
+        assert_eq!(root("orana://h").as_deref(), Some("/dubbo"));
+        assert_eq!(root("orana://h?group=/a/b").as_deref(), Some("/a/b"));
+        assert_eq!(root("orana://h?group=/"), None);
+        assert_eq!(root("orana://h?group=a/.."), None);
+    }
+}

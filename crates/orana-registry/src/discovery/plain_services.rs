@@ -1,0 +1,185 @@
+//! Plain services, such as HTTP servers: live lists of their instances, and registrations. Both continue after
+//! the loss of a session.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use orana_core::ServiceUrl;
+use orana_wire::discovery::ServiceInstance;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+
+use super::instance_store::{InstanceStore, InstanceStream};
+use super::product::connect_plain;
+use crate::backend::ConnectionStatus;
+use crate::backend::reconnect_loop::with_jitter;
+use crate::error::RegistryError;
+use crate::weak_cache::{IsOpen, WeakCache};
+
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// How long the last list replaces an empty one after an outage. The registry may have lost its data, and the
+/// instances need time to register again.
+const RECOVERY_GRACE: Duration = Duration::from_secs(60);
+
+/// Watches and registers instances. The watches of one registry share a connection.
+#[derive(Default)]
+pub struct PlainServices {
+    stores: WeakCache<SharedStore>,
+}
+
+struct SharedStore(Arc<dyn InstanceStore>);
+
+/// The instances that can be called, ordered by address.
+type HealthyInstances = Arc<[Arc<ServiceInstance>]>;
+
+/// The live list of a service. It keeps its last content while the registry is unreachable. The watch ends with
+/// the last clone.
+#[derive(Clone, Debug)]
+pub struct InstanceWatch(watch::Receiver<HealthyInstances>);
+
+/// Keeps an instance registered until it is dropped.
+#[derive(Debug)]
+#[must_use = "the instance is unregistered when this is dropped"]
+pub struct InstanceRegistration {
+    /// One task for each registry. It ends when its sender is dropped.
+    tasks: Vec<(oneshot::Sender<()>, JoinHandle<()>)>,
+}
+
+impl IsOpen for SharedStore {
+    fn is_open(&self) -> bool {
+        true
+    }
+}
+
+impl PlainServices {
+    /// Follows the instances of a service, whether it exists or not. Returns when the first list is known.
+    ///
+    /// # Errors
+    /// The registry is unreachable, refuses the name, or has no plain services.
+    pub async fn watch(&self, registry: &ServiceUrl, service: &str) -> Result<InstanceWatch, RegistryError> {
+        let store = self
+            .stores
+            .get_or_create(registry, || connect_plain(registry).map(SharedStore).map(Arc::new))?;
+        let mut lists = store.0.watch(service).await?;
+        let first = lists.next().await.unwrap_or_default();
+        let (sender, receiver) = watch::channel(first.instances.as_slice().into());
+        let service = service.to_owned();
+        tokio::spawn(async move {
+            tokio::select! {
+                () = follow(&store, &service, lists, &sender) => {}
+                () = sender.closed() => {}
+            }
+        });
+        Ok(InstanceWatch(receiver))
+    }
+
+    /// Registers an instance in each registry, with a session of its own: Nacos keeps one instance of a service
+    /// per connection.
+    ///
+    /// # Errors
+    /// One of the registries is unreachable, refuses the instance, or has no plain services.
+    pub async fn register(
+        registries: &[ServiceUrl],
+        instance: &ServiceInstance,
+    ) -> Result<InstanceRegistration, RegistryError> {
+        let mut tasks = Vec::new();
+        for registry in registries {
+            let (store, instance) = (connect_plain(registry)?, instance.clone());
+            store.put(&instance).await?;
+            let (stop, stopped) = oneshot::channel();
+            let task = tokio::spawn(async move {
+                tokio::select! {
+                    () = keep_registered(&*store, &instance) => {}
+                    _ = stopped => {}
+                }
+                store.close().await;
+            });
+            tasks.push((stop, task));
+        }
+        Ok(InstanceRegistration { tasks })
+    }
+}
+
+impl InstanceWatch {
+    /// The instances that can be called now, ordered by address.
+    pub fn current(&self) -> Arc<[Arc<ServiceInstance>]> {
+        self.0.borrow().clone()
+    }
+
+    /// Waits for a list that this method has not returned yet. A slow reader gets only the newest one.
+    pub async fn changed(&mut self) -> Arc<[Arc<ServiceInstance>]> {
+        if self.0.changed().await.is_err() {
+            // The runtime of the watch has stopped, so the list never changes again.
+            std::future::pending::<()>().await;
+        }
+        self.0.borrow_and_update().clone()
+    }
+}
+
+impl InstanceRegistration {
+    /// Removes the instance and waits for the end of its sessions. In an unreachable registry it expires.
+    pub async fn unregister(self) {
+        let tasks: Vec<_> = self.tasks.into_iter().map(|(_, task)| task).collect();
+        futures_util::future::join_all(tasks).await;
+    }
+}
+
+async fn follow(
+    store: &SharedStore,
+    service: &str,
+    mut lists: InstanceStream,
+    sender: &watch::Sender<HealthyInstances>,
+) {
+    let publish = |instances: &[Arc<ServiceInstance>]| {
+        if **sender.borrow() != *instances {
+            sender.send_replace(instances.into());
+        }
+    };
+    loop {
+        while let Some(list) = lists.next().await {
+            publish(&list.instances);
+        }
+        tracing::warn!(
+            service,
+            "the watch was interrupted; the last list of instances stays in use"
+        );
+        lists = loop {
+            sleep(with_jitter(RETRY_DELAY)).await;
+            match store.0.watch(service).await {
+                Ok(lists) => break lists.fuse().boxed(),
+                Err(error) => tracing::debug!(%error, "cannot watch the instances; retrying"),
+            }
+        };
+        let mut filled = lists
+            .by_ref()
+            .filter(|list| std::future::ready(!list.instances.is_empty()));
+        match timeout(RECOVERY_GRACE, filled.next()).await {
+            Ok(Some(list)) => publish(&list.instances),
+            Ok(None) => {}
+            Err(_) => publish(&[]),
+        }
+    }
+}
+
+/// Registers the instance again in each later session.
+async fn keep_registered(store: &dyn InstanceStore, instance: &ServiceInstance) {
+    let mut status = store.connection_status();
+    let mut registered_in = status.borrow().clone();
+    loop {
+        let is_new = |status: &ConnectionStatus| {
+            matches!(status, ConnectionStatus::Connected { .. }) && *status != registered_in
+        };
+        let Ok(session) = status.wait_for(is_new).await.map(|status| status.clone()) else {
+            return;
+        };
+        match store.put(instance).await {
+            Ok(()) => registered_in = session,
+            Err(error) => {
+                tracing::warn!(%error, "cannot register the instance again; retrying");
+                sleep(with_jitter(4 * RETRY_DELAY)).await;
+            }
+        }
+    }
+}
