@@ -12,10 +12,6 @@ use crate::processes::{CallLoad, LoadResult, ProcessPair};
 
 const CALLERS: [u32; 3] = [1, 64, 256];
 
-/// Goals for the ratio of call rates. A missed goal is printed and does not fail the run.
-const GOAL_ALONE: f64 = 2.5;
-const GOAL_MANY: f64 = 4.0;
-
 const JAVA: JavaProgram = JavaProgram {
     project: "dubbo33",
     main: "org.example.peer.EchoProvider",
@@ -32,19 +28,26 @@ pub(crate) struct ComparisonSettings {
 }
 
 /// Runs the measurement and prints the results.
-pub(crate) fn run(settings: ComparisonSettings) -> Result<()> {
+pub(crate) fn run(part: &str, settings: ComparisonSettings) -> Result<()> {
     let home = tempfile::tempdir()?;
-    let mut orana = orana_pair(settings.threads)?;
-    let mut java = match settings.orana_only {
+    // The goals are ratios of calls per second with one caller and with many.
+    let (scheme, rival, loads, goals): (_, _, &[_], _) = match part {
+        "dubbo" => ("dubbo", "java", &["text", "order"], (2.5, 4.0)),
+        "tri" => ("tri", "java", &["text", "order"], (2.0, 4.0)),
+        _ => ("tri", "tonic", &["note"], (0.95, 0.95)),
+    };
+    let mut orana = rust_pair(settings.threads, "provider", scheme)?;
+    let mut other = match settings.orana_only {
         true => None,
-        false => Some(java_pair(home.path())?),
+        false if rival == "tonic" => Some(rust_pair(settings.threads, "tonic-provider", "http")?),
+        false => Some(java_pair(home.path(), scheme)?),
     };
     println!(
         "{:<12}{:<8}{:>12}{:>10}{:>10}{:>14}{:>10}{:>8}",
-        "", "", "calls/s", "p50 µs", "p99 µs", "CPU s/million", "RSS MiB", "failed"
+        part, "", "calls/s", "p50 µs", "p99 µs", "CPU s/million", "RSS MiB", "failed"
     );
     let mut rows = Vec::new();
-    for what in ["text", "order"] {
+    for what in loads {
         for callers in CALLERS {
             let load = |warm_seconds| CallLoad {
                 what,
@@ -52,61 +55,67 @@ pub(crate) fn run(settings: ComparisonSettings) -> Result<()> {
                 warm_seconds,
                 seconds: settings.seconds,
             };
-            let (mut orana_result, mut java_result) = (None, None);
+            let (mut orana_result, mut other_result) = (None, None);
             for round in 0..settings.rounds {
                 // Java needs a longer warm-up in the first round, for its compiler.
-                let warm = if round == 0 { 5 } else { 1 };
-                if let Some(java) = &mut java {
-                    java_result = Some(better(java_result, java.run(load(warm))?));
+                let warm = if round == 0 && rival == "java" { 5 } else { 1 };
+                if let Some(other) = &mut other {
+                    other_result = Some(better(other_result, other.run(load(warm))?));
                 }
                 orana_result = Some(better(orana_result, orana.run(load(1))?));
             }
             let orana_result = orana_result.context("no round was run")?;
             row(what, callers, "orana", &orana_result);
-            if let Some(java_result) = &java_result {
-                row(what, callers, "java", java_result);
-                let rate = orana_result.measured.calls_per_second / java_result.measured.calls_per_second;
-                let goal = if callers == 1 { GOAL_ALONE } else { GOAL_MANY };
-                let p99 = orana_result.measured.p99_us / java_result.measured.p99_us;
-                let memory = orana_result.resident_mib / java_result.resident_mib;
+            if let Some(other_result) = &other_result {
+                row(what, callers, rival, other_result);
+                let rate = orana_result.measured.calls_per_second / other_result.measured.calls_per_second;
+                let goal = if callers == 1 { goals.0 } else { goals.1 };
+                let p99 = orana_result.measured.p99_us / other_result.measured.p99_us;
+                let memory = orana_result.resident_mib / other_result.resident_mib;
                 let verdict = |reached| if reached { "reached" } else { "MISSED" };
                 println!(
-                    "{:<20}{:>11.1}x{:>9.2}x{:>9.2}x{:>13.2}x{:>9.2}x   goals: {goal}x {}, p99 1/3 {}, memory 1/10 {}",
-                    "  orana / java",
+                    "{:<20}{:>11.1}x{:>9.2}x{:>9.2}x{:>13.2}x{:>9.2}x   goals: {goal}x {}{}",
+                    format!("  orana / {rival}"),
                     rate,
-                    orana_result.measured.p50_us / java_result.measured.p50_us,
+                    orana_result.measured.p50_us / other_result.measured.p50_us,
                     p99,
-                    orana_result.cpu_seconds_per_million / java_result.cpu_seconds_per_million,
+                    orana_result.cpu_seconds_per_million / other_result.cpu_seconds_per_million,
                     memory,
                     verdict(rate >= goal),
-                    verdict(p99 <= 1.0 / 3.0),
-                    verdict(memory <= 0.1),
+                    match rival {
+                        "java" => format!(
+                            ", p99 1/3 {}, memory 1/10 {}",
+                            verdict(p99 <= 1.0 / 3.0),
+                            verdict(memory <= 0.1)
+                        ),
+                        _ => String::new(),
+                    },
                 );
             }
             rows.push(json!({
-                "what": what, "callers": callers, "orana": figures(&orana_result), "java": java_result.as_ref().map(figures),
+                "what": what, "callers": callers, "orana": figures(&orana_result), rival: other_result.as_ref().map(figures),
             }));
         }
     }
-    println!("{}", json!({ "rows": rows }));
+    println!("{}", json!({ "part": part, "rows": rows }));
     Ok(())
 }
 
 /// Provider and consumer of this program.
-fn orana_pair(threads: usize) -> Result<ProcessPair> {
+fn rust_pair(threads: usize, provider: &str, scheme: &str) -> Result<ProcessPair> {
     let program = env::current_exe()?;
     let command = |arguments: &[&str]| {
         let mut command = Command::new(&program);
         command.args(["--threads", &threads.to_string()]).args(arguments);
         command
     };
-    ProcessPair::start(command(&["provider"]), |address| {
-        command(&["consumer", "--address", address])
+    ProcessPair::start(command(&[provider]), |address| {
+        command(&["consumer", "--address", &format!("{scheme}://{address}")])
     })
 }
 
 /// Provider and consumer of Dubbo Java 3.3.6. The JVM may use its optimising compiler, unlike in tests.
-fn java_pair(home: &Path) -> Result<ProcessPair> {
+fn java_pair(home: &Path, scheme: &str) -> Result<ProcessPair> {
     let class_path = JAVA.class_path()?;
     let command = |main: &str, arguments: &[&str]| {
         let mut command = java(home);
@@ -116,7 +125,9 @@ fn java_pair(home: &Path) -> Result<ProcessPair> {
             "-XX:-UseSerialGC",
             "-XX:+UseParallelGC",
         ]);
-        command.args(["-cp", &class_path, main]).args(arguments);
+        command
+            .args(["-cp", &class_path, main, "--protocol", scheme])
+            .args(arguments);
         command
     };
     let port = std::net::TcpListener::bind("127.0.0.1:0")?
@@ -127,7 +138,7 @@ fn java_pair(home: &Path) -> Result<ProcessPair> {
     ProcessPair::start(provider, |address| {
         command(
             "org.example.peer.EchoLoad",
-            &["--address", &format!("dubbo://{address}")],
+            &["--address", &format!("{scheme}://{address}")],
         )
     })
 }

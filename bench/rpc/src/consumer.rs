@@ -6,10 +6,12 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use example_grpc::generated::{Note, echo_client::EchoClient};
 use orana_core::{Connector, Invocation, Invoker, RpcError, ServiceKey, ServiceMethod, ServiceUrl};
-use orana_rpc::dubbo::DubboConnector;
-use orana_rpc::{decode_reply, encode_arguments};
+use orana_rpc::messages::{decode_message_reply, encode_message};
+use orana_rpc::{ProtocolConnector, decode_reply, encode_arguments};
 use tokio::io::{AsyncBufReadExt, BufReader};
+use tonic::transport::Channel;
 
 use crate::order::Order;
 use crate::provider::INTERFACE;
@@ -23,9 +25,42 @@ struct Echo {
     invoker: Arc<dyn Invoker>,
     text: Arc<ServiceMethod>,
     order: Arc<ServiceMethod>,
+    note: Arc<ServiceMethod>,
+}
+
+/// The call of one measurement.
+#[derive(Clone)]
+enum EchoCall {
+    Text(Arc<Echo>),
+    Order(Arc<Echo>),
+    Note(Arc<Echo>),
+    Tonic(EchoClient<Channel>),
 }
 
 impl Echo {
+    async fn connect(address: &str) -> Result<Arc<Echo>> {
+        let url = ServiceUrl::parse(&format!("{address}/{INTERFACE}?timeout=10000"))?;
+        let method = |name, descriptor| Arc::new(ServiceMethod::new(ServiceKey::parse(INTERFACE), name, descriptor));
+        let echo = Echo {
+            invoker: ProtocolConnector::default().connect(&url).await?,
+            text: method("text", "Ljava/lang/String;"),
+            order: method("order", "Lorg/example/peer/Order;"),
+            note: method("One", "Lorg/example/Note;"),
+        };
+        let sample = Order::sample();
+        ensure!(echo.text("hi").await? == "hi", "the provider returned another text");
+        ensure!(
+            echo.order(&sample).await? == sample,
+            "the provider returned another object"
+        );
+        Ok(Arc::new(echo))
+    }
+
+    async fn note(&self, note: Note) -> Result<Note, RpcError> {
+        let invocation = Invocation::new(Arc::clone(&self.note), encode_message(&note));
+        decode_message_reply(&self.invoker.invoke(&invocation).await?)
+    }
+
     async fn text(&self, text: &str) -> Result<String, RpcError> {
         let arguments = encode_arguments(|arguments| arguments.push(text))?;
         let invocation = Invocation::new(Arc::clone(&self.text), arguments);
@@ -41,20 +76,6 @@ impl Echo {
 
 /// Executes commands `RUN text|order CALLERS WARM_SECONDS SECONDS` until standard input ends.
 pub(crate) async fn run(address: &str) -> Result<()> {
-    let url = ServiceUrl::parse(&format!("dubbo://{address}/{INTERFACE}?timeout=10000"))?;
-    let invoker = DubboConnector::default().connect(&url).await?;
-    let method = |name, descriptor| Arc::new(ServiceMethod::new(ServiceKey::parse(INTERFACE), name, descriptor));
-    let echo = Arc::new(Echo {
-        invoker,
-        text: method("text", "Ljava/lang/String;"),
-        order: method("order", "Lorg/example/peer/Order;"),
-    });
-    let sample = Order::sample();
-    ensure!(echo.text("hi").await? == "hi", "the provider returned another text");
-    ensure!(
-        echo.order(&sample).await? == sample,
-        "the provider returned another object"
-    );
     crate::print_line("READY");
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     while let Some(line) = lines.next_line().await? {
@@ -63,22 +84,23 @@ pub(crate) async fn run(address: &str) -> Result<()> {
             bail!("unknown command `{line}`");
         };
         let number = |text: &str| text.parse::<u64>().with_context(|| format!("`{text}` is not a number"));
-        measure(
-            &echo,
-            what == "order",
-            number(callers)?,
-            number(warm)?,
-            number(seconds)?,
-        )
-        .await?;
+        let call = match what {
+            "text" => EchoCall::Text(Echo::connect(address).await?),
+            "order" => EchoCall::Order(Echo::connect(address).await?),
+            _ if address.starts_with("http://") => EchoCall::Tonic(EchoClient::new(
+                Channel::from_shared(address.to_owned())?.connect().await?,
+            )),
+            _ => EchoCall::Note(Echo::connect(address).await?),
+        };
+        measure(&call, number(callers)?, number(warm)?, number(seconds)?).await?;
     }
     Ok(())
 }
 
-async fn measure(echo: &Arc<Echo>, orders: bool, callers: u64, warm: u64, seconds: u64) -> Result<()> {
+async fn measure(call: &EchoCall, callers: u64, warm: u64, seconds: u64) -> Result<()> {
     let phase = Arc::new(AtomicU8::new(WARMING));
     let callers: Vec<_> = (0..callers)
-        .map(|_| tokio::spawn(caller(Arc::clone(echo), orders, Arc::clone(&phase))))
+        .map(|_| tokio::spawn(caller(call.clone(), Arc::clone(&phase))))
         .collect();
     tokio::time::sleep(Duration::from_secs(warm)).await;
     crate::print_line("MEASURING");
@@ -115,19 +137,27 @@ async fn measure(echo: &Arc<Echo>, orders: bool, callers: u64, warm: u64, second
 
 /// Makes calls until the measurement ends. Returns the duration of each call in nanoseconds, and the
 /// number of failed calls.
-async fn caller(echo: Arc<Echo>, orders: bool, phase: Arc<AtomicU8>) -> (Vec<u32>, u64) {
+async fn caller(mut call: EchoCall, phase: Arc<AtomicU8>) -> (Vec<u32>, u64) {
     let text = "x".repeat(100);
     let order = Order::sample();
     let (mut nanos, mut failed) = (Vec::with_capacity(1 << 12), 0);
     loop {
         let begun = phase.load(Ordering::Relaxed);
         let start = Instant::now();
-        let right = match orders {
-            true => echo
+        let right = match &mut call {
+            EchoCall::Note(echo) => echo
+                .note(Note { text: text.clone() })
+                .await
+                .is_ok_and(|back| back.text == text),
+            EchoCall::Tonic(client) => client
+                .one(Note { text: text.clone() })
+                .await
+                .is_ok_and(|back| back.get_ref().text == text),
+            EchoCall::Order(echo) => echo
                 .order(&order)
                 .await
                 .is_ok_and(|back| back.lines.len() == order.lines.len()),
-            false => echo.text(&text).await.is_ok_and(|back| back.len() == text.len()),
+            EchoCall::Text(echo) => echo.text(&text).await.is_ok_and(|back| back.len() == text.len()),
         };
         let took = start.elapsed();
         let ended = phase.load(Ordering::Relaxed);

@@ -13,6 +13,7 @@ mod consumer;
 mod order;
 mod processes;
 mod provider;
+mod registrations;
 
 use std::io::Write;
 
@@ -20,8 +21,13 @@ use anyhow::Result;
 use clap::{Parser, Subcommand};
 use tokio::io::AsyncReadExt;
 
+const PARTS: [&str; 4] = ["dubbo", "tri", "protobuf", "registrations"];
+
 #[derive(Parser)]
-#[command(name = "bench-rpc", about = "Measures calls over dubbo:// between two processes")]
+#[command(
+    name = "bench-rpc",
+    about = "Measures calls over dubbo:// and tri:// between two processes"
+)]
 struct Arguments {
     /// Worker threads of each Orana program. 0 uses the main thread only.
     #[arg(long, global = true, default_value_t = 2)]
@@ -35,12 +41,17 @@ struct Arguments {
     /// Measure only Orana.
     #[arg(long)]
     orana_only: bool,
+    /// Run only these parts.
+    #[arg(long, value_delimiter = ',', value_parser = PARTS, default_values = PARTS)]
+    only: Vec<String>,
     #[command(subcommand)]
     role: Option<Role>,
 }
 
 #[derive(Subcommand)]
 enum Role {
+    /// Serves the protobuf echo with tonic.
+    TonicProvider,
     /// Provides `org.example.peer.Echo`.
     Provider {
         /// The port on 127.0.0.1; 0 selects a free one.
@@ -58,11 +69,15 @@ enum Role {
 fn main() -> Result<()> {
     let arguments = Arguments::parse();
     let Some(role) = arguments.role else {
-        return compare::run(compare::ComparisonSettings {
+        let settings = compare::ComparisonSettings {
             rounds: arguments.rounds,
             seconds: arguments.seconds,
             threads: arguments.threads,
             orana_only: arguments.orana_only,
+        };
+        return arguments.only.iter().try_for_each(|part| match &**part {
+            "registrations" => registrations::run(),
+            part => compare::run(part, settings),
         });
     };
     let mut builder = match arguments.threads {
@@ -72,6 +87,7 @@ fn main() -> Result<()> {
     let runtime = builder.worker_threads(arguments.threads.max(1)).enable_all().build()?;
     runtime.block_on(async {
         match role {
+            Role::TonicProvider => provider::run_tonic().await,
             Role::Provider { port } => provider::run(port).await,
             Role::Consumer { address } => consumer::run(&address).await,
         }

@@ -3,6 +3,7 @@
 mod backup;
 mod call;
 mod certificates;
+mod clean;
 mod cluster;
 mod consumers;
 mod explain;
@@ -40,6 +41,8 @@ pub(crate) enum CliCommand {
     Restore(restore::RestoreCommand),
     /// Copy everything from another registry, to replace it
     Import(import::ImportCommand),
+    /// Remove the expired entries of a Redis registry
+    Clean(clean::CleanCommand),
     /// Create certificates for TLS: for the members of a cluster, and for clients
     Certificates(certificates::CertificatesCommand),
     /// List the services of a server or registry
@@ -76,6 +79,7 @@ impl CliCommand {
             CliCommand::Backup(command) => command.run(),
             CliCommand::Restore(command) => command.run(),
             CliCommand::Import(command) => command.run(),
+            CliCommand::Clean(command) => command.run(),
             CliCommand::Certificates(command) => command.run(),
             CliCommand::Services(command) => command.run(),
             CliCommand::Providers(command) => command.run(),

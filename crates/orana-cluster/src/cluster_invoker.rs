@@ -61,7 +61,11 @@ impl Invoker for ClusterInvoker {
     }
 
     fn invoke<'a>(&'a self, invocation: &'a Invocation) -> ReplyFuture<'a> {
-        self.cluster.execute(invocation, Picker::new(&self.context))
+        let picker = Picker::new(&self.context);
+        match invocation.options.once {
+            true => crate::cluster::FailfastCluster.execute(invocation, picker),
+            false => self.cluster.execute(invocation, picker),
+        }
     }
 
     fn is_available(&self) -> bool {

@@ -84,6 +84,8 @@ pub struct CallOptions {
     pub target: Option<Arc<str>>,
     /// Whether the call does not wait for a response.
     pub one_way: bool,
+    /// Whether the call must not be sent twice.
+    pub once: bool,
 }
 
 impl ServiceMethod {

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use orana::{Application, Reference};
 use orana_interop::{
-    TestScenario, TreeClient, cli_check,
+    ServerProduct, ServerSetup, TestScenario, TreeClient, cli_check,
     dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports},
     nacos_server::NacosServer,
     run_scenario,
@@ -74,22 +74,44 @@ fn a_consumer_reads_remote_metadata_from_the_registry() {
 #[test]
 fn our_sdk_and_dubbo_find_each_other_through_their_instances() {
     run_scenario("dubbo33-instances-of-rust", 2, |scenario| {
-        for (mode, metadata) in [("instance", "remote"), ("all", "local")] {
-            let server = scenario.start_default_server()?;
-            let registry = format!("zookeeper://{}", server.address());
-            check_both_directions(scenario, &registry, mode, metadata)
-                .with_context(|| format!("with `{mode}` and {metadata} metadata"))?;
+        let is_long = std::env::var("SUITE").is_ok_and(|suite| suite == "long");
+        let cases = [
+            ("instance", "remote", "dubbo"),
+            ("all", "local", "dubbo"),
+            ("instance", "local", "tri"),
+            ("all", "remote", "tri"),
+        ];
+        for (number, product) in ["nacos", "zookeeper", "orana"].into_iter().enumerate() {
+            // The short form has one case for each product.
+            for case in cases.iter().filter(|case| is_long || **case == cases[number]) {
+                let server = match product {
+                    "orana" => scenario.start_server(ServerSetup::new(ServerProduct::Orana))?,
+                    _ => scenario.start_default_server()?,
+                };
+                let nacos = (product == "nacos").then(|| NacosServer::start(scenario)).transpose()?;
+                let java = nacos
+                    .as_ref()
+                    .map_or(format!("zookeeper://{}", server.address()), |nacos| {
+                        format!("nacos://{}", nacos.address())
+                    });
+                let rust = if product == "orana" {
+                    format!("orana://{}", server.admin())
+                } else {
+                    java.clone()
+                };
+                Runtime::new()?
+                    .block_on(find_each_other(scenario, &java, &rust, *case))
+                    .with_context(|| format!("{product}: {case:?}"))?;
+                if nacos.is_none() {
+                    let definition =
+                        TreeClient::new(server.address())?.data(&format!("/dubbo/metadata/{SERVICE}/provider/rust"))?;
+                    let definition: serde_json::Value =
+                        serde_json::from_slice(&definition.context("no service definition")?)?;
+                    ensure!(definition["methods"][0]["parameterTypes"][1] == "int", "{definition}");
+                }
+            }
         }
         Ok(())
-    });
-}
-
-#[test]
-fn our_sdk_and_dubbo_find_each_other_through_their_instances_in_nacos() {
-    run_scenario("dubbo33-instances-of-rust-nacos", 2, |scenario| {
-        let server = NacosServer::start(scenario)?;
-        let registry = format!("nacos://{}", server.address());
-        check_both_directions(scenario, &registry, "instance", "remote")
     });
 }
 
@@ -123,21 +145,25 @@ fn no_call_fails_while_instances_restart_one_after_the_other() {
     });
 }
 
-fn check_both_directions(scenario: &TestScenario, registry: &str, mode: &str, metadata: &str) -> Result<()> {
-    Runtime::new()?.block_on(find_each_other(scenario, registry, mode, metadata))
-}
-
-async fn find_each_other(scenario: &TestScenario, registry: &str, mode: &str, metadata: &str) -> Result<()> {
-    let java = DubboApplication::new(scenario, DubboRelease::Java33, registry).argument(format!("mode={mode}"));
+async fn find_each_other(
+    scenario: &TestScenario,
+    java_registry: &str,
+    registry: &str,
+    (mode, metadata, protocol): (&str, &str, &str),
+) -> Result<()> {
+    let java = DubboApplication::new(scenario, DubboRelease::Java33, java_registry)
+        .argument(format!("mode={mode}"))
+        .argument(format!("protocol={protocol}"));
+    let port = scenario.reserve_port()?;
     let shop = java
         .clone()
         .argument(format!("name={SHOP}"))
         .argument(format!("metadata={metadata}"));
     let rust = Application::new("rust")
-        .registry(&format!("{registry}?register-mode={mode}"))
+        .registry(&format!("{registry}?register-mode={mode}&file-cache=false"))
         .parameter("metadata-type", metadata);
 
-    let theirs = shop.start_provider(&format!("provider-{mode}"))?.ready()?;
+    let theirs = shop.start_provider(&format!("provider-{port}"))?.ready()?;
     let reference = rust.consumer().refer_to(SERVICE).check_wait(VISIBLE_TIMEOUT).await?;
     wait_for_providers(&reference, &[theirs.port]).await?;
     let reply = reference
@@ -145,9 +171,8 @@ async fn find_each_other(scenario: &TestScenario, registry: &str, mode: &str, me
         .await?;
     ensure!(reply.as_text().is_some(), "the reply is {reply:?}");
 
-    let mut consumer = java.start_consumer(&format!("consumer-{mode}"))?.ready()?;
-    let port = scenario.reserve_port()?;
-    let provider = rust.provider().listen(format!("127.0.0.1:{port}"));
+    let mut consumer = java.start_consumer(&format!("consumer-{port}"))?.ready()?;
+    let provider = rust.provider().listen(format!("{protocol}://127.0.0.1:{port}"));
     let provider = provider.export(GreeterService::new(PortGreeter(port))).start().await?;
     wait_for_providers(&reference, &[theirs.port, port]).await?;
     consumer.wait_answered_by(&[theirs.port, port])?;

@@ -44,7 +44,15 @@ fn java_and_rust_applications_call_each_other_through_nacos() {
         let applications = [
             DubboApplication::new(scenario, DubboRelease::Java33, &url).argument("region=near"),
             DubboApplication::new(scenario, DubboRelease::Java27, &url).argument("region=far"),
-            DubboApplication::from_program(scenario, &rust, &url),
+            // With an instance, the consumer of Dubbo 3 would call only this provider.
+            DubboApplication::from_program(
+                scenario,
+                &rust,
+                format!(
+                    "{url}{}register-mode=interface",
+                    if url.contains('?') { "&" } else { "?" }
+                ),
+            ),
         ];
         let mut all = NacosApplications::start(server, &applications)?;
 

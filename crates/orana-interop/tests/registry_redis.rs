@@ -725,3 +725,27 @@ fn runtime() -> Result<Runtime> {
         .build()
         .context("a runtime")
 }
+
+#[test]
+fn the_command_clean_removes_only_expired_entries() {
+    run_scenario("redis-clean", 0, |scenario| {
+        let (redis, key) = (RedisProcess::start(scenario, "redis")?, "/dubbo/a.B/providers");
+        let entries = [
+            ("dubbo://h:1/a.B", "1"),
+            ("dubbo://h:2/a.B?dynamic=false", "1"),
+            ("dubbo://h:3/a.B", "99999999999999"),
+        ];
+        redis.request_all(
+            &entries.map(|(url, expiry)| orana_wire::redis::RedisCommand::new("HSET").with_all([key, url, expiry])),
+        )?;
+        let output = std::process::Command::new(orana_interop::paths::orana_binary()?)
+            .args(["clean", "--registry", &format!("redis://{}", redis.address())])
+            .output()?;
+        ensure!(
+            output.stdout == b"removed h:1 from the providers of a.B\nexpired entries removed: 1\n",
+            "{output:?}"
+        );
+        ensure!(redis.hash(key)?.len() == 2 && redis.command_calls("publish")? == 1);
+        Ok(())
+    });
+}

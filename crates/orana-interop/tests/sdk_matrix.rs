@@ -22,46 +22,63 @@ const JSON_CASES: usize = 3;
 
 #[test]
 fn rust_calls_dubbo_33() {
-    check_calls(PeerKind::Java33, PeerKind::Rust, &[], RUST_CASES);
+    check_calls("dubbo", PeerKind::Java33, PeerKind::Rust, &[], RUST_CASES);
 }
 
 #[test]
 fn dubbo_33_calls_rust() {
-    check_calls(PeerKind::Rust, PeerKind::Java33, &[], JAVA_CASES);
+    check_calls("dubbo", PeerKind::Rust, PeerKind::Java33, &[], JAVA_CASES);
 }
 
 #[test]
 fn rust_calls_dubbo_27() {
-    check_calls(PeerKind::Java27, PeerKind::Rust, &["json"], RUST_CASES - JSON_CASES);
+    check_calls(
+        "dubbo",
+        PeerKind::Java27,
+        PeerKind::Rust,
+        &["json"],
+        RUST_CASES - JSON_CASES,
+    );
 }
 
 #[test]
 fn dubbo_27_calls_rust() {
-    check_calls(PeerKind::Rust, PeerKind::Java27, &[], JAVA_CASES);
+    check_calls("dubbo", PeerKind::Rust, PeerKind::Java27, &[], JAVA_CASES);
+}
+
+#[test]
+fn rust_calls_dubbo_33_over_triple() {
+    check_calls("tri", PeerKind::Java33, PeerKind::Rust, &[], RUST_CASES);
+}
+
+#[test]
+fn dubbo_33_calls_rust_over_triple() {
+    check_calls("tri", PeerKind::Rust, PeerKind::Java33, &[], JAVA_CASES);
 }
 
 #[test]
 fn rust_calls_rust() {
-    check_calls(PeerKind::Rust, PeerKind::Rust, &[], RUST_CASES);
+    check_calls("dubbo", PeerKind::Rust, PeerKind::Rust, &[], RUST_CASES);
 }
 
 #[test]
 fn rust_calls_dubbo_go() {
-    check_calls(PeerKind::Go, PeerKind::Rust, &[], RUST_CASES_WITH_GO);
+    check_calls("dubbo", PeerKind::Go, PeerKind::Rust, &[], RUST_CASES_WITH_GO);
 }
 
 #[test]
 fn dubbo_go_calls_rust() {
-    check_calls(PeerKind::Rust, PeerKind::Go, &[], GO_CASES);
+    check_calls("dubbo", PeerKind::Rust, PeerKind::Go, &[], GO_CASES);
 }
 
 /// Runs the cases of the consumer except those in `except`. Exactly `cases` must pass, so that a consumer
 /// that skips cases fails the test.
-fn check_calls(provider: PeerKind, consumer: PeerKind, except: &[&str], cases: usize) {
-    let name = format!("sdk-{consumer}-calls-{provider}");
+fn check_calls(protocol: &str, provider: PeerKind, consumer: PeerKind, except: &[&str], cases: usize) {
+    let name = format!("sdk-{protocol}-{consumer}-calls-{provider}");
     run_scenario(&name, provider.jvm_count() + consumer.jvm_count(), |scenario| {
         let registry = scenario.start_default_server()?;
         let cell = MatrixCell {
+            protocol,
             rust: &BuiltProgram(PathBuf::from(env!("CARGO_BIN_EXE_rust-peer"))),
             provider,
             consumer,

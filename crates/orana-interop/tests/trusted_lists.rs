@@ -90,8 +90,8 @@ fn silent_connections_of_dubbo_clients_become_suspects() {
                     clients.push((registry.register(&url).await?, registry));
                 }
                 // They answer a heartbeat.
-tokio::time::sleep(Duration::from_secs(3)).await;
-anyhow::Ok(clients)
+                tokio::time::sleep(Duration::from_secs(3)).await;
+                anyhow::Ok(clients)
             })?;
             wait_for(far, "%2Fdubbo%2Fa.Shop%2Fproviders", 6, 6)
         },

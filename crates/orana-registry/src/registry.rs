@@ -291,7 +291,15 @@ impl RegistryBuilder {
             Some(settings) => settings,
             None => RegistrySettings::from_url(&self.url, self.home.as_deref())?,
         };
-        let backend = self.backends.connect(&self.url)?;
+        // A back-end can keep files of its own beside the cache file.
+        let file = settings.cache.as_ref().map(|cache| cache.file.to_string_lossy());
+        let backend = self.backends.connect(
+            &self
+                .url
+                .edit()
+                .extend(file.as_deref().map(|file| ("file", file)))
+                .build(),
+        )?;
         if of_url && self.url.parameter("recovery-grace").is_none() {
             settings.recovery_grace = settings.recovery_grace.max(backend.recovery_time().unwrap_or_default());
         }

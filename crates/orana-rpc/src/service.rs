@@ -60,6 +60,8 @@ pub struct MethodDefinition {
     pub returns: Cow<'static, str>,
     /// Whether callers do not wait for a response.
     pub one_way: bool,
+    /// Whether a call is never sent twice.
+    pub once: bool,
     /// Whether the method is known to block its thread.
     pub blocking: bool,
     /// Which sides send a stream of messages.
@@ -126,6 +128,7 @@ impl MethodDefinition {
             parameters,
             returns: returns.into(),
             one_way: false,
+            once: false,
             blocking: false,
             kind: MethodKind::Unary,
             encoding: ValueEncoding::Hessian,
@@ -153,7 +156,7 @@ impl MethodDefinition {
     }
 
     /// Whether only Triple can call the method: protobuf messages and streams do not exist in `dubbo://`.
-    pub(crate) fn needs_triple(&self) -> bool {
+    pub fn needs_triple(&self) -> bool {
         self.encoding == ValueEncoding::Protobuf || self.kind != MethodKind::Unary
     }
 
@@ -161,6 +164,13 @@ impl MethodDefinition {
     #[must_use]
     pub fn one_way(mut self) -> MethodDefinition {
         self.one_way = true;
+        self
+    }
+
+    /// Marks the method as not repeatable: a call goes to one provider, once, whatever `retries` and `cluster` say.
+    #[must_use]
+    pub fn once(mut self) -> MethodDefinition {
+        self.once = true;
         self
     }
 

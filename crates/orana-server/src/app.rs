@@ -115,7 +115,7 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
         bind_socket(address)?.listen(ACCEPT_BACKLOG)
     });
     let http_tls = tls(config.http_tls)?;
-let (nacos_listener, nacos_grpc_port) = bind_nacos(&config, http_tls.clone()).await?.unzip();
+    let (nacos_listener, nacos_grpc_port) = bind_nacos(&config, http_tls.clone()).await?.unzip();
     let eureka_listener = bind_http(&config, "eureka", config.eureka).await?;
     let cluster = cluster_config(&config, identity.as_ref()).await?;
     let (progress, starting) = watch::channel(StartProgress::default());
@@ -357,7 +357,10 @@ type BoundGrpcPort = (orana_rpc::dubbo::ReservedPort, BoundAddress);
 
 /// Listens for Nacos clients over HTTP and reserves the port for those over gRPC. Clients derive one from the other,
 /// so the front-end has both or none.
-async fn bind_nacos(config: &ServerConfig, tls: Option<Arc<TlsPolicy>>) -> Result<Option<(BoundHttpPort, BoundGrpcPort)>, ServerError> {
+async fn bind_nacos(
+    config: &ServerConfig,
+    tls: Option<Arc<TlsPolicy>>,
+) -> Result<Option<(BoundHttpPort, BoundGrpcPort)>, ServerError> {
     let Some((listener, bound)) = bind_http(config, "nacos", config.nacos).await? else {
         return Ok(None);
     };

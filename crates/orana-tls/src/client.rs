@@ -72,6 +72,13 @@ impl TlsClient {
         Ok(TlsClient(Arc::new(config)))
     }
 
+    /// Asks servers for HTTP/2 (ALPN), as gRPC requires.
+    #[must_use]
+    pub fn with_http2(mut self) -> TlsClient {
+        Arc::make_mut(&mut self.0).alpn_protocols = vec![b"h2".to_vec()];
+        self
+    }
+
     /// Makes the handshake with the server `host`, a name or an IP address without brackets.
     ///
     /// # Errors

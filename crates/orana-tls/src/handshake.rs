@@ -57,11 +57,23 @@ impl TlsPolicy {
     /// # Errors
     /// [`HandshakeError`] if the client must be disconnected.
     pub async fn accept(&self, stream: TcpStream) -> Result<AcceptedStream, HandshakeError> {
-        let accepted = timeout(self.timeout, self.accept_unlimited(stream)).await;
+        self.accept_protocols(stream, &[]).await
+    }
+
+    /// Like [`TlsPolicy::accept`]. The client can choose one of the application `protocols` (ALPN).
+    ///
+    /// # Errors
+    /// Also if the client offers only other protocols.
+    pub async fn accept_protocols(
+        &self,
+        stream: TcpStream,
+        protocols: &[&[u8]],
+    ) -> Result<AcceptedStream, HandshakeError> {
+        let accepted = timeout(self.timeout, self.accept_unlimited(stream, protocols)).await;
         accepted.unwrap_or(Err(HandshakeError::TimedOut(self.timeout)))
     }
 
-    async fn accept_unlimited(&self, stream: TcpStream) -> Result<AcceptedStream, HandshakeError> {
+    async fn accept_unlimited(&self, stream: TcpStream, protocols: &[&[u8]]) -> Result<AcceptedStream, HandshakeError> {
         let mut first = [0];
         if stream.peek(&mut first).await? == 0 {
             return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
@@ -72,7 +84,11 @@ impl TlsPolicy {
                 false => Err(HandshakeError::PlainText(stream)),
             };
         }
-        let acceptor = TlsAcceptor::from(self.identity.client_port_config(self.authentication));
+        let mut config = self.identity.client_port_config(self.authentication);
+        if !protocols.is_empty() {
+            Arc::make_mut(&mut config).alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
+        }
+        let acceptor = TlsAcceptor::from(config);
         let stream = HandshakeStream {
             socket: stream,
             allowance: Some(MAX_HANDSHAKE_BYTES),

@@ -74,6 +74,14 @@ struct EncryptedSession {
 // ---------------------------------------------------------------------------------------------------------
 
 impl AcceptedStream {
+    /// The application protocol that the client has chosen in its handshake.
+    pub fn application_protocol(&self) -> Option<&[u8]> {
+        match self {
+            AcceptedStream::Plain(_) => None,
+            AcceptedStream::Encrypted(stream) => stream.get_ref().1.alpn_protocol(),
+        }
+    }
+
     /// Separates the two directions.
     pub fn into_split(self) -> (StreamReadHalf, StreamWriteHalf) {
         match self {

@@ -19,8 +19,9 @@ use orana_cluster::{
 use orana_core::{
     BoxFuture, Connector, Filter, Invoker, RpcError, RpcErrorCode, ServiceKey, ServiceUrl, build_filter_chain,
 };
-use orana_rpc::ServiceDefinition;
-use orana_rpc::dubbo::DubboConnector;
+use orana_rpc::tls::TlsClient;
+use orana_rpc::triple::TripleConnector;
+use orana_rpc::{MethodDefinition, ProtocolConnector, ServiceDefinition};
 use orana_wire::hessian::Value;
 
 use crate::Result;
@@ -88,11 +89,17 @@ struct RequestedService {
     version: Option<String>,
 }
 
+impl RequestedService {
+    fn needs_triple(&self) -> bool {
+        self.definition.methods.iter().any(MethodDefinition::needs_triple)
+    }
+}
+
 impl Consumer {
     pub(crate) fn new(application: Application) -> Consumer {
         Consumer {
             application,
-            connector: Arc::new(DubboConnector::default()),
+            connector: Arc::new(ProtocolConnector::default()),
             connects: true,
             host: None,
             parameters: Vec::new(),
@@ -111,6 +118,13 @@ impl Consumer {
     #[must_use]
     pub fn host(mut self, host: &str) -> Consumer {
         self.host = Some(host.to_owned());
+        self
+    }
+
+    /// Calls only `tri://` providers, with TLS. The certificate of a provider must contain its registered host.
+    #[must_use]
+    pub fn tls(mut self, client: TlsClient) -> Consumer {
+        self.connector = Arc::new(TripleConnector::default().with_tls(client));
         self
     }
 
@@ -133,7 +147,7 @@ impl Consumer {
         self.builder(ServiceDefinition::new(interface.to_owned(), Vec::new()))
     }
 
-    fn builder<C>(&self, definition: ServiceDefinition) -> ReferenceBuilder<C> {
+    pub(crate) fn builder<C>(&self, definition: ServiceDefinition) -> ReferenceBuilder<C> {
         ReferenceBuilder {
             consumer: self.clone(),
             service: RequestedService {
@@ -183,6 +197,11 @@ impl<C> ReferenceBuilder<C> {
     /// Sets how many other providers are tried after a failure that allows a retry.
     pub fn retries(self, retries: u32) -> ReferenceBuilder<C> {
         self.parameter("retries", retries)
+    }
+
+    /// Names the applications that provide the service, separated by commas. By default the registry knows them.
+    pub fn provided_by(self, applications: &str) -> ReferenceBuilder<C> {
+        self.parameter("provided-by", applications)
     }
 
     /// Adds a parameter to the consumer's URL. It overrides the value of the provider.
@@ -299,7 +318,7 @@ impl<C> ReferenceBuilder<C> {
         let definition = &self.service.definition;
         let state = ReferenceState {
             methods: definition.service_methods(&service).collect(),
-            one_way: definition.methods.iter().map(|method| method.one_way).collect(),
+            definition: definition.clone(),
             service,
             invoker,
             registry_invokers,
@@ -405,6 +424,7 @@ impl<C> ReferenceBuilder<C> {
             .set("side", "consumer")
             .set("timestamp", EpochMillis::now().0)
             .extend(JAVA_DEFAULTS)
+            .extend(self.service.needs_triple().then_some(("protocol", "tri,grpc")))
             .extend(identity)
             .extend(settings.parameters())
             .build()

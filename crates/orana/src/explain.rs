@@ -70,23 +70,31 @@ impl Reference {
     pub fn explain(&self, method: &str, arguments: &[Value]) -> Result<Explanation> {
         let bound = &self.state;
         let encoded = encode_values(arguments)?;
+        let defined = bound.definition.methods.iter().find(|defined| defined.name == method);
         let known = bound.methods.iter().find(|known| &*known.name == method);
         let method = match known {
             Some(known) => Arc::clone(known),
             None => Arc::new(ServiceMethod::new(Arc::clone(&bound.service), method, "")),
         };
-        let invocation = self.invocation(method, encoded, false);
+        let invocation = self.invocation(method, encoded, defined);
         let asking = ExplainRequest {
             invocation: &invocation,
             now: EpochMillis::now(),
-            cluster: self.cluster(),
+            cluster: match invocation.options.once {
+                true => SourcedValue::new("failfast".to_owned(), "the method is marked `once`"),
+                false => self.cluster(),
+            },
             setting_origin: &|key| bound.settings.get(key).map(|setting| setting.origin.to_string()),
             opens_connections: bound.connects,
         };
         let explanations: Vec<Explanation> = bound
             .registry_invokers
             .iter()
-            .map(|registry_invoker| registry_invoker.invoker.explain(&asking))
+            .map(|registry_invoker| {
+                let mut explanation = registry_invoker.invoker.explain(&asking);
+                explanation.notes.extend(registry_invoker.skipped_entries());
+                explanation
+            })
             .collect();
         merge_explanations(explanations, &self.shares(&invocation), bound.registry_mode).ok_or_else(|| {
             RpcError::new(RpcErrorCode::Registry, "the reference has no registry to call through")

@@ -53,6 +53,8 @@ mod exception;
 mod explain;
 mod export;
 mod governance;
+#[cfg(feature = "tonic")]
+pub mod grpc;
 #[doc(hidden)]
 pub mod macros;
 mod merger;
@@ -74,10 +76,11 @@ pub use container::{Component, Container};
 pub use context_propagation::ForwardedAttachments;
 pub use exception::{caught, throw};
 pub use export::Export;
+pub use futures_util::Stream;
 pub use orana_cluster as cluster;
 pub use orana_cluster::explain::{ExplainStage, ExplainedCandidate, Explanation, SourcedValue};
 pub use orana_core::{
-    Attachments, BoxFuture, Exception, Filter, RpcError as Error, RpcErrorCode as ErrorCode, ServiceUrl,
+    Attachments, BoxFuture, Exception, Filter, GrpcStatus, RpcError as Error, RpcErrorCode as ErrorCode, ServiceUrl,
 };
 pub use orana_macros::HessianOfOrana as Hessian;
 /// ```
@@ -95,7 +98,7 @@ pub use orana_registry as registry;
 pub use orana_registry::discovery::{InstanceRegistration, InstanceWatch};
 pub use orana_rpc::dubbo::{ErrorResponse, ServerOptions, ShutdownReport};
 pub use orana_rpc::{
-    Context, JsonTooLong, MethodDefinition, Service, ServiceDefinition, json_text, json_value, pretty_json_text,
+    Context, JsonTooLong, MethodDefinition, Service, ServiceDefinition, json_text, json_value, pretty_json_text, tls,
 };
 pub use orana_wire::discovery::ServiceInstance;
 pub use orana_wire::hessian::{self, Value};

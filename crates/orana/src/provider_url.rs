@@ -36,6 +36,7 @@ const LOCAL_PARAMETERS: [&str; 19] = [
 
 /// The values from which a provider URL is built.
 pub(crate) struct ProviderDetails<'a> {
+    pub(crate) protocol: &'a str,
     pub(crate) application: &'a str,
     pub(crate) host: &'a str,
     pub(crate) port: u16,
@@ -55,7 +56,7 @@ pub(crate) fn build<'a>(
     parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) -> ServiceUrl {
     let interface = &*facts.definition.interface;
-    let url = ServiceUrl::builder("dubbo", facts.host)
+    let url = ServiceUrl::builder(facts.protocol, facts.host)
         .port(facts.port)
         .path(interface)
         .set("anyhost", facts.any_host)
@@ -170,6 +171,7 @@ mod tests {
             vec![method("sell", &["int"]), method("buy", &[]), method("buy", &["int"])],
         );
         let facts = ProviderDetails {
+            protocol: "dubbo",
             application: "shop",
             host: "127.0.0.1",
             port: 20880,

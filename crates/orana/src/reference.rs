@@ -9,9 +9,9 @@ use orana_core::{
     Attachments, CallOptions, EncodedArguments, Invocation, Invoker, RpcError, RpcErrorCode, RpcReply, ServiceKey,
     ServiceMethod, ServiceUrl,
 };
-use orana_rpc::{Context, decode_reply, encode_values, generic_invocation};
+use orana_rpc::{Context, MethodDefinition, ServiceDefinition, decode_reply, encode_values, generic_invocation};
 use orana_wire::dubbo::ParameterDescriptor;
-use orana_wire::hessian::{FromHessian, Value};
+use orana_wire::hessian::Value;
 
 use crate::Result;
 use crate::config::Settings;
@@ -41,8 +41,8 @@ pub struct Reference {
 pub(crate) struct ReferenceState {
     pub(crate) service: Arc<ServiceKey>,
     pub(crate) methods: Vec<Arc<ServiceMethod>>,
-    /// For each method, whether it is one-way.
-    pub(crate) one_way: Vec<bool>,
+    /// Has the methods in the same order.
+    pub(crate) definition: ServiceDefinition,
     /// Filters and mocks around the cluster invokers.
     pub(crate) invoker: Arc<dyn Invoker>,
     /// One invoker per registry. They also hold the subscriptions and the registration of the consumer.
@@ -150,14 +150,18 @@ impl Reference {
     }
 
     /// Calls a method by its index in the definition. Used by the code that `#[service]` generates.
-    pub async fn call_method<T: FromHessian>(&self, method: usize, arguments: EncodedArguments) -> Result<T> {
+    pub async fn call_method<T>(
+        &self,
+        method: usize,
+        arguments: EncodedArguments,
+        decode: fn(&RpcReply) -> Result<T>,
+    ) -> Result<T> {
         let state = &self.state;
-        let Some(known) = state.methods.get(method) else {
+        let Some((known, defined)) = state.methods.get(method).zip(state.definition.methods.get(method)) else {
             return Err(crate::macros::no_such_method(method).with_subject(&state.service));
         };
-        let one_way = state.one_way.get(method).copied().unwrap_or(false);
-        let reply = self.invoke(Arc::clone(known), arguments, one_way).await?;
-        decode_reply(&reply).map_err(|error| error.with_subject(known))
+        let reply = self.invoke(Arc::clone(known), arguments, Some(defined)).await?;
+        decode(&reply).map_err(|error| error.with_subject(known))
     }
 
     /// Calls a method by name. `types` are the Java names of the parameter types (`java.lang.String`,
@@ -176,7 +180,7 @@ impl Reference {
             descriptor.as_str(),
         ));
         let encoded = encode_values(arguments)?;
-        let reply = self.invoke(Arc::clone(&method), encoded, false).await?;
+        let reply = self.invoke(Arc::clone(&method), encoded, None).await?;
         decode_reply(&reply).map_err(|error| error.with_subject(method))
     }
 
@@ -187,15 +191,20 @@ impl Reference {
         let call = generic_invocation(Arc::clone(&self.state.service), method, types, arguments)?;
         let generic = self.clone().attachment("generic", "true");
         let reply = generic
-            .invoke(Arc::clone(call.method()), call.arguments().clone(), false)
+            .invoke(Arc::clone(call.method()), call.arguments().clone(), None)
             .await;
         let named = format!("{}.{method}", self.service());
         let reply = reply.map_err(|error| unwrap_generic(error).replace_subject(&named))?;
         decode_reply(&reply).map_err(|error| error.replace_subject(named))
     }
 
-    async fn invoke(&self, method: Arc<ServiceMethod>, arguments: EncodedArguments, one_way: bool) -> Result<RpcReply> {
-        let invocation = self.invocation(method, arguments, one_way);
+    async fn invoke(
+        &self,
+        method: Arc<ServiceMethod>,
+        arguments: EncodedArguments,
+        defined: Option<&MethodDefinition>,
+    ) -> Result<RpcReply> {
+        let invocation = self.invocation(method, arguments, defined);
         if invocation.options.deadline.is_some()
             && let Some(over) = check_deadline(&invocation, Instant::now())
         {
@@ -211,12 +220,13 @@ impl Reference {
         &self,
         method: Arc<ServiceMethod>,
         arguments: EncodedArguments,
-        one_way: bool,
+        defined: Option<&MethodDefinition>,
     ) -> Invocation {
         let mut invocation = Invocation::new(method, arguments);
         invocation.attachments = self.attachments.clone();
         invocation.options = self.options.clone();
-        invocation.options.one_way |= one_way;
+        invocation.options.one_way |= defined.is_some_and(|method| method.one_way);
+        invocation.options.once |= defined.is_some_and(|method| method.once);
         if let Some(served) = Context::current() {
             propagate_context(&mut invocation, &served, self.url(), &self.forward);
         }

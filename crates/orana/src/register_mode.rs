@@ -11,11 +11,11 @@ use orana_registry::{RegistryError, RegistryErrorKind, discovery};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RegisterMode {
     /// One record for each interface. Consumers of every Dubbo release find such providers.
-    #[default]
     Interface,
     /// One record for the whole process. Only consumers with Dubbo 3 find such providers.
     Instance,
-    /// Both.
+    /// Both, as in Dubbo 3. A registry without instances gets the records of the interfaces.
+    #[default]
     All,
 }
 
@@ -54,6 +54,16 @@ pub(crate) fn addresses(url: &ServiceUrl, side: ServiceSide) -> Result<Vec<Servi
             let scheme = url.protocol().unwrap_or_default();
             let message = format!("`{scheme}` has no application-level registration; use `{PARAMETER}=interface`");
             return Err(error(RegistryErrorKind::Unsupported, message));
+        }
+        if (side, mode, is_private) == (ServiceSide::Provider, RegisterMode::All, false) {
+            static LOGGED: std::sync::Once = std::sync::Once::new();
+            let registry = url.address();
+            LOGGED.call_once(|| {
+                tracing::info!(
+                    registry,
+                    "no application-level registration here; services are registered by interface"
+                )
+            });
         }
         return Ok(vec![url.clone()]);
     };

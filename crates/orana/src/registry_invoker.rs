@@ -7,8 +7,8 @@ use orana_cluster::cluster::{
 };
 use orana_cluster::{ClusterInvoker, Directory};
 use orana_core::{Invoker, ServiceUrl};
-use orana_registry::Registry;
 use orana_registry::config_center::ConfigCenter;
+use orana_registry::{Registry, Subscription};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::mock::ValueMocks;
@@ -21,12 +21,25 @@ pub(crate) struct RegistryInvoker {
     pub(crate) registry_url: Option<ServiceUrl>,
     pub(crate) invoker: Arc<ClusterInvoker>,
     pub(crate) registries: Vec<Registry>,
+    pub(crate) subscriptions: Vec<Subscription>,
     /// Updates the provider list and the rules.
     pub(crate) _updater: Option<AbortOnDropHandle<()>>,
     pub(crate) _config_center: Option<ConfigCenter>,
 }
 
 impl RegistryInvoker {
+    /// Describes the entries of the registries that cannot be used, such as instances with an unknown revision.
+    pub(crate) fn skipped_entries(&self) -> Vec<String> {
+        let services = self
+            .subscriptions
+            .iter()
+            .flat_map(|subscription| subscription.current().services.clone());
+        let describe = |count, first| format!("skipped entries of the registry: {count}; {first}");
+        services
+            .filter_map(|lists| Some(describe(lists.skipped.count, lists.skipped.first.clone()?)))
+            .collect()
+    }
+
     pub(crate) fn directory(&self) -> &Arc<Directory> {
         self.invoker.directory()
     }

@@ -107,6 +107,13 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
         <version>3.13.0</version>
+        <configuration>
+          <!-- Dubbo 2.7 has no Triple. -->
+          <excludes>
+            <exclude>**/StreamPeer.java</exclude>
+            <exclude>**/Talk.java</exclude>
+          </excludes>
+        </configuration>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>

@@ -42,7 +42,10 @@ async fn main() -> Result<ExitCode> {
 
 async fn provide(flags: &PeerFlags) -> Result<ExitCode> {
     let port = flags.get("port").unwrap_or("0");
-    let builder = flags.application().provider().listen(format!("127.0.0.1:{port}"));
+    let builder = flags.application().provider().listen(format!(
+        "{}://127.0.0.1:{port}",
+        flags.get("protocol").unwrap_or("dubbo")
+    ));
     let provider = builder
         .export(CorpusService::new(CorpusProvider::default()))
         .start()

@@ -42,6 +42,8 @@ pub struct BuiltProgram(pub PathBuf);
 /// One cell of the matrix.
 #[derive(Debug)]
 pub struct MatrixCell<'a> {
+    /// `dubbo` or `tri`.
+    pub protocol: &'a str,
     /// The Rust peer.
     pub rust: &'a BuiltProgram,
     /// The implementation of the provider.
@@ -150,7 +152,14 @@ impl MatrixCell<'_> {
         let registry = format!("zookeeper://{registry}");
         let port = scenario.reserve_port()?.to_string();
         let flags = |application: &str, more: &[&str]| -> Vec<String> {
-            let common = ["--application", application, "--registry", &registry];
+            let common = [
+                "--application",
+                application,
+                "--registry",
+                &registry,
+                "--protocol",
+                self.protocol,
+            ];
             common.iter().chain(more).map(|word| (*word).to_owned()).collect()
         };
         let provider_flags = flags("corpus-provider", &["--port", &port]);

@@ -3,6 +3,7 @@
 use proc_macro2::{Span, TokenStream};
 use quote::{format_ident, quote};
 
+use super::messages::MessageCodec;
 use super::service_trait::{ServiceTrait, TraitMethod};
 
 pub(super) fn generate(input: &ServiceTrait) -> TokenStream {
@@ -17,7 +18,7 @@ pub(super) fn generate(input: &ServiceTrait) -> TokenStream {
         .methods
         .iter()
         .enumerate()
-        .map(|(index, method)| client_method(root, index, method));
+        .map(|(index, method)| client_method(root, input.codec, index, method));
     quote! {
         #[doc = #doc]
         #[derive(Clone, Debug)]
@@ -47,20 +48,42 @@ pub(super) fn generate(input: &ServiceTrait) -> TokenStream {
     }
 }
 
-fn client_method(root: &syn::Path, index: usize, method: &TraitMethod) -> TokenStream {
+fn client_method(root: &syn::Path, codec: MessageCodec, index: usize, method: &TraitMethod) -> TokenStream {
     let TraitMethod { name, output, .. } = method;
     let parameters = method.typed_parameters();
     let names = method.parameters.iter().map(|parameter| &parameter.name);
     // Hygienic names, which cannot clash with parameters of the user.
     let encoded = format_ident!("encoded", span = Span::mixed_site());
     let out = format_ident!("out", span = Span::mixed_site());
-    quote! {
-        async fn #name(&self, #parameters) -> #output {
-            let #encoded = #root::macros::encode_arguments(|#out| {
+    let encode = match (method.request_stream(), codec) {
+        (Some((name, _)), _) => {
+            let stream = codec.encode_stream(root, name);
+            quote!(#root::macros::EncodedArguments::stream(#stream))
+        }
+        (None, MessageCodec::Protobuf) => quote!(#root::macros::messages::encode_message(#(&#names)*)),
+        (None, MessageCodec::Hessian) => quote! {
+            #root::macros::encode_arguments(|#out| {
                 #(#out.push(&#names)?;)*
                 ::core::result::Result::Ok(())
-            })?;
-            ::core::result::Result::Ok(self.0.call_method(#index, #encoded).await?)
+            })?
+        },
+    };
+    let call = |decode| quote!(self.0.call_method(#index, #encoded, #root::macros::#decode).await?);
+    let value = match (method.returns_stream, codec) {
+        (true, _) => {
+            let (decode, messages) = (
+                codec.decode_stream(root, &method.value),
+                call(quote!(messages::response_messages)),
+            );
+            quote!(#decode(#messages))
+        }
+        (false, MessageCodec::Protobuf) => call(quote!(messages::decode_message_reply)),
+        (false, MessageCodec::Hessian) => call(quote!(decode_reply)),
+    };
+    quote! {
+        async fn #name(&self, #parameters) -> #output {
+            let #encoded = #encode;
+            ::core::result::Result::Ok(#value)
         }
     }
 }

@@ -4,6 +4,7 @@
 //! [`service_trait`] parses and validates the trait, [`client`] and [`server`] generate the two sides.
 
 mod client;
+mod messages;
 mod names;
 mod server;
 mod service_trait;

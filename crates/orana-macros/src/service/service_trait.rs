@@ -7,10 +7,11 @@ use quote::{ToTokens, format_ident, quote};
 use syn::ext::IdentExt;
 use syn::meta::ParseNestedMeta;
 use syn::{
-    Attribute, FnArg, GenericArgument, Ident, ItemTrait, LitBool, LitStr, Pat, PathArguments, ReturnType, Signature,
-    Token, TraitItem, TraitItemFn, Type, parse_quote,
+    Attribute, FnArg, Ident, ItemTrait, LitBool, LitStr, Pat, ReturnType, Signature, Token, TraitItem, TraitItemFn,
+    Type, parse_quote,
 };
 
+use super::messages::{MessageCodec, ok_type, stream_item};
 use super::names::java_name;
 use crate::attribute_items::parse_items;
 use crate::refuse;
@@ -23,6 +24,9 @@ pub(super) struct ServiceTrait {
     pub(super) version: Option<LitStr>,
     /// Path of the crate `orana`.
     pub(super) root: syn::Path,
+    pub(super) codec: MessageCodec,
+    /// The compiled `.proto` files.
+    descriptors: Option<syn::Expr>,
     pub(super) methods: Vec<TraitMethod>,
 }
 
@@ -32,14 +36,17 @@ pub(super) struct TraitMethod {
     pub(super) parameters: Vec<MethodParameter>,
     /// The whole return type, a `Result`.
     pub(super) output: Type,
-    /// The type in the `Ok` of `output`.
+    /// The type in the `Ok` of `output`; for a stream, the type of its messages.
     pub(super) value: Type,
+    pub(super) returns_stream: bool,
     attributes: MethodAttributes,
 }
 
 pub(super) struct MethodParameter {
     pub(super) name: Ident,
     pub(super) ty: Type,
+    /// The type of the messages, if the parameter is a stream.
+    pub(super) stream_of: Option<Type>,
     /// Overrides the Java type (`#[java("…")]`).
     pub(super) java: Option<LitStr>,
 }
@@ -50,17 +57,17 @@ impl ServiceTrait {
         let (mut interface, mut group, mut version) = (None, None, None);
         let mut root: syn::Path = parse_quote!(::orana);
         let settings: Attribute = parse_quote!(#[service(#arguments)]);
-        let unknown = "unknown setting; supported: `interface`, `group`, `version`, `crate`";
+        let unknown = "unknown setting; supported: `interface`, `group`, `version`, `crate`, `protobuf`, `descriptors`";
+        let (mut codec, mut descriptors) = (MessageCodec::Hessian, None);
         parse_items(&[settings], "service", unknown, |name, meta| {
-            let text: LitStr = match name {
-                "interface" | "group" | "version" | "crate" => meta.value()?.parse()?,
-                _ => return Ok(false),
-            };
             match name {
-                "interface" => interface = Some(text),
-                "group" => group = Some(text),
-                "version" => version = Some(text),
-                _ => root = text.parse()?,
+                "interface" => interface = Some(meta.value()?.parse::<LitStr>()?),
+                "group" => group = Some(meta.value()?.parse()?),
+                "version" => version = Some(meta.value()?.parse()?),
+                "crate" => root = meta.value()?.parse::<LitStr>()?.parse()?,
+                "protobuf" => codec = MessageCodec::Protobuf,
+                "descriptors" => descriptors = Some(meta.value()?.parse()?),
+                _ => return Ok(false),
             }
             Ok(true)
         })?;
@@ -79,7 +86,7 @@ impl ServiceTrait {
         let mut methods = Vec::new();
         for member in &mut item.items {
             match member {
-                TraitItem::Fn(method) => methods.push(TraitMethod::parse(method)?),
+                TraitItem::Fn(method) => methods.push(TraitMethod::parse(method, codec)?),
                 other => return refuse(other, "a service trait can only contain methods"),
             }
         }
@@ -101,6 +108,8 @@ impl ServiceTrait {
             group,
             version,
             root,
+            codec,
+            descriptors,
             methods,
         })
     }
@@ -141,11 +150,13 @@ impl ServiceTrait {
         let ServiceTrait { root, interface, .. } = self;
         let group = self.group.iter();
         let version = self.version.iter();
-        let methods = self.methods.iter().map(|method| method.definition(root));
+        let methods = self.methods.iter().map(|method| method.definition(root, self.codec));
+        let descriptors = self.descriptors.iter();
         quote! {
             #root::macros::ServiceDefinition::new(#interface, ::std::vec![#(#methods),*])
                 #(.with_group(#group))*
                 #(.with_version(#version))*
+                #(.with_file_descriptors(&#descriptors[..]))*
         }
     }
 
@@ -159,7 +170,7 @@ impl ServiceTrait {
 }
 
 impl TraitMethod {
-    fn parse(item: &mut TraitItemFn) -> syn::Result<TraitMethod> {
+    fn parse(item: &mut TraitItemFn, codec: MessageCodec) -> syn::Result<TraitMethod> {
         let signature = &mut item.sig;
         if signature.asyncness.is_none() {
             return refuse(signature.fn_token, "a service method must be an `async fn`");
@@ -179,7 +190,7 @@ impl TraitMethod {
             return refuse(clause, "a service method cannot have a `where` clause");
         }
         let attributes = MethodAttributes::extract(&mut item.attrs)?;
-        let (output, value) = return_types(signature)?;
+        let (output, value, returns_stream) = return_types(signature)?;
         let mut arguments = signature.inputs.iter_mut();
         match arguments.next() {
             Some(FnArg::Receiver(receiver)) if receiver.reference.is_some() && receiver.mutability.is_none() => {}
@@ -189,15 +200,26 @@ impl TraitMethod {
             }
         }
         let parameters = arguments.map(MethodParameter::parse).collect::<syn::Result<Vec<_>>>()?;
+        let takes_stream = parameters.iter().any(|parameter| parameter.stream_of.is_some());
+        if parameters.len() != 1 && (takes_stream || codec == MessageCodec::Protobuf) {
+            return refuse(
+                &signature.ident,
+                "a method that takes a protobuf message or a stream has exactly one parameter",
+            );
+        }
         Ok(TraitMethod {
             java_name: match &attributes.name {
                 Some(name) => name.value(),
+                None if codec == MessageCodec::Protobuf => {
+                    crate::case::NameCase::Pascal.apply(&signature.ident.unraw().to_string())
+                }
                 None => java_name(&signature.ident.to_string()),
             },
             name: signature.ident.clone(),
             parameters,
             output,
             value,
+            returns_stream,
             attributes,
         })
     }
@@ -220,22 +242,38 @@ impl TraitMethod {
         quote!(#(#parameters),*)
     }
 
-    fn definition(&self, root: &syn::Path) -> TokenStream {
+    /// The parameter, if it is a stream, and the type of its messages.
+    pub(super) fn request_stream(&self) -> Option<(&Ident, &Type)> {
+        let parameter = self.parameters.first()?;
+        Some((&parameter.name, parameter.stream_of.as_ref()?))
+    }
+
+    fn definition(&self, root: &syn::Path, codec: MessageCodec) -> TokenStream {
         let name = &self.java_name;
-        let parameters = self
-            .parameters
-            .iter()
-            .map(|parameter| java_type(root, &parameter.ty, parameter.java.as_ref()));
-        let returns = java_type(root, &self.value, self.attributes.returns.as_ref());
+        let parameters = self.parameters.iter().map(|parameter| {
+            codec.type_name(
+                root,
+                parameter.stream_of.as_ref().unwrap_or(&parameter.ty),
+                parameter.java.as_ref(),
+            )
+        });
+        let returns = codec.type_name(root, &self.value, self.attributes.returns.as_ref());
+        let create = match codec {
+            MessageCodec::Hessian => {
+                quote!(new(#name, <[#root::macros::JavaTypeName; _]>::from([#(#parameters),*]), #returns))
+            }
+            MessageCodec::Protobuf => quote!(protobuf(#name, #(#parameters,)* #returns)),
+        };
+        let kind = match (self.request_stream().is_some(), self.returns_stream) {
+            (false, false) => quote!(Unary),
+            (false, true) => quote!(ServerStream),
+            (true, false) => quote!(ClientStream),
+            (true, true) => quote!(BidirectionalStream),
+        };
         let one_way = self.attributes.one_way.then(|| quote!(.one_way()));
         let blocking = self.attributes.blocking.then(|| quote!(.blocking()));
-        quote! {
-            #root::macros::MethodDefinition::new(
-                #name,
-                <[#root::macros::JavaTypeName; _]>::from([#(#parameters),*]),
-                #returns,
-            ) #one_way #blocking
-        }
+        let once = self.attributes.once.then(|| quote!(.once()));
+        quote!(#root::macros::MethodDefinition::#create.with_kind(#root::macros::MethodKind::#kind) #one_way #blocking #once)
     }
 }
 
@@ -252,10 +290,7 @@ impl MethodParameter {
                 "a parameter of a service method must be owned, because the server decodes it from the request";
             return refuse(reference, message);
         }
-        if let Type::ImplTrait(kind) = &*argument.ty {
-            let message = "a parameter of a service method needs a concrete type, because Java has to know it";
-            return refuse(kind, message);
-        }
+        let stream_of = stream_item(&mut argument.ty)?;
         let is_java = |attribute: &Attribute| attribute.path().is_ident("java");
         let java = argument.attrs.iter().find(|attribute| is_java(attribute));
         let java = java.map(Attribute::parse_args).transpose()?;
@@ -263,12 +298,13 @@ impl MethodParameter {
         Ok(MethodParameter {
             name: name.ident.clone(),
             ty: (*argument.ty).clone(),
+            stream_of,
             java,
         })
     }
 }
 
-/// The settings in `#[method(…)]`.
+/// The settings in `#[method(…)]` or `#[orana(…)]`.
 #[derive(Default)]
 struct MethodAttributes {
     name: Option<LitStr>,
@@ -276,19 +312,28 @@ struct MethodAttributes {
     returns: Option<LitStr>,
     one_way: bool,
     blocking: bool,
+    once: bool,
 }
 
 impl MethodAttributes {
     /// Parses `#[method(…)]` and removes it from the attributes, because the compiler does not know it.
     fn extract(attributes: &mut Vec<Attribute>) -> syn::Result<MethodAttributes> {
         let mut settings = MethodAttributes::default();
-        let unknown = "unknown setting; supported: `name`, `returns`, `one_way`, `blocking`";
+        let unknown = "unknown setting; supported: `name`, `returns`, `one_way`, `blocking`, `once`";
+        for attribute in attributes
+            .iter_mut()
+            .filter(|attribute| attribute.path().is_ident("orana"))
+        {
+            let items = &attribute.meta.require_list()?.tokens;
+            *attribute = parse_quote!(#[method(#items)]);
+        }
         parse_items(attributes, "method", unknown, |name, meta| {
             match name {
                 "name" => settings.name = Some(meta.value()?.parse()?),
                 "returns" => settings.returns = Some(meta.value()?.parse()?),
                 "one_way" => settings.one_way = flag(meta)?,
                 "blocking" => settings.blocking = flag(meta)?,
+                "once" => settings.once = flag(meta)?,
                 _ => return Ok(false),
             }
             Ok(true)
@@ -306,23 +351,14 @@ fn flag(meta: &ParseNestedMeta<'_>) -> syn::Result<bool> {
     }
 }
 
-/// The whole return type, and the type in its `Ok`.
-fn return_types(signature: &Signature) -> syn::Result<(Type, Type)> {
-    if let ReturnType::Type(_, output) = &signature.output
-        && let Type::Path(path) = &**output
-        && let Some(last) = path.path.segments.last().filter(|last| last.ident == "Result")
-        && let PathArguments::AngleBracketed(arguments) = &last.arguments
-        && let Some(GenericArgument::Type(value)) = arguments.args.first()
+/// The whole return type, the type of its value or messages, and whether it is a stream.
+fn return_types(signature: &Signature) -> syn::Result<(Type, Type, bool)> {
+    if let ReturnType::Type(_, mut output) = signature.output.clone()
+        && let Some(value) = ok_type(&mut output)
     {
-        return Ok(((**output).clone(), value.clone()));
+        let (message, value) = (stream_item(value)?, value.clone());
+        let is_stream = message.is_some();
+        return Ok((*output, message.unwrap_or(value), is_stream));
     }
     refuse(signature, "a service method must return `orana::Result<…>`")
-}
-
-/// The expression that yields the Java name of a Rust type.
-fn java_type(root: &syn::Path, kind: &Type, named: Option<&LitStr>) -> TokenStream {
-    match named {
-        Some(name) => quote!(#root::macros::JavaTypeName::Borrowed(#name)),
-        None => quote!(<#kind as #root::macros::JavaType>::java_type()),
-    }
 }

@@ -46,6 +46,8 @@ use crate::snapshot::ServiceSnapshot;
 pub use connection_status::ConnectionStatus;
 pub use description::{BackendDescription, COMMON_PARAMETERS, UrlParameter, parameter};
 pub use memory::{MemoryBackend, MemoryRegistry};
+#[cfg(feature = "redis")]
+pub use redis::cleaner::clean_redis;
 pub(crate) use snapshot_channel::ReadySender;
 pub use snapshot_channel::{SnapshotReceiver, SnapshotSender};
 pub use table::{BackendTable, RegistryBackends};

@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::discovery_loop::{DiscoveryLoop, DiscoveryRequest};
+use super::document_cache::DocumentCache;
 use super::document_reader::DocumentReader;
 use super::instance_store::InstanceStore;
 use super::metadata_report::MetadataReport;
@@ -30,6 +31,8 @@ pub struct ApplicationBackendParts {
     pub application: Option<Arc<str>>,
     /// Where the metadata documents of this process are, unless a provider URL says it (`metadata-type`).
     pub storage: StorageType,
+    /// The directory in which metadata documents are cached.
+    pub document_cache: Option<std::path::PathBuf>,
     /// The instances.
     pub instances: Arc<dyn InstanceStore>,
     /// The mappings and documents.
@@ -61,6 +64,7 @@ impl ApplicationBackend {
             instances,
             report,
             connectors,
+            document_cache,
         } = parts;
         let (publisher, publishing) = Publisher::new(
             Arc::clone(&address),
@@ -69,6 +73,7 @@ impl ApplicationBackend {
             storage,
         );
         let reader = DocumentReader {
+            cache: document_cache.map(DocumentCache),
             report: Arc::clone(&report),
             connectors,
         };

@@ -3,13 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_core::{Connector, Invocation, RpcError, ServiceUrl};
-use orana_rpc::{decode_reply, encode_arguments};
-use orana_wire::discovery::{MetadataInfo, MetadataInfoError, ServiceInstance, StorageType};
+use orana_core::{Connector, Invocation, RpcError, ServiceKey, ServiceUrl};
+use orana_rpc::messages::{decode_message_reply, encode_message};
+use orana_rpc::{Service, decode_reply, encode_arguments};
+use orana_wire::discovery::{
+    MetadataInfo, MetadataInfoError, MetadataInfoV2, MetadataRequest, ServiceInstance, StorageType,
+};
 use tokio::time::timeout;
 
+use super::document_cache::DocumentCache;
 use super::metadata_report::MetadataReport;
-use super::metadata_service;
+use super::metadata_service::MetadataService;
 use crate::error::RegistryError;
 
 /// Timeout of one attempt. Java waits 5 s; the next attempt asks another instance.
@@ -17,6 +21,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Reads documents. Does not retry and does not cache.
 pub(super) struct DocumentReader {
+    pub(super) cache: Option<DocumentCache>,
     pub(super) report: Arc<dyn MetadataReport>,
     /// The protocols in which instances can be asked.
     pub(super) connectors: Vec<Arc<dyn Connector>>,
@@ -44,6 +49,11 @@ pub(super) enum DocumentError {
 impl DocumentReader {
     /// Reads the document of a revision. `instance` has this revision.
     pub(super) async fn read(&self, instance: &ServiceInstance, revision: &str) -> Result<MetadataInfo, DocumentError> {
+        if let Some(cache) = &self.cache
+            && let Some(document) = cache.load(&instance.application, revision).await
+        {
+            return Ok(document);
+        }
         let reading = async {
             match instance.storage_type() {
                 StorageType::Remote => {
@@ -55,7 +65,11 @@ impl DocumentReader {
         };
         let document = timeout(READ_TIMEOUT, reading).await;
         let document = document.map_err(|_| DocumentError::TimedOut)??;
-        Ok(document.check_revision(revision)?)
+        let document = document.check_revision(revision)?;
+        if let Some(cache) = &self.cache {
+            cache.save(&instance.application, &document).await;
+        }
+        Ok(document)
     }
 
     /// Calls the metadata service of the instance. The connection closes with the call.
@@ -63,26 +77,47 @@ impl DocumentReader {
         let service = instance.metadata_service();
         let connector = self.connectors.iter().find(|one| one.supports(&service.protocol));
         let connector = connector.ok_or_else(|| DocumentError::Protocol(service.protocol.clone()))?;
+        let called = match service.has_version_2 {
+            true => MetadataService::version_2(&instance.application),
+            false => MetadataService::new(&instance.application),
+        };
+        let definition = called.definition();
+        let key = ServiceKey::new(
+            &definition.interface,
+            definition.group.as_deref(),
+            definition.version.as_deref(),
+        );
         let url = ServiceUrl::builder(&service.protocol, &instance.host)
             .port(service.port)
-            .path(metadata_service::INTERFACE)
+            .path(key.interface())
             .set("connections", 1)
             .set("group", &instance.application)
-            .set("interface", metadata_service::INTERFACE)
+            .set("interface", key.interface())
             .set("payload", MetadataInfo::MAX_BYTES)
             .set("reconnect", false)
             .set("timeout", READ_TIMEOUT.as_millis())
-            .set("version", metadata_service::VERSION)
+            .set("version", key.version().unwrap_or_default())
             .build();
         let call = async {
-            let arguments = encode_arguments(|arguments| arguments.push(revision))?;
-            let method = Arc::new(metadata_service::document_method(&instance.application));
+            let arguments = match service.has_version_2 {
+                true => encode_message(&MetadataRequest {
+                    revision: revision.to_owned(),
+                }),
+                false => encode_arguments(|arguments| arguments.push(revision))?,
+            };
+            // The first method returns the document.
+            let Some(method) = definition.service_methods(&Arc::new(key)).next() else {
+                return Ok(None);
+            };
             let reply = connector
                 .connect(&url)
                 .await?
                 .invoke(&Invocation::new(method, arguments))
                 .await?;
-            decode_reply::<Option<MetadataInfo>>(&reply)
+            match service.has_version_2 {
+                true => decode_message_reply::<MetadataInfoV2>(&reply).map(|document| Some(document.into())),
+                false => decode_reply::<Option<MetadataInfo>>(&reply),
+            }
         };
         let document = call.await.map_err(|source| DocumentError::Call {
             address: url.address(),

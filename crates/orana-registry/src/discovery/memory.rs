@@ -8,6 +8,7 @@ use orana_core::BoxFuture;
 use orana_wire::discovery::{ApplicationNames, MetadataInfo, ServiceInstance};
 use tokio::sync::watch;
 
+use super::DefinitionRecord;
 use super::instance_store::{InstanceList, InstanceStore, InstanceStream, NameStream, newest_values};
 use super::metadata_report::{MappingRecord, MetadataReport};
 use crate::backend::ConnectionStatus;
@@ -205,6 +206,15 @@ impl MetadataReport for MemoryDiscoveryClient {
                 let key = (document.app.clone(), document.revision.clone());
                 state.content.documents.insert(key, document.clone());
                 state.content.record(|| format!("document of {}", document.app));
+            })
+        })
+    }
+
+    fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
+        // No console can read the memory of this process.
+        Box::pin(async {
+            self.run_request("publish the definition", |state| {
+                state.content.record(|| format!("definition of {}", definition.key))
             })
         })
     }

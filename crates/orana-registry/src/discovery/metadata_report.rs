@@ -8,6 +8,7 @@ use orana_core::BoxFuture;
 use orana_wire::discovery::MetadataInfo;
 use tokio::time::sleep;
 
+use super::DefinitionRecord;
 use super::instance_store::NameStream;
 use crate::error::{RegistryError, RegistryErrorKind};
 
@@ -30,6 +31,9 @@ pub struct MappingRecord {
 pub trait MetadataReport: Send + Sync + 'static {
     /// Stores a metadata document. An existing one of the same revision has the same content.
     fn put_document<'a>(&'a self, document: &'a MetadataInfo) -> BoxFuture<'a, Result<(), RegistryError>>;
+
+    /// Stores the definition of a service, for consoles.
+    fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>>;
 
     /// Reads the document of a revision; `None` if it does not exist.
     fn document<'a>(

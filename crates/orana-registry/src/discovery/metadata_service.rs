@@ -3,16 +3,22 @@
 
 use std::sync::Arc;
 
-use orana_core::{BoxFuture, EncodedArguments, RpcError, RpcErrorCode, RpcReply, ServiceKey, ServiceMethod};
+use orana_core::{BoxFuture, EncodedArguments, GrpcStatus, RpcError, RpcErrorCode, RpcReply};
+use orana_rpc::messages::{decode_message, encode_message_reply};
 use orana_rpc::{MethodDefinition, Service, ServiceDefinition, decode_arguments, encode_reply};
+use orana_wire::discovery::{MetadataInfoV2, MetadataRequest};
 
 use super::published_documents;
 
 /// The Java interface.
-pub(super) const INTERFACE: &str = "org.apache.dubbo.metadata.MetadataService";
+const INTERFACE: &str = "org.apache.dubbo.metadata.MetadataService";
 
 /// The version of the service.
-pub(super) const VERSION: &str = "1.0.0";
+const VERSION: &str = "1.0.0";
+
+/// Version 2 has protobuf messages, so only Triple can call it.
+const INTERFACE_2: &str = "org.apache.dubbo.metadata.MetadataServiceV2";
+const VERSION_2: &str = "2.0.0";
 
 const STRING: &str = "java.lang.String";
 
@@ -41,8 +47,35 @@ impl MetadataService {
         }
     }
 
+    /// The same service with protobuf messages, for Dubbo 3.3 over Triple.
+    pub fn version_2(application: &str) -> MetadataService {
+        let (request, response) = (
+            "org.apache.dubbo.metadata.MetadataRequest",
+            "org.apache.dubbo.metadata.MetadataInfoV2",
+        );
+        MetadataService {
+            application: application.into(),
+            definition: ServiceDefinition::new(
+                INTERFACE_2,
+                vec![MethodDefinition::protobuf("GetMetadataInfo", request, response)],
+            )
+            .with_group(application.to_owned())
+            .with_version(VERSION_2),
+        }
+    }
+
     fn answer(&self, method: usize, arguments: &EncodedArguments) -> Result<RpcReply, RpcError> {
         match method {
+            0 if self.definition.interface == INTERFACE_2 => {
+                let MetadataRequest { revision } = decode_message(arguments)?;
+                match published_documents::find(&self.application, &revision) {
+                    Some(document) => Ok(encode_message_reply(&MetadataInfoV2::from(&*document))),
+                    None => Err(RpcError::from_status(
+                        GrpcStatus::NOT_FOUND,
+                        "this instance does not know the revision",
+                    )),
+                }
+            }
             0 => {
                 let revision: Option<String> = decode_arguments(arguments, self.definition.methods.first()).next()?;
                 let revision = revision.unwrap_or_default();
@@ -69,10 +102,4 @@ impl Service for MetadataService {
     fn call<'a>(&'a self, method: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(std::future::ready(self.answer(method, arguments)))
     }
-}
-
-/// The method that returns the document of a revision.
-pub(super) fn document_method(application: &str) -> ServiceMethod {
-    let service = ServiceKey::new(INTERFACE, Some(application), Some(VERSION));
-    ServiceMethod::new(service, "getMetadataInfo", "Ljava/lang/String;")
 }

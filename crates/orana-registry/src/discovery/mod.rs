@@ -14,7 +14,9 @@
 
 mod application_state;
 mod backend;
+mod definition_record;
 mod discovery_loop;
+mod document_cache;
 mod document_reader;
 mod instance_store;
 mod memory;
@@ -39,6 +41,7 @@ mod tests;
 mod zookeeper;
 
 pub use backend::{ApplicationBackend, ApplicationBackendParts};
+pub use definition_record::{DefinitionRecord, describe_interface};
 pub use instance_store::{InstanceList, InstanceStore, InstanceStream, NameStream};
 pub use memory::{MemoryDiscovery, MemoryDiscoveryClient};
 pub use metadata_report::{MappingRecord, MetadataReport};

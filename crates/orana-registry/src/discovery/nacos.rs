@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
+use super::DefinitionRecord;
 use super::instance_store::{InstanceFormat, InstanceList, InstanceStore, InstanceStream, NameStream, newest_values};
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
 use crate::backend::ConnectionStatus;
@@ -187,6 +188,14 @@ impl MetadataReport for NacosDiscovery {
         Box::pin(async {
             let key = self.key(&document.revision, &document.app)?;
             self.config.publish(&key, &document.to_json()).await
+        })
+    }
+
+    fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
+        Box::pin(async {
+            self.config
+                .publish(&self.key("dubbo", &definition.key)?, &definition.json)
+                .await
         })
     }
 

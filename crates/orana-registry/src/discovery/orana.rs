@@ -8,6 +8,7 @@ use orana_wire::discovery::{ApplicationNames, MetadataInfo, ServiceInstance};
 use orana_wire::instance_api::{self, InstanceRequest, InterfaceList, ListedInstance, StoredDocument};
 use tokio::sync::watch;
 
+use super::DefinitionRecord;
 use super::instance_store::{InstanceFormat, InstanceList, InstanceStore, InstanceStream, NameStream, newest_values};
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
 use crate::backend::ConnectionStatus;
@@ -146,6 +147,11 @@ impl MetadataReport for OranaDiscovery {
                 .await
                 .map(drop)
         })
+    }
+
+    fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
+        let path = self.path(&["metadata", &definition.path]);
+        Box::pin(async move { self.session.put_document(&path, &definition.json, None).await.map(drop) })
     }
 
     fn document<'a>(

@@ -3,9 +3,8 @@
 
 use std::sync::Arc;
 
-use orana_core::{Connector, ServiceUrl};
-use orana_rpc::dubbo::DubboConnector;
-use orana_rpc::triple::TripleConnector;
+use orana_core::ServiceUrl;
+use orana_rpc::ProtocolConnector;
 use orana_wire::discovery::StorageType;
 
 use super::backend::{ApplicationBackend, ApplicationBackendParts};
@@ -170,10 +169,6 @@ fn connect(url: &ServiceUrl) -> Result<Arc<dyn RegistryBackend>, RegistryError> 
             ServiceUrl::parse(text).map_err(|error| invalid(format!("invalid `metadata-report`: {error}")))?;
         report = connect_report(&address)?;
     }
-    let connectors: Vec<Arc<dyn Connector>> = vec![
-        Arc::new(DubboConnector::default()),
-        Arc::new(TripleConnector::default()),
-    ];
     let application = url.parameter("application").filter(|name| !name.is_empty());
     Ok(Arc::new(ApplicationBackend::start(ApplicationBackendParts {
         address,
@@ -181,6 +176,10 @@ fn connect(url: &ServiceUrl) -> Result<Arc<dyn RegistryBackend>, RegistryError> 
         storage,
         instances,
         report,
-        connectors,
+        connectors: vec![Arc::new(ProtocolConnector::default())],
+        document_cache: url
+            .parameter("file")
+            .filter(|_| url.flag_or("file-cache", true))
+            .map(|file| format!("{file}.documents").into()),
     })))
 }

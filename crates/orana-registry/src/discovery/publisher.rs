@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
+use super::DefinitionRecord;
 use super::instance_store::InstanceStore;
 use super::metadata_report::{MetadataReport, add_to_mapping};
 use super::publication::Publication;
@@ -64,6 +65,8 @@ struct PublishLoop {
 /// What the registry contains, as far as this process has written it.
 #[derive(Default)]
 struct PublishedRecords {
+    /// The services whose definitions were written.
+    defined: Vec<ServiceUrl>,
     /// The session in which the records were written. A new session writes all of them again.
     epoch: Option<u64>,
     instance: Option<ServiceInstance>,
@@ -164,6 +167,7 @@ impl PublishLoop {
         let published = self.published.entry(Arc::clone(application)).or_default();
         if published.epoch != epoch {
             (published.interfaces, published.document) = (BTreeSet::new(), None);
+            published.defined.clear();
         }
         let previous = published.instance.clone();
         let Some(publication) = Publication::new(application, urls, previous.as_ref(), self.default_storage) else {
@@ -205,6 +209,18 @@ impl PublishLoop {
             self.instances.put(&instance).await?;
             published.epoch = epoch;
         }
+        let new = urls.iter().filter(|url| !published.defined.contains(url));
+        let definitions: Vec<_> = new.filter_map(|url| DefinitionRecord::new(application, url)).collect();
+        let report = &*self.report;
+        let write = |definition: DefinitionRecord| async move {
+            if let Err(error) = report.put_definition(&definition).await {
+                tracing::warn!(%error, "cannot publish a service definition; only consoles need it");
+            }
+        };
+        stream::iter(definitions)
+            .for_each_concurrent(MAX_CONCURRENT_MAPPINGS, write)
+            .await;
+        published.defined = urls.to_vec();
         // Consumers have seen both addresses in between, with the same services.
         published.remove_replaced(&*self.instances).await
     }

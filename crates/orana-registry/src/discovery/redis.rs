@@ -17,6 +17,7 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use super::DefinitionRecord;
 use super::instance_store::NameStream;
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
 use crate::backend::reconnect_loop::{SessionError, connect_first, with_jitter};
@@ -164,6 +165,11 @@ impl MetadataReport for RedisReport {
             let command = RedisCommand::new("SET").with(&key).with(document.to_json());
             self.client.request(&key, command).await.map(drop)
         })
+    }
+
+    fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
+        let command = RedisCommand::new("SET").with(&definition.key).with(&definition.json);
+        Box::pin(async { self.client.request(&definition.key, command).await.map(drop) })
     }
 
     fn document<'a>(

@@ -57,6 +57,7 @@ fn process(server: &MemoryDiscovery, connector: &Arc<TestConnector>) -> Applicat
 fn start_process(server: &MemoryDiscovery, connector: &Arc<TestConnector>, storage: StorageType) -> ApplicationBackend {
     let client = Arc::new(server.connect());
     ApplicationBackend::start(ApplicationBackendParts {
+        document_cache: None,
         address: server.name(),
         application: None,
         storage,
@@ -226,6 +227,13 @@ struct SlowReport(MemoryDiscoveryClient);
 impl MetadataReport for SlowReport {
     fn put_document<'a>(&'a self, document: &'a MetadataInfo) -> BoxFuture<'a, Result<(), RegistryError>> {
         self.0.put_document(document)
+    }
+
+    fn put_definition<'a>(
+        &'a self,
+        definition: &'a super::DefinitionRecord,
+    ) -> BoxFuture<'a, Result<(), RegistryError>> {
+        Box::pin(async { unreachable!("no test describes {}", definition.key) })
     }
 
     fn document<'a>(

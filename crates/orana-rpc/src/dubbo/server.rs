@@ -374,10 +374,19 @@ async fn accept_loop(listener: TcpListener, shared: Arc<ServerState>) {
 
 /// Serves a connection after its handshake.
 async fn serve_encrypted(shared: Arc<ServerState>, tls: Arc<TlsPolicy>, socket: TcpStream, peer: SocketAddr) {
+    let protocols: &[&[u8]] = if shared.options.http {
+        &[b"h2", b"http/1.1"]
+    } else {
+        &[]
+    };
     // On the heap, because the handshake would enlarge the state of each open connection.
-    match Box::pin(tls.accept(socket)).await {
+    match Box::pin(tls.accept_protocols(socket, protocols)).await {
         Ok(AcceptedStream::Plain(socket)) if shared.options.http => serve_detected(shared, socket, peer).await,
-        Ok(stream) => ServerConnection::new(shared, stream, peer).await,
+        Ok(stream) => match stream.application_protocol() {
+            Some(b"h2") => triple::serve_connection(shared, stream, peer).await,
+            Some(_) => triple::serve_http1(shared, stream, peer).await,
+            None => ServerConnection::new(shared, stream, peer).await,
+        },
         Err(error) => {
             if let Some(suppressed) = shared.handshake_log.lock().admit((), Instant::now().into_std()) {
                 tracing::warn!(%peer, suppressed, "connection closed: {error}");
@@ -392,8 +401,8 @@ async fn serve_detected(shared: Arc<ServerState>, socket: TcpStream, peer: Socke
     let protocol = timeout(SILENCE_TIMEOUT, triple::detect_protocol(&socket)).await;
     match protocol.unwrap_or(ConnectionProtocol::Dubbo) {
         ConnectionProtocol::Dubbo => ServerConnection::new(shared, socket.into(), peer).await,
-        ConnectionProtocol::Http2 => triple::serve_connection(shared, socket, peer).await,
-        ConnectionProtocol::Http1 => triple::serve_http1(shared, socket, peer).await,
+        ConnectionProtocol::Http2 => triple::serve_connection(shared, socket.into(), peer).await,
+        ConnectionProtocol::Http1 => triple::serve_http1(shared, socket.into(), peer).await,
     }
 }
 

@@ -7,12 +7,17 @@ use bytes::Bytes;
 use h2::client::{Connection, SendRequest};
 use h2::{Ping, PingPong};
 use orana_core::{RpcError, RpcErrorCode};
+use orana_tls::{TlsClient, TlsClientStream};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio_util::either::Either;
 
 use crate::dubbo::ClientOptions;
+
+/// A socket without or with TLS.
+type ClientSocket = Either<TcpStream, Box<TlsClientStream>>;
 
 /// Initial and maximum delay between connection attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -45,10 +50,10 @@ struct ChannelState {
 
 impl TripleChannel {
     /// Starts connecting to `address`, unless the channel is lazy.
-    pub(super) fn new(address: Arc<str>, lazy: bool, options: ClientOptions) -> TripleChannel {
+    pub(super) fn new(address: Arc<str>, lazy: bool, options: ClientOptions, tls: Option<TlsClient>) -> TripleChannel {
         let (sender, state) = watch::channel(ChannelState::default());
         let (requested, requests) = watch::channel(0);
-        tokio::spawn(connect_loop(address, lazy, options, sender, requests));
+        tokio::spawn(connect_loop(address, lazy, options, tls, sender, requests));
         TripleChannel { state, requested, lazy }
     }
 
@@ -111,6 +116,7 @@ async fn connect_loop(
     address: Arc<str>,
     lazy: bool,
     options: ClientOptions,
+    tls: Option<TlsClient>,
     state: watch::Sender<ChannelState>,
     mut requests: watch::Receiver<u64>,
 ) {
@@ -127,13 +133,13 @@ async fn connect_loop(
     loop {
         let connected = tokio::select! {
             () = state.closed() => return,
-            connected = connect(&address, &options) => connected,
+            connected = connect(&address, &options, tls.as_ref()) => connected,
         };
         attempts += 1;
         match connected {
             Ok((sender, connection)) => {
                 tracing::debug!(address = &*address, "connected");
-                delay = RETRY_DELAY;
+                let connected_at = Instant::now();
                 let interval = options.heartbeat_interval;
                 let current = connections.spawn(drive(connection, interval)).id();
                 state.send_modify(|state| {
@@ -157,7 +163,11 @@ async fn connect_loop(
                     state.sender = None;
                     state.reason = Some(reason);
                 });
-                continue;
+                // A port with another protocol accepts each connection and closes it at once.
+                if connected_at.elapsed() >= MAX_RETRY_DELAY {
+                    delay = RETRY_DELAY;
+                    continue;
+                }
             }
             Err(reason) => state.send_modify(|state| {
                 state.attempts = attempts;
@@ -176,10 +186,18 @@ async fn connect_loop(
 async fn connect(
     address: &str,
     options: &ClientOptions,
-) -> Result<(SendRequest<Bytes>, Connection<TcpStream>), RpcError> {
+    tls: Option<&TlsClient>,
+) -> Result<(SendRequest<Bytes>, Connection<ClientSocket>), RpcError> {
     let open = async {
         let socket = TcpStream::connect(address).await?;
         socket.set_nodelay(true)?;
+        let host = address
+            .rsplit_once(':')
+            .map_or(address, |(host, _)| host.trim_matches(['[', ']']));
+        let socket = match tls {
+            Some(tls) => Either::Right(Box::new(Box::pin(tls.connect(host, socket)).await?)),
+            None => Either::Left(socket),
+        };
         let handshake = h2::client::Builder::new()
             .initial_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
@@ -197,7 +215,7 @@ async fn connect(
 }
 
 /// Drives a connection until it ends, and returns the reason.
-async fn drive(mut connection: Connection<TcpStream>, heartbeat: Duration) -> RpcError {
+async fn drive(mut connection: Connection<ClientSocket>, heartbeat: Duration) -> RpcError {
     let pings = connection.ping_pong();
     tokio::select! {
         ended = connection => match ended {

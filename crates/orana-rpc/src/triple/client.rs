@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ahash::AHashMap;
 use orana_core::{BoxFuture, Connector, Invoker, RpcError, RpcErrorCode, ServiceUrl};
+use orana_tls::TlsClient;
 use parking_lot::Mutex;
 
 use super::channel::TripleChannel;
@@ -25,6 +26,7 @@ pub(super) const DEFAULT_PORT: u16 = 50051;
 #[derive(Debug, Default)]
 pub struct TripleConnector {
     options: ClientOptions,
+    tls: Option<TlsClient>,
     /// The open connections. An entry is dropped with the last invoker that uses it.
     channels: Mutex<AHashMap<Arc<str>, Weak<TripleChannel>>>,
 }
@@ -34,8 +36,16 @@ impl TripleConnector {
     pub fn new(options: ClientOptions) -> TripleConnector {
         TripleConnector {
             options,
+            tls: None,
             channels: Mutex::default(),
         }
+    }
+
+    /// Encrypts all connections. The certificate of a provider must contain the host of its URL.
+    #[must_use]
+    pub fn with_tls(mut self, tls: TlsClient) -> TripleConnector {
+        self.tls = Some(tls.with_http2());
+        self
     }
 
     fn channel(&self, address: &Arc<str>, url: &ServiceUrl) -> Arc<TripleChannel> {
@@ -57,6 +67,7 @@ impl TripleConnector {
             Arc::clone(address),
             url.flag_or("lazy", false),
             options,
+            self.tls.clone(),
         ));
         channels.insert(Arc::clone(address), Arc::downgrade(&channel));
         channel

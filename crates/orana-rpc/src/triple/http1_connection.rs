@@ -12,7 +12,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::net::TcpStream;
+use orana_tls::AcceptedStream;
 use tokio::time::timeout;
 
 use super::plain_http;
@@ -27,7 +27,7 @@ const HEAD_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_HEAD_BYTES: usize = 32 << 10;
 
 /// Serves a connection until the caller or the server closes it.
-pub(crate) async fn serve_http1(shared: Arc<ServerState>, socket: TcpStream, peer: SocketAddr) {
+pub(crate) async fn serve_http1(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
     let control = Arc::new(HttpConnectionControl::default());
     let id = next_connection_id();
     shared.add_connection(id, &control);

@@ -66,6 +66,13 @@ async fn perform(
     parts: &Parts,
     body: &[u8],
 ) -> Result<Response<Bytes>, HttpFailure> {
+    // Any web page can make a browser send a request to a port on its machine. This port serves no pages.
+    if parts.headers.contains_key("origin") || parts.headers.get("sec-fetch-site").is_some_and(|site| site != "none") {
+        return Err(HttpFailure::Status(
+            StatusCode::FORBIDDEN,
+            "requests of web pages are refused".to_owned(),
+        ));
+    }
     let head = RequestHead::read(parts, shared, Instant::now()).map_err(|error| match error.status() {
         // An unknown service.
         GrpcStatus::UNIMPLEMENTED => HttpFailure::Status(StatusCode::NOT_FOUND, error.message().to_owned()),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use h2::{Ping, PingPong, Reason};
-use tokio::net::TcpStream;
+use orana_tls::AcceptedStream;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -90,7 +90,7 @@ impl Drop for ActiveRequest {
 }
 
 /// Serves a connection until the caller or the server closes it. Running calls are completed.
-pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: TcpStream, peer: SocketAddr) {
+pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
     let handshake = h2::server::Builder::new()
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)

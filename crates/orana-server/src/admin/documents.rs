@@ -111,10 +111,21 @@ async fn put(
 
 async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, ApiError> {
     let (path, version) = (document_path("path", &decode_path(path)?)?, ANY_VERSION);
-    let delete = WriteOp::Delete { path: path.clone(), version };
+    let delete = WriteOp::Delete {
+        path: path.clone(),
+        version,
+    };
     match server.propose(CommandAction::Write(delete)).await? {
         // Other documents lie below it. For Dubbo, an empty text does not exist.
-        Err(RefusalReason::NotEmpty) => server.propose(CommandAction::Write(WriteOp::SetData { path, data: None, version })).await??,
+        Err(RefusalReason::NotEmpty) => {
+            server
+                .propose(CommandAction::Write(WriteOp::SetData {
+                    path,
+                    data: None,
+                    version,
+                }))
+                .await??
+        }
         deleted => deleted?,
     };
     Ok(StatusCode::NO_CONTENT)

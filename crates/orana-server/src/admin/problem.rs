@@ -77,7 +77,10 @@ pub(crate) fn shorten(error: &impl ToString) -> String {
     const MAX_BYTES: usize = 2000;
     let mut text = error.to_string();
     if text.len() > MAX_BYTES {
-        text.replace_range(text.floor_char_boundary(MAX_BYTES / 2)..text.ceil_char_boundary(text.len() - MAX_BYTES / 2), "…");
+        text.replace_range(
+            text.floor_char_boundary(MAX_BYTES / 2)..text.ceil_char_boundary(text.len() - MAX_BYTES / 2),
+            "…",
+        );
     }
     text
 }

@@ -198,15 +198,16 @@ impl ServiceInstance {
     /// URL, for example `release`.
     pub fn set_metadata_service(&mut self, endpoint: &InstanceEndpoint, parameters: &[(&str, &str)]) {
         let port = endpoint.port.to_string();
+        let version = if endpoint.protocol == "tri" { "2.0.0" } else { "1.0.0" };
         let own = [
             ("port", &*port),
             ("protocol", &*endpoint.protocol),
-            ("version", "1.0.0"),
+            ("version", version),
         ];
         let all: BTreeMap<&str, &str> = parameters.iter().copied().chain(own).collect();
         let text = serde_json::to_string(&all).unwrap_or_default();
         self.metadata.insert(METADATA_SERVICE.to_owned(), text);
-        self.metadata.insert(METADATA_VERSION.to_owned(), "1.0.0".to_owned());
+        self.metadata.insert(METADATA_VERSION.to_owned(), version.to_owned());
     }
 
     /// The data of the node in ZooKeeper. `registered` is the time of registration in milliseconds.

@@ -139,15 +139,16 @@ impl<C> ReferenceBuilder<C> {
             .into_iter()
             .collect::<Result<_, _>>()
             .map_err(|error| registry_error(service, error))?;
-        let subscriptions = registry_subscriptions
+        let subscriptions: Vec<_> = registry_subscriptions
             .iter()
             .map(|entry| entry.subscription.clone())
             .collect();
-        let updater_guard = updater.start(subscriptions).await;
+        let updater_guard = updater.start(subscriptions.clone()).await;
         let registry_invoker = RegistryInvoker {
             registry_url: registries.first().map(|(url, _)| url.clone()),
             invoker: self.cluster_invoker(directory, url, service)?,
             registries: registries.iter().map(|(_, registry)| registry.clone()).collect(),
+            subscriptions,
             _updater: Some(updater_guard),
             _config_center: config_center,
         };
@@ -164,6 +165,7 @@ impl<C> ReferenceBuilder<C> {
             registry_url: None,
             invoker: self.cluster_invoker(directory, url, service)?,
             registries: Vec::new(),
+            subscriptions: Vec::new(),
             _updater: None,
             _config_center: None,
         })
@@ -174,6 +176,7 @@ impl<C> ReferenceBuilder<C> {
         let provider = |text: &String| {
             let whole = match text.contains("://") {
                 true => text.clone(),
+                false if self.service.needs_triple() => format!("tri://{text}"),
                 false => format!("dubbo://{text}"),
             };
             let url = ServiceUrl::parse(&whole).map_err(|error| {

@@ -116,6 +116,7 @@ impl DirectoryUpdater {
         if let Some(providers) = providers {
             if let Some(metrics) = self.observer.metrics() {
                 metrics.record_notification(&self.service, providers.len());
+                metrics.record_skipped(&self.service, self.registries.skipped());
             }
             directory.notify(providers);
         }

@@ -40,6 +40,18 @@ impl MergedRegistries {
         }
     }
 
+    /// The number of entries that cannot be used: broken ones, and instances that wait for their revision.
+    pub(crate) fn skipped(&self) -> usize {
+        let notifications = self
+            .registries
+            .iter()
+            .filter_map(|(_, notification)| notification.as_ref());
+        notifications
+            .flat_map(|notification| &notification.services)
+            .map(|lists| lists.skipped.count)
+            .sum()
+    }
+
     /// Whether providers can have two kinds of registrations.
     pub(crate) fn has_both_kinds(&self) -> bool {
         let has = |kind: RegistrationKind| self.registries.iter().any(|(known, _)| *known == kind);

@@ -99,6 +99,14 @@ impl Metrics {
         *metrics.events.value(Gauge, name, help, labels) = providers as u64;
     }
 
+    /// Records how many entries of the last provider list cannot be used.
+    pub fn record_skipped(&self, service: &ServiceKey, entries: usize) {
+        let metrics = &mut *self.0.registry.lock();
+        let labels = metrics.labels_of(service);
+        let help = "Instances that wait for their revision, and broken entries, in the last list";
+        *metrics.events.value(Gauge, "registry_skipped_num_last", help, labels) = entries as u64;
+    }
+
     /// Records the current text of a document in the configuration centre, and counts a change if it
     /// differs from the last one. Several subscribers may report the same document.
     pub fn record_document(&self, group: &str, key: &str, text: Option<&str>) {

@@ -32,6 +32,7 @@
 //! `dynamic=false` has no owner.
 
 mod category_list;
+pub(super) mod cleaner;
 mod clock;
 mod command_client;
 pub(crate) mod connection;

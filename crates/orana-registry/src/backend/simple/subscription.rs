@@ -86,9 +86,12 @@ async fn run_lookups(
         }
     }
     let argument = listener.unregister_as(LISTENER_ARGUMENT);
-    if let Err(error) = session.call::<()>("unsubscribe", &url, Some(argument)).await {
-        // The listener is released, so later callbacks are rejected.
-        tracing::debug!(%error, "cannot unsubscribe");
+    // The listener is released, but the registry keeps sending to it. The task ends with the connection.
+    let mut delay = LOOKUP_RETRY_DELAY;
+    while let Err(error) = session.call::<()>("unsubscribe", &url, Some(argument.clone())).await {
+        tracing::debug!(%error, "cannot unsubscribe; retrying");
+        sleep(delay).await;
+        delay = (delay * 2).min(LOOKUP_RETRY_DELAY * 64);
     }
 }
 

@@ -34,7 +34,25 @@ pub(super) async fn register(
         .ok_or_else(|| {
             let message = "cannot register: another client keeps creating and removing the same node";
             RegistryError::new(RegistryErrorKind::Failed, settings.address.clone(), message).with_path(path)
-        })
+        })?;
+    // `orana server` creates the directory of a consumer itself, but not the others.
+    if url.category() == Some(orana_core::Category::Consumers) {
+        create_categories(client, settings, &directory).await;
+    }
+    Ok(())
+}
+
+/// Creates all four directories of an interface, if `directory` is one of them. Tools for Dubbo Java expect them.
+async fn create_categories(client: &Client, settings: &ZooKeeperSettings, directory: &str) {
+    let Some((interface, name)) = directory.rsplit_once('/') else {
+        return;
+    };
+    if orana_core::Category::from_name(name).is_some() {
+        let options = settings.create_options(CreateMode::Persistent);
+        let paths = orana_core::Category::ALL.map(|category| format!("{interface}/{}", category.name()));
+        // Most of them exist, and the registration needs none of them.
+        futures_util::future::join_all(paths.iter().map(|path| client.create(path, b"", &options))).await;
+    }
 }
 
 /// Creates a node with its parents, or updates the data of the existing one. With `own`, the node belongs to
@@ -59,6 +77,7 @@ pub(crate) async fn create(
                 client
                     .mkdir(directory, &settings.create_options(CreateMode::Persistent))
                     .await?;
+                create_categories(client, settings, directory).await;
                 continue;
             }
             Err(Error::NodeExists) => {}

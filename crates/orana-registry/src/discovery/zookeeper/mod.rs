@@ -23,6 +23,7 @@ use tokio::sync::watch;
 use zookeeper_client::{Client, CreateMode, Error};
 
 use self::watches::{DiscoveryWatchKind, DiscoveryWatchRequest};
+use super::DefinitionRecord;
 use super::instance_store::{InstanceFormat, InstanceStore, InstanceStream, NameStream, newest_values};
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
 use crate::backend::ConnectionStatus;
@@ -189,6 +190,13 @@ impl MetadataReport for ZooKeeperDiscovery {
                 return Err(self.error(RegistryErrorKind::Invalid, message).with_path(path));
             }
             self.write(&client, &path, text.as_bytes(), false).await
+        }))
+    }
+
+    fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
+        Box::pin(self.session.with_client("cannot publish", async |client: Client| {
+            let path = format!("{}/metadata/{}", self.metadata_root, definition.path);
+            self.write(&client, &path, definition.json.as_bytes(), false).await
         }))
     }
 

@@ -80,7 +80,7 @@ pub(super) const REFERENCE: &[Attribute] = &[
     // Not in Dubbo: how several registries are combined.
     text("registry-cluster").parameter(crate::registry_mode::PARAMETER),
     flag("refer-async").as_written(),
-    text("client"),
+    text("client").ignored(),
     text("protocol"),
 ];
 
@@ -148,12 +148,12 @@ pub(super) const SERVER: &[Attribute] = &[
     text("codec"),
     text("charset"),
     integer("buffer"),
-    text("server"),
-    text("client"),
-    text("telnet"),
+    text("server").ignored(),
+    text("client").ignored(),
+    text("telnet").ignored(),
     text("prompt"),
     text("status"),
-    text("transporter"),
+    text("transporter").ignored(),
     text("exchanger"),
     text("dispatcher"),
     text("dispather").local(),
@@ -254,9 +254,9 @@ pub(super) const ADDRESS: &[Attribute] = &[
 ];
 
 pub(super) const REGISTRY: &[Attribute] = &[
-    text("transporter"),
-    text("server"),
-    text("client"),
+    text("transporter").ignored(),
+    text("server").ignored(),
+    text("client").ignored(),
     text("cluster"),
     text("zone"),
     text("group"),
@@ -278,7 +278,7 @@ pub(super) const REGISTRY: &[Attribute] = &[
     integer("weight"),
     text("register-mode").as_written(),
     flag("enable-empty-protection").as_written(),
-    text("secure"),
+    text("secure").ignored(),
 ];
 
 pub(super) const CONFIG_CENTER: &[Attribute] = &[
@@ -295,16 +295,16 @@ pub(super) const CONFIG_CENTER: &[Attribute] = &[
 pub(super) const METADATA_REPORT: &[Attribute] = &[
     integer("timeout"),
     text("group"),
-    integer("retry-times").as_written(),
-    integer("retry-period").as_written(),
-    flag("cycle-report").as_written(),
-    flag("sync-report").as_written(),
+    integer("retry-times").as_written().ignored(),
+    integer("retry-period").as_written().ignored(),
+    flag("cycle-report").as_written().ignored(),
+    flag("sync-report").as_written().ignored(),
     flag("cluster"),
     text("registry"),
     text("file"),
     flag("check"),
-    flag("report-metadata").as_written(),
-    flag("report-definition").as_written(),
+    flag("report-metadata").as_written().ignored(),
+    flag("report-definition").as_written().ignored(),
 ];
 
 pub(super) const MONITOR: &[Attribute] = &[text("group"), text("version"), text("interval")];

@@ -49,9 +49,14 @@ impl NacosGrpcListener {
     ///
     /// # Errors
     /// The error of the operating system, for example if the address is in use.
-    pub(crate) async fn reserve(address: SocketAddr, config: &ServerConfig, tls: Option<Arc<orana_tls::TlsPolicy>>) -> io::Result<ReservedPort> {
+    pub(crate) async fn reserve(
+        address: SocketAddr,
+        config: &ServerConfig,
+        tls: Option<Arc<orana_tls::TlsPolicy>>,
+    ) -> io::Result<ReservedPort> {
         let mut options = ServerOptions::default();
-        options.http = true;options.tls = tls;
+        options.http = true;
+        options.tls = tls;
         options.max_connections = config.max_connections;
         // Each connection has one call that never ends.
         options.max_calls += config.max_connections;

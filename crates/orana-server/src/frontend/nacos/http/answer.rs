@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 
 use super::parameters::RequestParameters;
-use crate::admin::{shorten, AdminState, HttpConnection};
+use crate::admin::{AdminState, HttpConnection, shorten};
 use crate::app::RunningServer;
 use crate::frontend::nacos::naming::{NamingError, NamingService, ServiceId};
 

@@ -27,6 +27,7 @@ import org.orana.interop.Loopback;
  *   --timeout MILLIS          consumers: timeout of a call (default 5000)
  *   --countdown true          consumers: send the remaining time to the provider
  *   --mode interface|instance|all   Dubbo 3: registration mode (default interface)
+ *   --protocol dubbo|tri
  * </pre>
  *
  * <p>The programs shut down gracefully at the end of standard input. They use only the API that Dubbo 2.7
@@ -48,7 +49,7 @@ final class Application {
 
     /** Exports the service. It is registered when this method returns. */
     <T> void offer(Class<T> type, T service) {
-        ProtocolConfig protocol = new ProtocolConfig("dubbo", flags.number("port", 20880));
+        ProtocolConfig protocol = new ProtocolConfig(flags.text("protocol", "dubbo"), flags.number("port", 20880));
         protocol.setHost("127.0.0.1");
         if (flags.has("threads")) {
             protocol.setThreads(flags.number("threads", 0));
@@ -72,8 +73,8 @@ final class Application {
         config.setGroup(flags.text("group"));
         config.setVersion(flags.text("version"));
         config.setUrl(flags.text("address"));
-        // Only dubbo:// is used; providers of other protocols are ignored.
-        config.setProtocol("dubbo");
+        // Providers of other protocols are ignored.
+        config.setProtocol(flags.text("protocol", "dubbo"));
         config.setCheck(false);
         config.setRetries(0);
         config.setTimeout(flags.number("timeout", 5_000));

@@ -16,7 +16,7 @@ final class Provider implements Greeter, DubboApplication.CommandHandler {
 
     static Provider start(DubboBootstrap bootstrap, Arguments arguments) {
         Provider provider = new Provider(arguments.number("port", 20880));
-        ProtocolConfig protocol = new ProtocolConfig("dubbo", provider.port);
+        ProtocolConfig protocol = new ProtocolConfig(arguments.text("protocol", "dubbo"), provider.port);
         protocol.setHost(arguments.text("host", "127.0.0.1"));
         ServiceConfig<Greeter> service = new ServiceConfig<>();
         service.setInterface(Greeter.class);

@@ -1,0 +1,58 @@
+//! `orana clean`: removes the expired entries of a Redis registry, once or at an interval.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use clap::Args;
+use orana::ServiceUrl;
+use orana::registry::backend::clean_redis;
+
+use super::call::parse_duration;
+use crate::failure::{CommandError, FailureKind};
+use crate::registry::{block_on, parse_registry};
+
+#[derive(Args, Debug)]
+pub(crate) struct CleanCommand {
+    /// The registry, for example redis://127.0.0.1:6379
+    #[arg(long, value_name = "URL")]
+    registry: String,
+    /// Keep running, and clean at this interval, for example 30s
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    every: Option<Duration>,
+}
+
+impl CleanCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let url = parse_registry(&self.registry).map_err(|error| CommandError::new(FailureKind::Usage, error))?;
+        if url.protocol() != Some("redis") {
+            let message = "only `redis://` keeps expired entries; other registries remove them by themselves";
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
+        block_on(async {
+            let count = clean(&url).await?;
+            writeln!(io::stdout(), "expired entries removed: {count}")?;
+            while let Some(interval) = self.every {
+                tokio::time::sleep(interval).await;
+                // The server may be back at the next interval.
+                if let Err(error) = clean(&url).await {
+                    let _ = error.report();
+                }
+            }
+            Ok(())
+        })
+    }
+}
+
+async fn clean(registry: &ServiceUrl) -> Result<usize, CommandError> {
+    let removed = clean_redis(registry).await?;
+    for url in &removed {
+        let entry = format!(
+            "{} from the {} of {}",
+            url.address(),
+            url.category_name(),
+            url.interface().unwrap_or_default()
+        );
+        writeln!(io::stdout(), "removed {}", entry.escape_debug())?;
+    }
+    Ok(removed.len())
+}

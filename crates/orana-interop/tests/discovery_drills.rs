@@ -1,0 +1,163 @@
+//! Application-level discovery under 500 calls per second without retries. Each drill prints its failed calls, and
+//! the required number is 0.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use futures_util::future::try_join_all;
+use orana::{Application, Client, Export, Provider, RegisterMode, ServiceInstance};
+use orana_interop::scenario::eventually;
+use orana_interop::{TreeClient, run_scenario};
+use tokio::runtime::Runtime;
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+#[orana::service(interface = "org.example.Stock")]
+trait Stock {
+    async fn count(&self) -> orana::Result<i32>;
+}
+
+#[orana::service(interface = "org.example.Price")]
+trait Price {
+    async fn cents(&self) -> orana::Result<i32>;
+}
+
+struct Shop;
+
+impl Stock for Shop {
+    async fn count(&self) -> orana::Result<i32> {
+        Ok(1)
+    }
+}
+
+impl Price for Shop {
+    async fn cents(&self) -> orana::Result<i32> {
+        Ok(2)
+    }
+}
+
+#[test]
+fn no_call_over_dubbo_fails() {
+    run_drills("dubbo");
+}
+
+#[test]
+fn no_call_over_triple_fails() {
+    run_drills("tri");
+}
+
+fn run_drills(protocol: &str) {
+    run_scenario(&format!("discovery-drills-{protocol}"), 0, |scenario| {
+        let (server, runtime) = (scenario.start_default_server()?, Runtime::new()?);
+        let tree = TreeClient::new(server.address())?;
+        let application =
+            |name: &str| Application::new(name).registry(&format!("zookeeper://{}?file-cache=false", server.address()));
+        // The weight is a part of the revision.
+        let start = |name: &str, mode, weight: u32| {
+            let service = Export::new(StockService::new(Shop))
+                .parameter("weight", weight)
+                .parameter("warmup", 0);
+            application(name)
+                .register_mode(mode)
+                .provider()
+                .listen(format!("{protocol}://127.0.0.1:0"))
+                .export(service)
+                .start()
+        };
+        let mut providers = runtime.block_on(try_join_all(
+            [100; 3].map(|weight| start("shop", RegisterMode::Instance, weight)),
+        ))?;
+        let consumer = application("web")
+            .consumer()
+            .parameter("retries", 0)
+            .parameter("timeout", 10_000);
+        let stock = runtime.block_on(consumer.refer::<StockClient>().into_future())?;
+        let counts = Arc::<[AtomicUsize; 2]>::default();
+        runtime.spawn(call_forever(stock.clone(), Arc::clone(&counts)));
+        let finish = |drill: &str, providers: &[Provider]| {
+            wait_for_providers(&stock, providers).context(drill.to_owned())?;
+            std::thread::sleep(Duration::from_millis(300));
+            let [ok, failed] = [0, 1].map(|index| counts[index].swap(0, Ordering::SeqCst));
+            eprintln!("    {protocol}: {drill}: {ok} calls succeeded, {failed} failed");
+            ensure!(ok > 0 && failed == 0, "{drill}: {failed} calls failed");
+            Ok(())
+        };
+
+        for _ in 0..3 {
+            runtime.block_on(providers.remove(0).stop());
+            providers.push(runtime.block_on(start("shop", RegisterMode::Instance, 101))?);
+            finish("an instance changes from revision A to B", &providers)?;
+        }
+
+        runtime.block_on(providers[0].export(PriceService::new(Shop)))?;
+        let price = runtime.block_on(consumer.refer::<PriceClient>().check_wait(TIMEOUT).into_future())?;
+        ensure!(runtime.block_on(price.cents())? == 2 && price.reference().addresses().len() == 1);
+        finish("one more interface", &providers)?;
+
+        let silent = std::net::TcpListener::bind("127.0.0.1:0")?;
+        let mut hanging = ServiceInstance::new("shop", "127.0.0.1", silent.local_addr()?.port());
+        let without_revision = hanging.to_curator_json(1);
+        hanging.set_revision("r");
+        tree.put("/services/shop/hanging", &hanging.to_curator_json(1))?;
+        eventually(TIMEOUT, || {
+            let explanation = stock.reference().explain("count", &[])?.to_string();
+            ensure!(
+                explanation.contains("1 instances of `shop` wait for revision `r`"),
+                "{explanation}"
+            );
+            Ok(())
+        })?;
+        finish("a metadata service hangs", &providers)?;
+
+        tree.put("/services/shop/broken", "{\"name\"")?;
+        tree.put(
+            "/services/shop/foreign",
+            &without_revision.replace("org.apache.dubbo", "com.example"),
+        )?;
+        tree.put("/services/shop/no-revision", &without_revision)?;
+        tree.put("/dubbo/mapping/org.example.Stock", "shop,no-instances")?;
+        finish("invalid instances and mappings", &providers)?;
+
+        let five = ["a", "b", "c", "d", "e"].map(|name| start(name, RegisterMode::All, 100));
+        providers.extend(runtime.block_on(try_join_all(five))?);
+        let mapping = tree.data("/dubbo/mapping/org.example.Stock")?.unwrap_or_default();
+        ensure!(String::from_utf8(mapping)?.split(',').count() == 7);
+        finish("five applications publish their mappings", &providers)?;
+
+        for (step, first) in [
+            ("FORCE_INTERFACE", 3),
+            ("FORCE_APPLICATION", 0),
+            ("FORCE_INTERFACE", 3),
+            ("APPLICATION_FIRST", 0),
+        ] {
+            let rule = format!("key: web\nstep: {step}\nforce: true");
+            tree.put("/dubbo/config/DUBBO_SERVICEDISCOVERY_MIGRATION/web.migration", &rule)?;
+            finish(step, &providers[first..])?;
+        }
+        Ok(())
+    });
+}
+
+/// Counts successes and failures.
+async fn call_forever(stock: StockClient, counts: Arc<[AtomicUsize; 2]>) {
+    let mut tick = tokio::time::interval(Duration::from_millis(2));
+    loop {
+        tick.tick().await;
+        let outcome = stock.count().await.inspect_err(|error| eprintln!("    {error}"));
+        counts[usize::from(outcome.is_err())].fetch_add(1, Ordering::SeqCst);
+    }
+}
+
+fn wait_for_providers(stock: &StockClient, providers: &[Provider]) -> Result<()> {
+    eventually(TIMEOUT, || {
+        let known = stock.reference().addresses();
+        let is_known = |provider: &Provider| known.contains(&provider.address().to_string());
+        ensure!(
+            known.len() == providers.len() && providers.iter().all(is_known),
+            "{known:?}"
+        );
+        Ok(())
+    })
+}

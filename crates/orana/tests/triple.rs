@@ -1,0 +1,163 @@
+//! The SDK over `tri://`: streams, one port for all protocols, TLS, and methods that are never sent twice.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures_util::stream::{self, TryStreamExt};
+use orana::tls::{
+    CertificateRequest, ClientAuthentication, TlsClient, TlsClientFiles, TlsIdentity, TlsPolicy, create_certificates,
+};
+use orana::{Application, ErrorCode, ProviderBuilder, Result, Stream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+#[orana::service(interface = "org.example.Bank")]
+trait Bank {
+    async fn balance(&self, delay: i32) -> Result<i32>;
+    #[orana(once)]
+    async fn pay(&self, delay: i32) -> Result<i32>;
+    async fn double(&self, amounts: impl Stream<Item = Result<i32>>) -> Result<impl Stream<Item = Result<i32>>>;
+}
+
+/// Counts its calls.
+#[derive(Clone, Default)]
+struct SlowBank(Arc<AtomicUsize>);
+
+impl Bank for SlowBank {
+    async fn balance(&self, delay: i32) -> Result<i32> {
+        self.0.fetch_add(1, Ordering::SeqCst);
+        tokio::time::sleep(Duration::from_millis(delay.unsigned_abs().into())).await;
+        Ok(7)
+    }
+
+    async fn pay(&self, delay: i32) -> Result<i32> {
+        self.balance(delay).await
+    }
+
+    async fn double(
+        &self,
+        amounts: impl Stream<Item = Result<i32>> + Send + 'static,
+    ) -> Result<impl Stream<Item = Result<i32>> + 'static> {
+        Ok(amounts.map_ok(|amount| amount * 2))
+    }
+}
+
+fn bank(registry: &str) -> (Application, ProviderBuilder, SlowBank) {
+    let (application, bank) = (Application::new("bank").registry(registry), SlowBank::default());
+    let provider = application
+        .provider()
+        .listen("tri://127.0.0.1:0")
+        .export(BankService::new(bank.clone()));
+    (application, provider, bank)
+}
+
+#[tokio::test]
+async fn one_port_serves_streams_dubbo_and_json() -> anyhow::Result<()> {
+    let (application, provider, _) = bank("memory://one-port?register-mode=instance");
+    let provider = provider.start().await?;
+    let client = application.consumer().refer::<BankClient>().await?;
+    let doubled: Vec<_> = client.double(stream::iter([Ok(1), Ok(2)])).await?.try_collect().await?;
+    assert_eq!(doubled, [2, 4]);
+
+    let direct = application
+        .consumer()
+        .refer_to("org.example.Bank")
+        .direct(&format!("dubbo://{}", provider.address()))
+        .await?;
+    assert_eq!(direct.call("balance", &["int"], &[0.into()]).await?, 7.into());
+
+    for (header, expected) in [("Accept: */*", "\r\n\r\n7"), ("Sec-Fetch-Site: cross-site", "\"403\"}")] {
+        let (mut socket, mut response) = (tokio::net::TcpStream::connect(provider.address()).await?, String::new());
+        socket
+            .write_all(format!("GET /org.example.Bank/balance?delay=0 HTTP/1.0\r\n{header}\r\n\r\n").as_bytes())
+            .await?;
+        socket.read_to_string(&mut response).await?;
+        assert!(response.ends_with(expected), "{response}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn streams_cannot_be_registered_as_dubbo() {
+    let error = bank("memory://no-triple")
+        .1
+        .listen("127.0.0.1:0")
+        .start()
+        .await
+        .unwrap_err();
+    assert!(error.message().contains("listen on `tri://"), "{error}");
+}
+
+#[tokio::test]
+async fn a_method_marked_once_is_not_repeated_after_a_timeout() -> Result<()> {
+    let (application, provider, calls) = bank("memory://once");
+    let _provider = provider.start().await?;
+    let client = application
+        .consumer()
+        .refer::<BankClient>()
+        .timeout(Duration::from_millis(300))
+        .await?;
+    assert_eq!(client.balance(5000).await.unwrap_err().code(), ErrorCode::Timeout);
+    assert_eq!(calls.0.swap(0, Ordering::SeqCst), 3);
+    assert_eq!(client.pay(5000).await.unwrap_err().code(), ErrorCode::Timeout);
+    assert_eq!(calls.0.load(Ordering::SeqCst), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_mock_answers_while_the_breaker_is_open() -> Result<()> {
+    let (application, provider, calls) = bank("memory://breaker");
+    let _provider = provider.start().await?;
+    let consumer = application
+        .consumer()
+        .parameter("mock", "fail:return 0")
+        .parameter("circuitbreaker", true)
+        .parameter("circuitbreaker.minimum", 2);
+    let client = consumer
+        .refer::<BankClient>()
+        .retries(0)
+        .timeout(Duration::from_millis(300))
+        .await?;
+    for delay in [5000, 5000, 0, 0] {
+        assert_eq!(client.balance(delay).await?, 0);
+    }
+    assert_eq!(calls.0.load(Ordering::SeqCst), 2);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_port_with_tls_serves_only_consumers_with_tls() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let request = CertificateRequest {
+        members: vec!["127.0.0.1".to_owned()],
+        ..CertificateRequest::default()
+    };
+    let files = create_certificates(directory.path(), &request)?.members.remove(0);
+    let policy = TlsPolicy {
+        identity: Arc::new(TlsIdentity::load(&files)?),
+        accepts_plain_text: false,
+        authentication: ClientAuthentication::Off,
+        timeout: Duration::from_secs(10),
+    };
+    let (application, provider, calls) = bank("memory://tls?register-mode=instance");
+    let _provider = provider.tls(policy).start().await?;
+
+    let tls = TlsClient::load(&TlsClientFiles {
+        authority: Some(files.join("ca.pem")),
+        ..TlsClientFiles::default()
+    })?;
+    assert_eq!(
+        application
+            .consumer()
+            .tls(tls)
+            .refer::<BankClient>()
+            .await?
+            .balance(0)
+            .await?,
+        7
+    );
+    let plain = application.consumer().refer::<BankClient>().check(false).await?;
+    assert!(plain.balance(0).await.is_err());
+    assert_eq!(calls.0.load(Ordering::SeqCst), 1);
+    Ok(())
+}
