@@ -1,5 +1,5 @@
-//! Sends numbered HTTP/1.1 requests over persistent connections, one request at a time on each. It parses as little
-//! as possible, because it shares the processors with the server.
+//! Sends numbered HTTP/1.1 requests over persistent connections, one request at a time on each. It parses as
+//! little as possible, because it shares the processors with the server.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -5,7 +5,8 @@
 //! cargo xtask bench clients --only lists    one benchmark; separate several with commas
 //! ```
 //!
-//! Each round has a new server, and each figure is the median of the rounds. The run fails if a goal is missed.
+//! Each round has a new server, and each figure is the median of the rounds. The run fails if a goal is
+//! missed.
 #![allow(clippy::print_stdout)] // the program prints its results
 
 mod http_load;

@@ -1,5 +1,5 @@
-//! One application with 100 interfaces and 50 instances, registered by interface and by instance: the size in the
-//! registry, and the time until 200 consumers of five interfaces each know all instances after a restart.
+//! One application with 100 interfaces and 50 instances, registered by interface and by instance: the size in
+//! the registry, and the time until 200 consumers of five interfaces each know all instances after a restart.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! A server for Eureka clients: that of Spring Cloud with short intervals, or Orana. And direct HTTP requests to it,
-//! as an operator or another application would send them.
+//! A server for Eureka clients: that of Spring Cloud with short intervals, or Orana. And direct HTTP requests
+//! to it, as an operator or another application would send them.
 
 use std::{fs, path::PathBuf, time::Duration};
 
@@ -46,8 +46,8 @@ struct SpringServer {
 }
 
 impl EurekaServer {
-    /// Starts the server of Spring Cloud with short caches and leases, and without self-preservation. With its
-    /// default settings, it needs minutes to react.
+    /// Starts the server of Spring Cloud with short caches and leases, and without self-preservation. With
+    /// its default settings, it needs minutes to react.
     pub fn launch(scenario: &TestScenario, more: &[&str]) -> Result<EurekaServer> {
         let port = scenario.reserve_port()?;
         let mut server = SpringServer {
@@ -74,7 +74,8 @@ impl EurekaServer {
         })
     }
 
-    /// Starts the server that `SUBJECT` names: Orana, or with any other value the original, that of Spring Cloud.
+    /// Starts the server that `SUBJECT` names: Orana, or with any other value the original, that of Spring
+    /// Cloud.
     pub fn launch_subject(scenario: &TestScenario) -> Result<EurekaServer> {
         match ServerProduct::from_environment()? {
             ServerProduct::Orana => EurekaServer::launch_orana(scenario),

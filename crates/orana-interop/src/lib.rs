@@ -1,6 +1,6 @@
 //! Test infrastructure for scenarios with real peers. Starts the server under test (Orana, or the
-//! original Apache ZooKeeper), builds and runs peer programs in Java, Go, Python and JavaScript, and keeps their
-//! output for failure messages. The scenarios themselves are in `tests/`.
+//! original Apache ZooKeeper), builds and runs peer programs in Java, Go, Python and JavaScript, and keeps
+//! their output for failure messages. The scenarios themselves are in `tests/`.
 
 pub mod cli_check;
 pub mod cluster_drill;

@@ -1,5 +1,5 @@
-//! A server for clients of Nacos: r-nacos, because Nacos itself is in no package registry, or Orana. Tests can
-//! also send HTTP requests to it directly.
+//! A server for clients of Nacos: r-nacos, because Nacos itself is in no package registry, or Orana. Tests
+//! can also send HTTP requests to it directly.
 
 use std::{
     env, fs,

@@ -294,8 +294,8 @@ impl TestServer {
         Ok(serde_json::from_str(&self.http_request("GET", "/v1/status", "")?)?)
     }
 
-    /// Sends a request with a JSON body to the HTTP API (Orana only). Returns the body of the response, which must
-    /// have a status of 20x.
+    /// Sends a request with a JSON body to the HTTP API (Orana only). Returns the body of the response, which
+    /// must have a status of 20x.
     pub fn http_request(&self, method: &str, path: &str, body: &str) -> Result<String> {
         let timeout = Duration::from_secs(5);
         let mut stream = TcpStream::connect_timeout(&self.admin(), timeout)?;

@@ -1,5 +1,5 @@
-//! Application-level discovery under 500 calls per second without retries. Each drill prints its failed calls, and
-//! the required number is 0.
+//! Application-level discovery under 500 calls per second without retries. Each drill prints its failed
+//! calls, and the required number is 0.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -115,6 +115,37 @@ fn our_sdk_and_dubbo_find_each_other_through_their_instances() {
     });
 }
 
+/// Dubbo 2.7 uses only the interface and dubbo-go only instances. The default mode of the SDK serves both.
+#[test]
+fn our_sdk_works_with_dubbo_2_by_interface_and_with_dubbo_go_by_instance() {
+    run_scenario("instances-of-others", 2, |scenario| {
+        let server = scenario.start_default_server()?;
+        let tree = TreeClient::new(server.address())?;
+        let program = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let rust = DubboApplication::from_program(scenario, &program, format!("zookeeper://{}", server.address()));
+        let ours = rust.start_provider("rust")?.ready()?;
+        eventually(VISIBLE_TIMEOUT, || {
+            let directories = tree.children(&format!("/dubbo/{SERVICE}"))?;
+            ensure!(directories.len() == 4, "the directories are {directories:?}");
+            Ok(())
+        })?;
+
+        let go = DubboApplication::new(scenario, DubboRelease::Go, server.address()).argument("mode=instance");
+        go.start_consumer("go-consumer")?
+            .ready()?
+            .wait_answered_by(&[ours.port])?;
+        let java = DubboApplication::new(scenario, DubboRelease::Java27, server.address());
+        let (old, old_consumer) = (java.start_provider("old")?, java.start_consumer("old-consumer")?);
+        let old = old.ready()?;
+        old_consumer.ready()?.wait_answered_by(&[ours.port, old.port])?;
+        let mut consumer = rust.start_consumer("consumer")?.ready()?;
+        let theirs = go.start_provider("go")?.ready()?;
+        consumer.wait_answered_by(&[ours.port, old.port, theirs.port])?;
+        ensure!(!registered_ports(&tree)?.contains(&theirs.port));
+        Ok(())
+    });
+}
+
 /// A rolling restart of Rust providers that are registered as a whole, under 500 calls a second without
 /// retries.
 #[test]

@@ -1,9 +1,10 @@
-//! Replaces a running ZooKeeper: Orana imports its tree on another port, the original server is stopped, and Orana
-//! takes over its port. No call fails, rules stay in force, and within a minute all applications are registered.
+//! Replaces a running ZooKeeper: Orana imports its tree on another port, the original server is stopped, and
+//! Orana takes over its port. No call fails, rules stay in force, and within a minute all applications are
+//! registered.
 //!
-//! The applications written in Go meet an empty tree instead. Dubbo Java creates each directory of the registry only
-//! once and remembers that, so it may register below directories that the new server does not have. dubbo-go creates
-//! them each time, so it must not run in the scenario of the Java applications.
+//! The applications written in Go meet an empty tree instead. Dubbo Java creates each directory of the
+//! registry only once and remembers that, so it may register below directories that the new server does not
+//! have. dubbo-go creates them each time, so it must not run in the scenario of the Java applications.
 
 #![cfg(feature = "peers")]
 

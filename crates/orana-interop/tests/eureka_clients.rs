@@ -1,5 +1,6 @@
-//! Unmodified Eureka clients use the server as they would use the original: applications with Spring Cloud 2025.0
-//! and 2021.0, with `py_eureka_client` and with `eureka-js-client`. And a real Eureka server has Orana as its peer.
+//! Unmodified Eureka clients use the server as they would use the original: applications with Spring Cloud
+//! 2025.0 and 2021.0, with `py_eureka_client` and with `eureka-js-client`. And a real Eureka server has Orana
+//! as its peer.
 
 #![cfg(feature = "peers")]
 

@@ -1,4 +1,5 @@
-//! The requests of Eureka's REST interface, one by one: the answers that clients depend on, and invalid input.
+//! The requests of Eureka's REST interface, one by one: the answers that clients depend on, and invalid
+//! input.
 
 #![cfg(feature = "peers")]
 

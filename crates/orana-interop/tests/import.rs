@@ -336,6 +336,7 @@ fn configurations_and_instances_of_nacos_are_copied() {
             ensure!(status == 200, "{method} {path}: {status} {body}");
             Ok(())
         };
+        nacos.remove("rig", "write-check")?;
         nacos.publish("dubbo", "shop.condition-router", "conditions: []")?;
         for number in 0..150 {
             nacos.publish("DEFAULT_GROUP", &format!("key-{number}"), "a=1 + ü&")?;

@@ -112,19 +112,23 @@ fn all_lines_of_dubbo_use_nacos_as_registry_configuration_centre_and_metadata_re
         let definitions = tree.children(&format!("/dubbo/metadata/{SERVICE}/provider"))?;
         ensure!(definitions.len() >= 2, "service definitions: {definitions:?}");
 
+        let route = |cluster: &mut FrontendCluster, consumers: &mut [dubbo::ConsumerProcess], port| {
+            let rule = format!(
+                "configVersion: v3.0\nscope: service\nkey: {SERVICE}\nforce: true\nenabled: true\nruntime: true\n\
+                 conditions: ['=> port = {port}']"
+            );
+            publish(cluster, "dubbo", &format!("{SERVICE}::.condition-router"), &rule)?;
+            consumers
+                .iter_mut()
+                .try_for_each(|consumer| consumer.wait_answered_by(&[port]).map(drop))
+        };
+        route(cluster, &mut consumers, ports[0])?;
         kill_each_member(cluster, &[(&format!("%2Fdubbo%2F{SERVICE}%2Fproviders"), 3)])?;
+        // After a reconnect, the Nacos client of dubbo-go (2.2.2) listens again only after five minutes.
+        route(cluster, &mut consumers[..2], ports[1])?;
         consumers
             .iter_mut()
-            .try_for_each(|consumer| consumer.ensure_no_failures().map(drop))?;
-        let rule = format!(
-            "configVersion: v3.0\nscope: service\nkey: {SERVICE}\nforce: true\nenabled: true\nruntime: true\nconditions: ['=> port = {}']",
-            ports[0]
-        );
-        publish(cluster, "dubbo", &format!("{SERVICE}::.condition-router"), &rule)?;
-        consumers
-            .iter_mut()
-            .zip(releases)
-            .try_for_each(|(consumer, release)| consumer.wait_answered_by(&ports[..1]).map(drop).context(release))
+            .try_for_each(|consumer| consumer.ensure_no_failures().map(drop))
     });
 }
 
@@ -216,8 +220,8 @@ fn with_cluster(name: &str, jvms: usize, test: fn(&TestScenario, &mut FrontendCl
     });
 }
 
-/// Kills and restarts each member, and waits for longer than any lease. The running members must list the given
-/// number of instances all the time.
+/// Kills and restarts each member, and waits for longer than any lease. The running members must list the
+/// given number of instances all the time.
 fn kill_each_member(cluster: &mut FrontendCluster, services: &[(&str, usize)]) -> Result<()> {
     let observe = |cluster: &FrontendCluster, seconds| {
         let end = Instant::now() + Duration::from_secs(seconds);

@@ -1,5 +1,5 @@
-//! Configurations in `orana server`: the original clients of Nacos and ZooKeeper clients read, write and watch the
-//! same texts.
+//! Configurations in `orana server`: the original clients of Nacos and ZooKeeper clients read, write and
+//! watch the same texts.
 
 #![cfg(feature = "peers")]
 

@@ -1,5 +1,5 @@
-//! The SDK with `orana://`: the contract suites of registries and configuration centres, members of a cluster,
-//! and instances of plain services through all protocols.
+//! The SDK with `orana://`: the contract suites of registries and configuration centres, members of a
+//! cluster, and instances of plain services through all protocols.
 
 use std::path::PathBuf;
 use std::sync::Arc;

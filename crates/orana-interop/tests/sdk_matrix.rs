@@ -12,13 +12,16 @@ use orana_interop::{
 };
 
 /// Number of cases of each consumer. `PeerKind::Go` as provider supports only a part of them.
-const RUST_CASES: usize = 438;
-const RUST_CASES_WITH_GO: usize = 130;
-const JAVA_CASES: usize = 441;
+const RUST_CASES: usize = 439;
+const RUST_CASES_WITH_GO: usize = 131;
+const JAVA_CASES: usize = 442;
 const GO_CASES: usize = 65;
 
 /// The cases with JSON results, which Dubbo 2.7 does not support as a provider.
 const JSON_CASES: usize = 3;
+
+/// Over Triple, Dubbo supports only ASCII in text attachments.
+const NOT_OVER_TRIPLE: &[&str] = &["attachments.unicode"];
 
 #[test]
 fn rust_calls_dubbo_33() {
@@ -48,12 +51,12 @@ fn dubbo_27_calls_rust() {
 
 #[test]
 fn rust_calls_dubbo_33_over_triple() {
-    check_calls("tri", PeerKind::Java33, PeerKind::Rust, &[], RUST_CASES);
+    check_calls("tri", PeerKind::Java33, PeerKind::Rust, NOT_OVER_TRIPLE, RUST_CASES - 1);
 }
 
 #[test]
 fn dubbo_33_calls_rust_over_triple() {
-    check_calls("tri", PeerKind::Rust, PeerKind::Java33, &[], JAVA_CASES);
+    check_calls("tri", PeerKind::Rust, PeerKind::Java33, NOT_OVER_TRIPLE, JAVA_CASES - 1);
 }
 
 #[test]

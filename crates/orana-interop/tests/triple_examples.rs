@@ -1,4 +1,5 @@
-//! The examples `services` and `talk` with gRPC for Python and Go and with Dubbo Java 3.3.6, in both directions.
+//! The examples `services` and `talk` with gRPC for Python and Go and with Dubbo Java 3.3.6, in both
+//! directions.
 
 #![cfg(feature = "peers")]
 
@@ -32,7 +33,7 @@ fn all_clients_call_the_example_services() {
         let flags = format!("--protocol tri --port {port} --registry {registry} --register-mode instance");
         let mut services = scenario.start_peer(&BuiltProgram::example("services")?, "services", &words(&flags))?;
         services.wait_for("READY", TIMEOUT)?;
-        check_talk(scenario, &format!("--registry {registry}"))?;
+        check_talk(scenario, &format!("--registry {registry} --compress gzip"))?;
         run_check(scenario, &GO, "go", &format!("check {port}"))?;
         run_check(scenario, &PYTHON, "python", &format!("check {port} gzip"))?;
         run_check(
@@ -85,16 +86,17 @@ fn all_clients_call_the_example_services() {
 #[test]
 fn the_example_talk_calls_all_servers() {
     run_scenario("example-talk", 1, |scenario| {
-        let servers: [(&dyn PeerProgram, &str); 3] = [
-            (&GO, "serve PORT"),
-            (&PYTHON, "serve PORT identity"),
-            (&JAVA, "--serve talk --protocol tri --port PORT"),
+        let servers: [(&dyn PeerProgram, &str, &str); 3] = [
+            (&GO, "serve PORT", " --compress gzip"),
+            (&PYTHON, "serve PORT identity", " --compress gzip"),
+            // Without a generated stub, Dubbo 3.3.6 does not decompress the first message of a request.
+            (&JAVA, "--serve talk --protocol tri --port PORT", ""),
         ];
-        for (program, arguments) in servers {
+        for (program, arguments, compression) in servers {
             let port = scenario.reserve_port()?.to_string();
             let mut server = scenario.start_peer(program, &port, &words(&arguments.replace("PORT", &port)))?;
             server.wait_for("READY", TIMEOUT)?;
-            check_talk(scenario, &format!("--address tri://127.0.0.1:{port}"))
+            check_talk(scenario, &format!("--address tri://127.0.0.1:{port}{compression}"))
                 .map_err(|error| error.context(arguments))?;
         }
         Ok(())
@@ -174,7 +176,7 @@ fn run_check(scenario: &TestScenario, program: &dyn PeerProgram, name: &str, arg
 fn check_talk(scenario: &TestScenario, target: &str) -> Result<()> {
     let talk = BuiltProgram::example("talk")?;
     for (arguments, expected) in [
-        ("echo --text a --size 100000 --compress gzip", r#""a" "a" 0"#),
+        ("echo --text a --size 100000", r#""a" "a" 0"#),
         ("echo --text status:5:missing", "5"),
         ("echo --text sleep:2000 --timeout 200", "4"),
         ("count --text a --number 2", r#""a" "a" 0"#),

@@ -1,5 +1,6 @@
-//! Lists stay right when clients or members fail: a mass expiry is held back, a lost connection is noticed early,
-//! and a member without the data refuses to answer. Each test runs on one member and on three, if it can.
+//! Lists stay right when clients or members fail: a mass expiry is held back, a lost connection is noticed
+//! early, and a member without the data refuses to answer. Each test runs on one member and on three, if it
+//! can.
 
 use std::thread::{self, sleep};
 use std::time::Duration;
@@ -8,7 +9,7 @@ use anyhow::{Result, ensure};
 use orana::{Application, ServiceInstance};
 use orana_core::ServiceUrl;
 use orana_interop::frontends::{FrontendCluster, FrontendPorts};
-use orana_interop::http::{self, JSON};
+use orana_interop::http::{self, FORM, JSON};
 use orana_interop::raw_client::{ConnectOptions, RawClient};
 use orana_interop::requests::{NodeMode, create};
 use orana_interop::scenario::eventually;
@@ -159,6 +160,43 @@ fn a_member_that_has_not_caught_up_gives_no_short_list() {
             })?;
         }
         Ok(())
+    });
+}
+
+#[test]
+fn the_members_share_the_health_checks_and_take_over_those_of_a_lost_member() {
+    run_scenario("shared-health-checks", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let (followers, leader) = cluster.members.roles()?;
+        let at = cluster.ports[leader];
+        // No program listens on these ports.
+        let check = |service: &str| {
+            for port in 1..=6 {
+                let form = format!("serviceName={service}&ip=127.0.0.1&port={port}&ephemeral=false");
+                ensure!(http::request(at.http, "POST", "/nacos/v1/ns/instance", FORM, &form)?.0 == 200);
+            }
+            eventually(TIMEOUT, || {
+                let list = at.http_list(service)?;
+                ensure!(
+                    list.len() == 6 && list.iter().all(|one| one["healthy"] == false),
+                    "{list:?}"
+                );
+                Ok(())
+            })
+        };
+        check("first")?;
+        for member in 0..3 {
+            eventually(TIMEOUT, || {
+                let log = cluster.members.server(member).log().text_from(0);
+                ensure!(
+                    log.contains("health check of an instance"),
+                    "member {member} checks no instance"
+                );
+                Ok(())
+            })?;
+        }
+        cluster.members.kill(&followers[..1])?;
+        check("second")
     });
 }
 

@@ -17,14 +17,20 @@ use quote::ToTokens;
 ///
 /// Settings of the trait: `interface = "org.example.Greeter"`, the Java interface (required); `group` and
 /// `version`; `crate = "path"`, the path of the crate `orana` (default `::orana`).
+/// With `protobuf`, all parameters and results are `prost` messages, and `say_hello` becomes `SayHello`;
+/// `descriptors = include_bytes!("…")` names an encoded `FileDescriptorSet` for gRPC reflection.
 ///
-/// Settings of a method, all optional, in `#[method(…)]`:
+/// The only parameter, the result, or both can be `impl Stream<Item = orana::Result<T>>`. Such streams are
+/// `Send + 'static`. Streams and protobuf messages need `tri://`.
+///
+/// Settings of a method, all optional, in `#[method(…)]` or `#[orana(…)]`:
 ///
 /// | setting | meaning |
 /// |---|---|
 /// | `name = "sayHello"` | the Java name. By default `say_hello` becomes `sayHello`. Overloads share a name |
 /// | `returns = "java.util.Set"` | the declared Java result type, if not the default of the Rust type |
 /// | `one_way` | callers do not wait for a response. The call returns null once the request is queued |
+/// | `once` | a call is sent to one provider and never again, whatever `retries` and `cluster` say |
 /// | `blocking` | the method blocks its thread (long computation, file, lock, synchronous driver) |
 ///
 /// Calls of a `blocking` method always start on the blocking thread pool. Without the setting, blocking

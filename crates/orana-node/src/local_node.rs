@@ -64,8 +64,8 @@ pub struct NodeConfig {
 }
 
 impl NodeConfig {
-    /// The data directory, with settings for a program that contains a small node: events are not delayed, the
-    /// whole disk may be used, and snapshots are rare.
+    /// The data directory, with settings for a program that contains a small node: events are not delayed,
+    /// the whole disk may be used, and snapshots are rare.
     pub fn new(dir: impl Into<PathBuf>) -> NodeConfig {
         NodeConfig {
             dir: dir.into(),

@@ -162,7 +162,8 @@ fn revoke_abandoned_leases(node: &LocalNode, grace: Duration, now: Instant) {
     }
 }
 
-/// All members show the instances of a silent client as unhealthy. A failed command is repeated by the next sweep.
+/// All members show the instances of a silent client as unhealthy. A failed command is repeated by the next
+/// sweep.
 fn report_silent_leases(node: &LocalNode, term: u64, now: Instant) {
     let ignore: Arc<dyn Completion> = Arc::new(IgnoreOutcome);
     for (lease, is_silent) in node.replica.lease_deadlines.changed_silences(now) {

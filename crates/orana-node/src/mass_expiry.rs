@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use orana_state::{LeaseId, RegistrationRef, ServiceDirectory, State};
 
-/// Maximum number of time windows that one sweep examines. Clients choose their intervals, and each one needs a
-/// window of its own.
+/// Maximum number of time windows that one sweep examines. Clients choose their intervals, and each one needs
+/// a window of its own.
 const MAX_WINDOWS: usize = 32;
 
 /// When an expiry is held back, and for how long.

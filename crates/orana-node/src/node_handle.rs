@@ -149,8 +149,8 @@ impl NodeHandle {
         }
     }
 
-    /// The client of `holder` has disconnected without ending its lease. The lease ends early if the client does
-    /// not return within [`NodeConfig::lost_connection_grace`].
+    /// The client of `holder` has disconnected without ending its lease. The lease ends early if the client
+    /// does not return within [`NodeConfig::lost_connection_grace`].
     pub fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
         self.node
             .replica
@@ -164,8 +164,8 @@ impl NodeHandle {
         self.lease_deadline(id).map(|clock| clock.touch(now)).is_some()
     }
 
-    /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member, so
-    /// that this one does not know.
+    /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member,
+    /// so that this one does not know.
     pub fn lease_remaining(&self, id: LeaseId, now: Instant) -> Option<Duration> {
         let remaining = self.lease_deadline(id)?.remaining(now);
         (!remaining.is_zero() || self.node.raft.leader().is_own()).then_some(remaining)
@@ -185,11 +185,6 @@ impl NodeHandle {
         let (sender, outcome) = oneshot::channel();
         self.synchronize(Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender)))), 0);
         outcome.await.unwrap_or(Err(NodeError::Stopping)).map(drop)
-    }
-
-    /// Whether this node is the leader of the cluster, as far as it knows.
-    pub fn is_leader(&self) -> bool {
-        self.node.raft.leader().is_own()
     }
 
     /// Whether the cluster has more than one member.

@@ -167,7 +167,8 @@ impl MethodDefinition {
         self
     }
 
-    /// Marks the method as not repeatable: a call goes to one provider, once, whatever `retries` and `cluster` say.
+    /// Marks the method as not repeatable: a call goes to one provider, once, whatever `retries` and
+    /// `cluster` say.
     #[must_use]
     pub fn once(mut self) -> MethodDefinition {
         self.once = true;

@@ -1,4 +1,5 @@
-//! The HTTP API: health checks, monitoring, and the members of the cluster for operators; instances for clients.
+//! The HTTP API: health checks, monitoring, and the members of the cluster for operators; instances for
+//! clients.
 
 mod backup;
 mod cluster;

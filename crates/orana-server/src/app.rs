@@ -355,8 +355,8 @@ fn warn_of_missing_port(key: &str, address: SocketAddr, error: &io::Error) {
 type BoundHttpPort = (TcpListener, BoundAddress);
 type BoundGrpcPort = (orana_rpc::dubbo::ReservedPort, BoundAddress);
 
-/// Listens for Nacos clients over HTTP and reserves the port for those over gRPC. Clients derive one from the other,
-/// so the front-end has both or none.
+/// Listens for Nacos clients over HTTP and reserves the port for those over gRPC. Clients derive one from the
+/// other, so the front-end has both or none.
 async fn bind_nacos(
     config: &ServerConfig,
     tls: Option<Arc<TlsPolicy>>,

@@ -34,13 +34,13 @@ pub struct ServerConfig {
     pub dubbo: Option<SocketAddr>,
     /// Address of the HTTP API; `None` if it is off.
     pub http: Option<SocketAddr>,
-    /// Address for Nacos clients over HTTP; those over gRPC use the port 1,000 higher. `None` if the front-end is
-    /// off.
+    /// Address for Nacos clients over HTTP; those over gRPC use the port 1,000 higher. `None` if the
+    /// front-end is off.
     pub nacos: Option<SocketAddr>,
     /// Address for Eureka clients; `None` if the front-end is off.
     pub eureka: Option<SocketAddr>,
-    /// The settings above whose address is a default that another process may use. The server then starts without
-    /// this front-end.
+    /// The settings above whose address is a default that another process may use. The server then starts
+    /// without this front-end.
     pub optional_ports: Vec<&'static str>,
     /// Host names under which browsers may reach an HTTP address on loopback, in lowercase.
     pub host_names: Vec<String>,

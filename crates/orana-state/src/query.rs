@@ -101,8 +101,8 @@ impl<'s> NodeRef<'s> {
         }
     }
 
-    /// The data. `None` (null) and empty data are different. For a [`NodeRef::registration`], this is the record
-    /// of its protocol.
+    /// The data. `None` (null) and empty data are different. For a [`NodeRef::registration`], this is the
+    /// record of its protocol.
     pub fn data(&self) -> Option<&'s [u8]> {
         self.state.tree.node(self.slot).data()
     }

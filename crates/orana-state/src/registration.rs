@@ -1,12 +1,12 @@
 //! Instances that are registered through other protocols than ZooKeeper's.
 //!
 //! Each registration is a node in the system part of the tree, owned by the lease of its client. It contains
-//! the record of its protocol, which this crate does not interpret. ZooKeeper clients see a registration as an
-//! ephemeral node of its directory, unless a ZooKeeper client has created a node of this name itself: one
+//! the record of its protocol, which this crate does not interpret. ZooKeeper clients see a registration as
+//! an ephemeral node of its directory, unless a ZooKeeper client has created a node of this name itself: one
 //! instance can be registered through several protocols, and each one has its own lease.
 //!
 //! ```text
-//!  system part: registrations / NAMESPACE / "services/shop" / "ep" "a1"      record, lease of the Eureka client
+//!  system part: registrations / NAMESPACE / "services/shop" / "ep" "a1"      record, Eureka lease
 //!  tree:        /services/shop/a1                                            lease of the ZooKeeper client
 //! ```
 //!
@@ -45,8 +45,8 @@ pub enum ClientProtocol {
     Nacos,
     /// Eureka.
     Eureka,
-    /// None: the registration is a copy from another registry. Any other registration of the instance replaces
-    /// it.
+    /// None: the registration is a copy from another registry. Any other registration of the instance
+    /// replaces it.
     Import,
 }
 
@@ -100,8 +100,8 @@ impl KindSet {
         self.0 |= 1 << kind as u8;
     }
 
-    /// The kinds of a service that clients of a protocol see. `own` are the kinds that were registered through
-    /// this protocol, `others` the remaining ones. If there are no own ones, `preferred` wins.
+    /// The kinds of a service that clients of a protocol see. `own` are the kinds that were registered
+    /// through this protocol, `others` the remaining ones. If there are no own ones, `preferred` wins.
     pub fn visible(own: KindSet, others: KindSet, preferred: InstanceKind) -> KindSet {
         let mut visible = match (own.0, others.contains(preferred)) {
             (0, false) => others,
@@ -162,8 +162,8 @@ pub enum RegistrationOwner {
         /// As in [`CommandAction::Grant`](crate::CommandAction::Grant).
         secret: [u8; 16],
     },
-    /// As long as a lease of its own, whose client promises to renew it more often than necessary. If it stops,
-    /// the registration is silent until the lease ends.
+    /// As long as a lease of its own, whose client promises to renew it more often than necessary. If it
+    /// stops, the registration is silent until the lease ends.
     BeatLease {
         /// As in [`LeaseSilence::after_ms`](crate::LeaseSilence::after_ms).
         silence_ms: u32,
@@ -540,8 +540,8 @@ impl State {
         self.add_to_owner(slot);
     }
 
-    /// The registrations that ZooKeeper clients see in a directory. `directory` is its node in the system part,
-    /// `tree` the one in the tree.
+    /// The registrations that ZooKeeper clients see in a directory. `directory` is its node in the system
+    /// part, `tree` the one in the tree.
     pub(crate) fn visible_registrations(
         &self,
         directory: NodeSlot,

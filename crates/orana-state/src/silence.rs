@@ -1,5 +1,5 @@
-//! Leases whose clients renew them much more often than necessary. If such a client stops, the leader reports the
-//! lease as silent, so that all members show its instances as unhealthy before the lease ends.
+//! Leases whose clients renew them much more often than necessary. If such a client stops, the leader reports
+//! the lease as silent, so that all members show its instances as unhealthy before the lease ends.
 
 use std::sync::Arc;
 
@@ -25,7 +25,8 @@ impl State {
         self.silences.get(&lease).copied()
     }
 
-    /// The client has registered something and promises to renew the lease in this time. `None` if it does not.
+    /// The client has registered something and promises to renew the lease in this time. `None` if it does
+    /// not.
     pub(crate) fn expect_renewals(&mut self, lease: LeaseId, after_ms: Option<u32>, changes: &mut Vec<TreeChange>) {
         if self.is_suspect(lease) || self.silence(lease).is_some_and(|silence| silence.is_silent) {
             // The lease exists, so this cannot fail.

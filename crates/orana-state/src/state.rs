@@ -264,8 +264,8 @@ impl State {
         self.leases.iter().map(|(id, lease)| (*id, lease))
     }
 
-    /// The full paths of the nodes that a lease owns, in the order of creation. Registrations of other protocols
-    /// are not included.
+    /// The full paths of the nodes that a lease owns, in the order of creation. Registrations of other
+    /// protocols are not included.
     pub fn owned_paths(&self, id: LeaseId) -> impl Iterator<Item = Arc<str>> + '_ {
         let lease = self.leases.get(&id);
         let first = lease.map_or(NodeSlot::NONE, |lease| lease.owned_nodes.first);

@@ -22,8 +22,8 @@ impl State {
         write: &WriteOp,
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RefusalReason> {
-        // A client that returns with a new session replaces its registration. After "node exists", Curator would
-        // only set the data, and the node would disappear with the suspect.
+        // A client that returns with a new session replaces its registration. After "node exists", Curator
+        // would only set the data, and the node would disappear with the suspect.
         if let WriteOp::Create {
             path,
             sequential: false,

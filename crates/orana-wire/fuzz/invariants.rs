@@ -280,7 +280,8 @@ fn body_of(frame: &[u8]) -> &[u8] {
     }
 }
 
-/// A request of the HTTP API that can be decoded is encoded to the same request. Other documents do not panic.
+/// A request of the HTTP API that can be decoded is encoded to the same request. Other documents do not
+/// panic.
 pub(crate) fn instance_api(bytes: &[u8]) {
     use orana_wire::instance_api::{InstanceList, InstanceRequest};
     if let Ok(request) = InstanceRequest::decode(bytes) {
@@ -319,4 +320,39 @@ pub(crate) fn discovery(bytes: &[u8]) {
         assert_eq!((again.app, again.revision), (document.app, document.revision));
     }
     assert!(ApplicationNames::parse(&text).iter().all(|name| !name.is_empty()));
+}
+
+/// The messages of a Triple body do not depend on its division into frames. Wrappers and headers survive
+/// another encoding.
+pub(crate) fn triple(bytes: &[u8]) {
+    use orana_wire::triple::{self, MessageDecoder, RequestWrapper};
+    use prost::Message;
+    let messages = |frame_bytes: usize| {
+        let (mut decoder, mut messages) = (MessageDecoder::new(1024), Vec::new());
+        for frame in bytes.chunks(frame_bytes) {
+            decoder.push(frame.to_vec().into());
+            while let Some(message) = decoder.next().ok()? {
+                messages.push(message);
+            }
+        }
+        decoder.finish().ok().map(|()| messages)
+    };
+    assert_eq!(messages(3), messages(usize::MAX));
+    for message in messages(3).unwrap_or_default() {
+        if let Ok(wrapper) = RequestWrapper::decode(message.body) {
+            for name in &wrapper.arg_types {
+                triple::class_name(&triple::java_name(name));
+            }
+            assert_eq!(RequestWrapper::decode(&wrapper.encode_to_vec()[..]), Ok(wrapper));
+        }
+    }
+    let text = triple::decode_status_message(bytes);
+    assert!(triple::encode_status_message(&text).is_ascii());
+    if let Some(timeout) = triple::parse_timeout(&text) {
+        assert!(triple::parse_timeout(&triple::format_timeout(timeout)).is_some());
+    }
+    let attachments = triple::read_attachments([(triple::CONVERTED_NAMES, bytes), ("a", bytes), ("b-bin", bytes)]);
+    triple::write_attachments(&attachments, |name, value| {
+        assert!(!name.contains(['\r', '\n']) && !value.contains(['\r', '\n']));
+    });
 }

@@ -1,5 +1,5 @@
-//! The JSON documents of the server's HTTP API for instances, which `docs/http.md` describes. The limits of the
-//! values are in `orana-server`.
+//! The JSON documents of the server's HTTP API for instances, which `docs/http.md` describes. The limits of
+//! the values are in `orana-server`.
 
 use std::collections::BTreeMap;
 
@@ -134,7 +134,8 @@ pub struct RegisteredInstance {
     pub id: String,
     /// The path for renewals: a `PUT` without a body. `None` if the instance is persistent.
     pub lease: Option<String>,
-    /// Time without a renewal after which the instance is removed. Known unless the lease has several instances.
+    /// Time without a renewal after which the instance is removed. Known unless the lease has several
+    /// instances.
     pub ttl: Option<String>,
 }
 
@@ -222,8 +223,8 @@ pub struct ListedInstance {
     pub metadata: BTreeMap<String, String>,
     /// `http`, `eureka`, `nacos` or `zookeeper`.
     pub registered_through: String,
-    /// Time until the instance is removed, unless it is renewed. `None` if it does not expire, or if the server does
-    /// not know the time.
+    /// Time until the instance is removed, unless it is renewed. `None` if it does not expire, or if the
+    /// server does not know the time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in_ms: Option<u64>,
 }

@@ -43,6 +43,7 @@ fn seeds_and_regressions_keep_the_invariants() {
         ("eureka", invariants::eureka),
         ("eureka_registration", invariants::eureka_registration),
         ("discovery", invariants::discovery),
+        ("triple", invariants::triple),
         ("instance_api", invariants::instance_api),
         ("multicast", invariants::multicast),
         ("nacos_payload", nacos_invariants::payload),

@@ -1,4 +1,5 @@
-//! One application with several services. The line `more` on its standard input adds another one while it runs.
+//! One application with several services. The line `more` on its standard input adds another one while it
+//! runs.
 //!
 //! ```text
 //! cargo run -p orana --example services -- --registry zookeeper://127.0.0.1:2181 --protocol tri --port 50051

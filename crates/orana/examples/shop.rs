@@ -23,7 +23,7 @@ async fn main() -> orana::Result<()> {
     let app = Application::new("shop").registry("zookeeper://127.0.0.1:2181");
     let provider = app
         .provider()
-        .listen("127.0.0.1:20882")
+        .listen("tri://127.0.0.1:20882")
         .export(GreeterService::new(Hello))
         .start()
         .await?;

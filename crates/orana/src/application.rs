@@ -238,8 +238,8 @@ impl Application {
             .map_err(|error| registry_error(service, error))
     }
 
-    /// Registers an instance of a plain service in all registries without `register=false`, until the result is
-    /// dropped. [`Application::instances`] has an example.
+    /// Registers an instance of a plain service in all registries without `register=false`, until the result
+    /// is dropped. [`Application::instances`] has an example.
     ///
     /// # Errors
     /// There is no such registry, or one of them is unreachable or refuses the instance.

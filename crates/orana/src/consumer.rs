@@ -121,7 +121,8 @@ impl Consumer {
         self
     }
 
-    /// Calls only `tri://` providers, with TLS. The certificate of a provider must contain its registered host.
+    /// Calls only `tri://` providers, with TLS. The certificate of a provider must contain its registered
+    /// host.
     #[must_use]
     pub fn tls(mut self, client: TlsClient) -> Consumer {
         self.connector = Arc::new(TripleConnector::default().with_tls(client));
@@ -199,7 +200,8 @@ impl<C> ReferenceBuilder<C> {
         self.parameter("retries", retries)
     }
 
-    /// Names the applications that provide the service, separated by commas. By default the registry knows them.
+    /// Names the applications that provide the service, separated by commas. By default the registry knows
+    /// them.
     pub fn provided_by(self, applications: &str) -> ReferenceBuilder<C> {
         self.parameter("provided-by", applications)
     }

@@ -1,6 +1,7 @@
-//! Servers and clients that tonic has generated from a `.proto` file, with the discovery, rules and load balancers
-//! of Dubbo. They exchange encoded messages with this crate in memory; `tri://` carries them over the network.
-//! Metadata with text values are attachments. `examples/grpc` in the repository is a complete project.
+//! Servers and clients that tonic has generated from a `.proto` file, with the discovery, rules and load
+//! balancers of Dubbo. They exchange encoded messages with this crate in memory; `tri://` carries them over
+//! the network. Metadata with text values are attachments. `examples/grpc` in the repository is a complete
+//! project.
 
 use std::convert::Infallible;
 use std::task::{self, Poll};
@@ -96,7 +97,10 @@ where
                 true => RpcReply::stream(ValueEncoding::Protobuf, MessageStream::new(messages.map_err(to_error))),
                 false => RpcReply::protobuf(first_message(&mut messages).await.map_err(to_error)?),
             };
-            Ok(reply.with_attachments(text_entries(&metadata).collect()))
+            if let Some(context) = Context::current() {
+                text_entries(&metadata).for_each(|(name, text)| context.set_response_attachment(name, text));
+            }
+            Ok(reply)
         })
     }
 }

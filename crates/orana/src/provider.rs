@@ -83,8 +83,8 @@ impl ProviderBuilder {
     /// addresses of the machine. The default is `dubbo.protocol.host` and `.port`, and otherwise
     /// `127.0.0.1:20880`, which only programs on this machine can reach.
     ///
-    /// `tri://HOST:PORT` registers the services with Triple instead of `dubbo://`. The port itself accepts both
-    /// protocols, and JSON over HTTP.
+    /// `tri://HOST:PORT` registers the services with Triple instead of `dubbo://`. The port itself accepts
+    /// both protocols, and JSON over HTTP.
     pub fn listen(mut self, address: impl Into<String>) -> ProviderBuilder {
         self.listen = Some(address.into());
         self
@@ -103,7 +103,8 @@ impl ProviderBuilder {
         self
     }
 
-    /// Accepts connections with TLS. Consumers read metadata without TLS, so `metadata-type` becomes `remote`.
+    /// Accepts connections with TLS. Consumers read metadata without TLS, so `metadata-type` becomes
+    /// `remote`.
     pub fn tls(mut self, policy: TlsPolicy) -> ProviderBuilder {
         self.tls = Some(Arc::new(policy));
         self.parameter("ssl-enabled", true).parameter("metadata-type", "remote")
@@ -252,8 +253,8 @@ impl Provider {
     /// Exports and registers one more service on the running port.
     ///
     /// # Errors
-    /// The service is exported already, its settings are invalid, or no registry accepts it. The other services
-    /// are not affected.
+    /// The service is exported already, its settings are invalid, or no registry accepts it. The other
+    /// services are not affected.
     pub async fn export(&mut self, service: impl Into<Export>) -> Result<()> {
         let exports = [service.into()];
         let enabled = self.services.prepare(&exports)?;

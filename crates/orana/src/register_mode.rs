@@ -123,9 +123,12 @@ mod tests {
                 .map(|(scheme, used)| ((*scheme).to_owned(), *used))
                 .collect()
         };
-        assert_eq!(provider("zookeeper://h:1"), expected(&[(interfaces, true)]));
         assert_eq!(
-            provider("zookeeper://h:1?register-mode=all"),
+            provider("zookeeper://h:1?register-mode=interface"),
+            expected(&[(interfaces, true)])
+        );
+        assert_eq!(
+            provider("zookeeper://h:1"),
             expected(&[(interfaces, true), (applications, true)])
         );
         for instance in ["register-mode=instance", "registry-type=service"] {

@@ -28,7 +28,8 @@ pub(crate) struct RegistryInvoker {
 }
 
 impl RegistryInvoker {
-    /// Describes the entries of the registries that cannot be used, such as instances with an unknown revision.
+    /// Describes the entries of the registries that cannot be used, such as instances with an unknown
+    /// revision.
     pub(crate) fn skipped_entries(&self) -> Vec<String> {
         let services = self
             .subscriptions

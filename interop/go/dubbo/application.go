@@ -3,12 +3,14 @@ package main
 import (
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"time"
 
 	"dubbo.apache.org/dubbo-go/v3"
 	"dubbo.apache.org/dubbo-go/v3/client"
 	"dubbo.apache.org/dubbo-go/v3/common"
+	"dubbo.apache.org/dubbo-go/v3/config_center"
 	"dubbo.apache.org/dubbo-go/v3/logger"
 	"dubbo.apache.org/dubbo-go/v3/protocol"
 	"dubbo.apache.org/dubbo-go/v3/registry"
@@ -16,19 +18,34 @@ import (
 )
 
 // newInstance starts the framework. An empty address or "N/A" means no registry.
-func newInstance(name, address string) *dubbo.Instance {
+func newInstance(name, address string, byInstance bool) *dubbo.Instance {
 	options := []dubbo.InstanceOption{
 		dubbo.WithName(name),
-		// The metadata service would listen on all addresses of the machine, with the port of the provider.
-		dubbo.WithRemoteMetadata(),
 		dubbo.WithLogger(logger.WithZap(), logger.WithLevel("info")),
 	}
-	if servers, isNacos := strings.CutPrefix(address, "nacos://"); isNacos {
-		// This registry is the configuration centre and the metadata report, too.
+	if !byInstance {
+		// The metadata service would listen on all addresses of the machine, with the port of the provider.
+		options = append(options, dubbo.WithRemoteMetadata())
+	}
+	if byInstance {
+		_ = os.Setenv("DUBBO_IP_TO_REGISTRY", "127.0.0.1")
+		options = append(options, dubbo.WithRegistry(
+			registry.WithZookeeper(),
+			registry.WithAddress(strings.TrimPrefix(address, "zookeeper://")),
+			registry.WithoutUseAsConfigCenter(),
+		))
+	} else if servers, isNacos := strings.CutPrefix(address, "nacos://"); isNacos {
+		servers = strings.Replace(servers, "?backup=", ",", 1)
+		// The registry is the metadata report, too.
 		options = append(options, dubbo.WithRegistry(
 			registry.WithNacos(),
-			registry.WithAddress(strings.Replace(servers, "?backup=", ",", 1)),
+			registry.WithAddress(servers),
 			registry.WithRegisterInterface(),
+		), dubbo.WithConfigCenter(
+			config_center.WithNacos(),
+			config_center.WithAddress(servers),
+			config_center.WithDataID(name),
+			config_center.WithGroup("dubbo"),
 		))
 	} else if address != "" && address != "N/A" {
 		options = append(options, dubbo.WithRegistry(
@@ -49,9 +66,14 @@ func newInstance(name, address string) *dubbo.Instance {
 // offer exports a service on 127.0.0.1. Its methods come from the type.
 func offer(instance *dubbo.Instance, interfaceName string, service any, flags arguments) {
 	port := flags.number("port", 20000)
+	host := "127.0.0.1"
+	if flags["mode"] == "instance" {
+		// With a host, v3.3.0 opens the port twice, and its metadata service does not start.
+		host = ""
+	}
 	served, err := instance.NewServer(server.WithServerProtocol(
 		protocol.WithDubbo(),
-		protocol.WithIp("127.0.0.1"),
+		protocol.WithIp(host),
 		protocol.WithPort(port),
 	))
 	if err != nil {

@@ -71,7 +71,7 @@ func main() {
 	if !named {
 		name = flags.text("name")
 	}
-	instance := newInstance(name, flags["registry"])
+	instance := newInstance(name, flags["registry"], flags["mode"] == "instance")
 	var handler commandHandler
 	switch role {
 	case "provider":

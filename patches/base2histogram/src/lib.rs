@@ -1,7 +1,7 @@
 //! Histograms that record nothing. openraft 0.10.0-alpha.37 creates histograms even if its feature
 //! `runtime-stats` is off. The original crate computes tables for them: 26 MB of memory, and 30 ms at each
-//! start. openraft 0.10.2 no longer does this, so this crate and its line in the workspace's manifest can then
-//! be deleted.
+//! start. openraft 0.10.2 no longer does this, so this crate and its line in the workspace's manifest can
+//! then be deleted.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! `orana import`: copies nodes, configurations and live registrations from another registry to a running server, so
-//! that applications can move one after the other. `docs/operations.md` describes the move.
+//! `orana import`: copies nodes, configurations and live registrations from another registry to a running
+//! server, so that applications can move one after the other. `docs/operations.md` describes the move.
 
 mod destination;
 mod eureka;
@@ -23,8 +23,8 @@ use crate::registry::{block_on, parse_registry};
 /// The arguments of `orana import`.
 #[derive(Args)]
 pub(crate) struct ImportCommand {
-    /// Registry to copy from, for example zookeeper://HOST:PORT. Its user and password, if it has any, belong in
-    /// the address
+    /// Registry to copy from, for example zookeeper://HOST:PORT. Its user and password, if it has any, belong
+    /// in the address
     #[arg(long, value_name = "URL")]
     from: String,
     /// Keep copying changes until interrupted, and tell which clients are still on the other registry

@@ -1,5 +1,5 @@
-//! `orana instance`: registers, renews, lists and watches instances through the HTTP API of a server. Services can
-//! be of any kind, not only Dubbo's.
+//! `orana instance`: registers, renews, lists and watches instances through the HTTP API of a server.
+//! Services can be of any kind, not only Dubbo's.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -113,7 +113,7 @@ async fn futures(corpus: &CorpusClient, cases: &mut CaseChecker) {
 }
 
 async fn attachments(corpus: &CorpusClient, cases: &mut CaseChecker) {
-    let sent = [("peer.a", "1"), ("peer.b", "中 😀"), ("peer.c", "")];
+    let sent = [("peer.a", "1"), ("peer.b", "a b"), ("peer.c", "")];
     let sent = sent.map(|(name, text)| (name.to_owned(), text.to_owned()));
     let mut back = BTreeMap::new();
     let call = async {
@@ -137,6 +137,11 @@ async fn attachments(corpus: &CorpusClient, cases: &mut CaseChecker) {
     expected.insert("back.count".into(), "3".into());
     cases
         .check_value("attachments.back", &expected, async { Ok(back) })
+        .await;
+    let unicode = corpus.with(|calls| calls.attachment("peer.u", "中 😀"));
+    let expected = BTreeMap::from([("peer.u".to_owned(), "中 😀".to_owned())]);
+    cases
+        .check_value("attachments.unicode", &expected, unicode.attachments("peer.".into()))
         .await;
     let nothing = BTreeMap::<String, String>::new();
     cases

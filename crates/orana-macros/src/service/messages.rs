@@ -51,8 +51,8 @@ pub(super) fn ok_type(ty: &mut Type) -> Option<&mut Type> {
     }
 }
 
-/// The `T` of `impl Stream<Item = Result<T>>`; `None` for a concrete type. A stream outlives its call and moves
-/// between threads, so its bounds become `Send + 'static`.
+/// The `T` of `impl Stream<Item = Result<T>>`; `None` for a concrete type. A stream outlives its call and
+/// moves between threads, so its bounds become `Send + 'static`.
 pub(super) fn stream_item(ty: &mut Type) -> syn::Result<Option<Type>> {
     let Type::ImplTrait(bounds) = &*ty else { return Ok(None) };
     if let Some(TypeParamBound::Trait(mut stream)) = bounds.bounds.first().cloned()

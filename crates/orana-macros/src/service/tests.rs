@@ -29,7 +29,7 @@ fn an_unknown_setting_is_an_error_that_lists_the_supported_ones() {
     );
     assert_eq!(
         error(unknown),
-        "unknown setting; supported: `name`, `returns`, `one_way`, `blocking`"
+        "unknown setting; supported: `name`, `returns`, `one_way`, `blocking`, `once`"
     );
     let no_flag = quote!(
         #[method(blocking = "yes")]

@@ -261,7 +261,10 @@ async fn an_unknown_scheme_is_reported_with_the_supported_ones() {
     let url = ServiceUrl::parse("apollo://h:1").unwrap();
     let error = ConfigCenter::builder(&url).build().err().unwrap();
     assert_eq!(error.kind(), RegistryErrorKind::Invalid);
-    assert!(error.to_string().contains("`memory`, `nacos`, `zookeeper`"), "{error}");
+    assert!(
+        error.to_string().contains("`memory`, `nacos`, `orana`, `zookeeper`"),
+        "{error}"
+    );
 }
 
 #[test]

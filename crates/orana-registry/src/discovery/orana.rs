@@ -1,4 +1,5 @@
-//! Instances and metadata in `orana server` over its HTTP API, at the places where ZooKeeper clients have them.
+//! Instances and metadata in `orana server` over its HTTP API, at the places where ZooKeeper clients have
+//! them.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Plain services, such as HTTP servers: live lists of their instances, and registrations. Both continue after
-//! the loss of a session.
+//! Plain services, such as HTTP servers: live lists of their instances, and registrations. Both continue
+//! after the loss of a session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,8 +34,8 @@ struct SharedStore(Arc<dyn InstanceStore>);
 /// The instances that can be called, ordered by address.
 type HealthyInstances = Arc<[Arc<ServiceInstance>]>;
 
-/// The live list of a service. It keeps its last content while the registry is unreachable. The watch ends with
-/// the last clone.
+/// The live list of a service. It keeps its last content while the registry is unreachable. The watch ends
+/// with the last clone.
 #[derive(Clone, Debug)]
 pub struct InstanceWatch(watch::Receiver<HealthyInstances>);
 
@@ -75,8 +75,8 @@ impl PlainServices {
         Ok(InstanceWatch(receiver))
     }
 
-    /// Registers an instance in each registry, with a session of its own: Nacos keeps one instance of a service
-    /// per connection.
+    /// Registers an instance in each registry, with a session of its own: Nacos keeps one instance of a
+    /// service per connection.
     ///
     /// # Errors
     /// One of the registries is unreachable, refuses the instance, or has no plain services.

@@ -1,8 +1,8 @@
 //! `/v1/events`: the changes of services as server-sent events. An event is made when the client can
 //! receive it, so a slow client misses only lists that are out of date.
 //!
-//! The id of an event is the revision of its service. Revisions are numbers of commands, and events are sent in
-//! their order, so the last id tells which changes a client has received of all its services.
+//! The id of an event is the revision of its service. Revisions are numbers of commands, and events are sent
+//! in their order, so the last id tells which changes a client has received of all its services.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -50,8 +50,8 @@ pub(super) struct EventQuery {
     lease: Option<String>,
 }
 
-/// `GET`: sends the list of each topic, and again after each change. If the client names the last event that it has
-/// received, it gets only the later ones.
+/// `GET`: sends the list of each topic, and again after each change. If the client names the last event that
+/// it has received, it gets only the later ones.
 pub(super) async fn follow_topics(
     server: InstanceServer,
     query: Result<Query<EventQuery>, QueryRejection>,
@@ -78,8 +78,8 @@ pub(super) async fn follow_topics(
     EventStream::start(server, topics, &query).await
 }
 
-/// `POST`: the body has the topics, each with the revision that the client has, or `null`. Without topics, the stream
-/// only shows whether the connection works.
+/// `POST`: the body has the topics, each with the revision that the client has, or `null`. Without topics,
+/// the stream only shows whether the connection works.
 pub(super) async fn follow_revisions(
     server: InstanceServer,
     query: Result<Query<EventQuery>, QueryRejection>,
@@ -252,8 +252,8 @@ impl EventStream {
         (headers, Body::from_stream(first.chain(events))).into_response()
     }
 
-    /// Waits for the next events, or for the next comment. Returns `None` when the client must connect to another
-    /// member.
+    /// Waits for the next events, or for the next comment. Returns `None` when the client must connect to
+    /// another member.
     async fn next(&mut self) -> Option<Vec<u8>> {
         loop {
             match self.due_events() {
@@ -278,8 +278,8 @@ impl EventStream {
     }
 
     fn due_events(&mut self) -> DueEvents {
-        // The lists below contain at least the changes up to this one. Later changes wait, because an earlier one of
-        // another service could be missing.
+        // The lists below contain at least the changes up to this one. Later changes wait, because an earlier
+        // one of another service could be missing.
         let complete = applied_commands(&self.server);
         let (mut due, mut has_later) = (Vec::new(), false);
         for topic in &mut self.topics {

@@ -17,8 +17,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::Sleep;
 
-/// Maximum number of connections, with their handshakes. Further ones are closed immediately. Each client that waits
-/// for changes has one.
+/// Maximum number of connections, with their handshakes. Further ones are closed immediately. Each client
+/// that waits for changes has one.
 const MAX_CONNECTIONS: usize = 20_000;
 
 /// Time after which a connection without traffic is closed. Longer than each request takes, and than the

@@ -1,5 +1,5 @@
-//! `/v1/members`: where clients reach the HTTP API of each member, so that they follow changes of the cluster. Each
-//! member records its own address in the system part of the state.
+//! `/v1/members`: where clients reach the HTTP API of each member, so that they follow changes of the
+//! cluster. Each member records its own address in the system part of the state.
 
 use std::time::Duration;
 

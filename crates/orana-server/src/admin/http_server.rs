@@ -1,4 +1,5 @@
-//! Serves the connections of one HTTP port, with HTTP/1.1 or HTTP/2. The guard sees each request before the routes.
+//! Serves the connections of one HTTP port, with HTTP/1.1 or HTTP/2. The guard sees each request before the
+//! routes.
 
 use std::pin::pin;
 use std::time::Duration;

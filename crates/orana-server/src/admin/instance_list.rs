@@ -158,7 +158,8 @@ fn service_name(path: &ServicePath) -> &str {
     }
 }
 
-/// Stands before and after the id of a lease whose remaining time belongs there. JSON texts contain no such byte.
+/// Stands before and after the id of a lease whose remaining time belongs there. JSON texts contain no such
+/// byte.
 const LEASE_MARK: u8 = 0;
 
 fn encode_template(service: &str, instances: &ServiceInstances) -> Bytes {

@@ -1,5 +1,6 @@
 //! `/v1/instances`: registers, renews and removes instances, for scripts and for languages without a client.
-//! `docs/http.md` describes the requests. Clients on other machines may send them, if the port is open to them.
+//! `docs/http.md` describes the requests. Clients on other machines may send them, if the port is open to
+//! them.
 
 use std::sync::Arc;
 use std::time::Instant;

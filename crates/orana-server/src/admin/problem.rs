@@ -1,5 +1,5 @@
-//! Errors of the HTTP API for instances, as `application/problem+json` (RFC 9457). Each names the wrong field of the
-//! request, if there is one.
+//! Errors of the HTTP API for instances, as `application/problem+json` (RFC 9457). Each names the wrong field
+//! of the request, if there is one.
 
 use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderValue, StatusCode, header};

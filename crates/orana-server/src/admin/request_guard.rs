@@ -68,8 +68,8 @@ impl RequestGuard {
 
     /// The check of every request.
     pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
-        // An address that other machines can reach may have any name. But browsers send the origin with each request
-        // that changes something, and then the name may be that of a page.
+        // An address that other machines can reach may have any name. But browsers send the origin with each
+        // request that changes something, and then the name may be that of a page.
         if self.address.is_loopback() || headers.contains_key(header::ORIGIN) {
             self.check_host(headers)?;
         }

@@ -1,5 +1,5 @@
-//! `/v1/leases`: leases of several instances, so that a client with many of them sends one renewal for all. The path
-//! of a lease contains its secret, so only its client can renew or end it.
+//! `/v1/leases`: leases of several instances, so that a client with many of them sends one renewal for all.
+//! The path of a lease contains its secret, so only its client can renew or end it.
 
 use std::sync::Arc;
 use std::time::Instant;

@@ -265,10 +265,12 @@ fn contradictory_values_are_rejected() {
     );
     assert!(refusal(&flag("max-outstanding-bytes", "4096")).contains("could never be accepted"));
     let mut sources = flag("zookeeper", "off");
-    sources.flags.push(("http".into(), "off".into()));
+    sources
+        .flags
+        .extend(["http", "nacos", "eureka"].map(|port| (port.into(), "off".into())));
     assert_eq!(
         refusal(&sources),
-        "`zookeeper`, `dubbo` and `http` are all `off`; enable at least one of them"
+        "`zookeeper`, `dubbo`, `http`, `nacos` and `eureka` are all `off`; enable at least one of them"
     );
 }
 
@@ -352,7 +354,14 @@ fn the_printed_configuration_can_be_loaded_again() {
     assert!(printed.contains("max-request-bytes = 1048575 "), "{printed}");
     assert!(printed.contains("disk-reserve = \"256MiB\" "), "{printed}");
     let again = ServerConfig::load(&file(&printed)).expect("the printed form is valid");
-    assert_eq!(again.config, loaded.config);
+    // A port in a file is a requested one.
+    assert_eq!(
+        again.config,
+        ServerConfig {
+            optional_ports: Vec::new(),
+            ..loaded.config
+        }
+    );
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! The services that clients read or watch, with their current instances. Each service is read once per change,
-//! however many clients ask for it.
+//! The services that clients read or watch, with their current instances. Each service is read once per
+//! change, however many clients ask for it.
 //!
 //! ```text
 //!  change of the state ─▶ observer: marks the service ─▶ catalog task: tells the subscribers ─▶ they read it
@@ -24,7 +24,8 @@ use super::{ServiceInstances, ServicePath};
 
 /// Time after which a service that nothing reads is forgotten.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Maximum number of services that are remembered without a subscriber. Further ones are read for each request.
+/// Maximum number of services that are remembered without a subscriber. Further ones are read for each
+/// request.
 const MAX_IDLE_SERVICES: usize = 100_000;
 
 /// The services in use.
@@ -49,7 +50,8 @@ struct WatchedService {
 /// Receives the changes.
 #[derive(Default)]
 struct CatalogObserver {
-    /// By the directories whose changes belong to it: the one in the tree, and the one with the registrations.
+    /// By the directories whose changes belong to it: the one in the tree, and the one with the
+    /// registrations.
     by_directory: Mutex<HashMap<Arc<str>, Weak<WatchedService>, RandomState>>,
     changed: Mutex<Vec<Arc<WatchedService>>>,
     notify: Notify,

@@ -41,8 +41,8 @@ impl ServicePath {
         }
     }
 
-    /// The last part of the directory: the name of the service, unless the directory lists the providers of an
-    /// interface.
+    /// The last part of the directory: the name of the service, unless the directory lists the providers of
+    /// an interface.
     pub(crate) fn service(&self) -> &str {
         self.directory.rsplit('/').next().unwrap_or_default()
     }

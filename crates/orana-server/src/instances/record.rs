@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use orana_state::InstanceKind;
 use serde::{Deserialize, Serialize};
 
-/// An instance as its client has registered it. The fields are encoded by position: add new ones only with a new
-/// [`FORMAT`].
+/// An instance as its client has registered it. The fields are encoded by position: add new ones only with a
+/// new [`FORMAT`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct InstanceRecord {
     /// Host name or address, without brackets.

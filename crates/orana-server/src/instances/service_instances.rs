@@ -144,11 +144,12 @@ impl ServiceInstances {
             || nodes.any(|node| read_tree_node(&path.directory, node.name(), node.data()).is_some())
     }
 
-    /// The instances that clients of a protocol see: all that were registered through it, and those of the same
-    /// kind that were registered elsewhere. An address that was registered through several protocols appears
-    /// once.
+    /// The instances that clients of a protocol see: all that were registered through it, and those of the
+    /// same kind that were registered elsewhere. An address that was registered through several protocols
+    /// appears once.
     pub(crate) fn visible_to(&self, protocol: ClientProtocol) -> impl Iterator<Item = &Instance> {
-        // The SDK registers Dubbo applications over HTTP, but they are foreign to the scripts that use this API.
+        // The SDK registers Dubbo applications over HTTP, but they are foreign to the scripts that use this
+        // API.
         let is_own = move |instance: &&Instance| {
             instance.protocol == Some(protocol)
                 && (protocol, instance.kind) != (ClientProtocol::Http, InstanceKind::DubboApplication)
@@ -178,8 +179,8 @@ impl ServiceInstances {
             .filter(move |instance| instance.kind == InstanceKind::DubboApplication && seen.insert(identity(instance)))
     }
 
-    /// Returns the encoding with this key, and calls `encode` if it is the first request for it. The key names
-    /// the protocol and its filters.
+    /// Returns the encoding with this key, and calls `encode` if it is the first request for it. The key
+    /// names the protocol and its filters.
     pub(crate) fn encoded(&self, key: &str, encode: impl FnOnce(&ServiceInstances) -> Bytes) -> Bytes {
         if let Some(bytes) = self.encoded.lock().get(key) {
             return bytes.clone();
@@ -193,8 +194,8 @@ impl ServiceInstances {
     }
 }
 
-/// Equal if an instance was registered twice. A Dubbo application has one address for all versions and groups of
-/// an interface.
+/// Equal if an instance was registered twice. A Dubbo application has one address for all versions and groups
+/// of an interface.
 fn identity(instance: &Instance) -> (&str, u16) {
     match instance.kind {
         InstanceKind::DubboProvider => (&instance.id, 0),

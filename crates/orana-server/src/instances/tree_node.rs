@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use super::record::InstanceRecord;
 
-/// [`InstanceRecord::details`] of a copy from another ZooKeeper. Its clients see the data of the original node.
+/// [`InstanceRecord::details`] of a copy from another ZooKeeper. Its clients see the data of the original
+/// node.
 pub(crate) fn copied_node_details(data: &str) -> String {
     json!({ "node": data }).to_string()
 }

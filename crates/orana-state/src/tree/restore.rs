@@ -122,8 +122,8 @@ impl NodeTree {
     }
 
     /// Every node must be reachable from one of the roots, and every list of children must have the length
-    /// stored in the parent. The names below the root of the clients must be valid. The traversal ends, because the links were checked: each node can be reached from
-    /// one side only.
+    /// stored in the parent. The names below the root of the clients must be valid. The traversal ends,
+    /// because the links were checked: each node can be reached from one side only.
     fn check_reachable(&self, system_root: NodeSlot) -> Result<(), Inconsistency> {
         let mut found = vec![0u32; self.chunks.len() * CHUNK_NODES];
         let mut reached = 1 + usize::from(system_root != NodeSlot::NONE);

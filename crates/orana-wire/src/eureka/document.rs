@@ -1,5 +1,5 @@
-//! Writes the documents of Eureka's REST interface, as JSON or as XML. Both have the same elements in the same
-//! order, so each document is described once.
+//! Writes the documents of Eureka's REST interface, as JSON or as XML. Both have the same elements in the
+//! same order, so each document is described once.
 //!
 //! Java's decoders are strict: they load the classes that `@class` names, and expect certain numbers as text.
 

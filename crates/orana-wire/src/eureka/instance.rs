@@ -75,8 +75,8 @@ pub struct InstancePort {
     pub enabled: bool,
 }
 
-/// The lease of an instance. The client chooses the first two fields, the server sets the others, in milliseconds
-/// since 1970.
+/// The lease of an instance. The client chooses the first two fields, the server sets the others, in
+/// milliseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseInfo {
     /// Seconds between two renewals.

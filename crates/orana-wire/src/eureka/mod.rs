@@ -1,9 +1,9 @@
 //! The documents of Eureka's REST interface, and a client-side copy of the registry.
 //!
-//! The formats are those of Netflix' `LegacyJacksonJson` and `XStreamXml` codecs and of Spring Cloud: a list with
-//! one element may be the element itself, a number may be a string, and `$`, `@enabled` and `@class` are
-//! keys. A value of an unexpected type counts as absent. An invalid instance is skipped and counted, so
-//! that it does not hide the others. HTTP is in `orana-registry` and `orana-server`.
+//! The formats are those of Netflix' `LegacyJacksonJson` and `XStreamXml` codecs and of Spring Cloud: a list
+//! with one element may be the element itself, a number may be a string, and `$`, `@enabled` and `@class` are
+//! keys. A value of an unexpected type counts as absent. An invalid instance is skipped and counted, so that
+//! it does not hide the others. HTTP is in `orana-registry` and `orana-server`.
 
 mod applications;
 mod document;

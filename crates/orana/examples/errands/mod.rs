@@ -11,9 +11,13 @@ use orana::{Context, Error, Hessian, Result};
 #[hessian(class = "org.example.peer.Parcel")]
 pub(crate) struct Parcel {
     name: Option<String>,
+    #[hessian(default)]
     weight: i32,
+    #[hessian(default)]
     id: i64,
+    #[hessian(default)]
     price: f64,
+    #[hessian(default)]
     urgent: bool,
     color: Option<Color>,
     seal: Option<Vec<u8>>,

@@ -1,5 +1,5 @@
-//! The services of one provider. Each one passes three steps: its settings are resolved, it is exported on the
-//! port, and it is registered. The port opens between the last two.
+//! The services of one provider. Each one passes three steps: its settings are resolved, it is exported on
+//! the port, and it is registered. The port opens between the last two.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -119,8 +119,8 @@ impl DestinationTree {
         Ok(outcomes.collect())
     }
 
-    /// Removes the nodes at and below `roots` that were imported and not changed since. Returns the number of changed
-    /// ones, which stay, and those above them.
+    /// Removes the nodes at and below `roots` that were imported and not changed since. Returns the number of
+    /// changed ones, which stay, and those above them.
     pub(super) async fn remove_imported(
         &mut self,
         roots: Vec<String>,

@@ -1,8 +1,10 @@
-//! What was imported from a registry: the transactions that have written nodes, so that a later run and `--undo` can
-//! tell imported nodes that were not changed since from all others. A node of ZooKeeper names the transaction that has
-//! created it and the one that has changed it last, so one number stands for hundreds of nodes.
+//! What was imported from a registry: the transactions that have written nodes, so that a later run and
+//! `--undo` can tell imported nodes that were not changed since from all others. A node of ZooKeeper names
+//! the transaction that has created it and the one that has changed it last, so one number stands for
+//! hundreds of nodes.
 //!
-//! The journal is stored in the destination, where it is as safe as the nodes and can be used from any machine.
+//! The journal is stored in the destination, where it is as safe as the nodes and can be used from any
+//! machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

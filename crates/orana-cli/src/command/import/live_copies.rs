@@ -1,5 +1,5 @@
-//! Copies of live registrations in the destination. They belong to a lease of the import, and the server replaces each
-//! one as soon as its application registers there.
+//! Copies of live registrations in the destination. They belong to a lease of the import, and the server
+//! replaces each one as soon as its application registers there.
 
 use std::time::{Duration, Instant};
 

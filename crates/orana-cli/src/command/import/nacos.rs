@@ -1,5 +1,5 @@
-//! Reads namespaces, configurations and instances of a Nacos server through its HTTP API, and writes them through the
-//! same API of this server. Live instances are copied by `live_copies.rs`.
+//! Reads namespaces, configurations and instances of a Nacos server through its HTTP API, and writes them
+//! through the same API of this server. Live instances are copied by `live_copies.rs`.
 
 mod api;
 mod document;

@@ -1,4 +1,5 @@
-//! The clients that are still registered in the other registry, by service. They must move before it can be stopped.
+//! The clients that are still registered in the other registry, by service. They must move before it can be
+//! stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 

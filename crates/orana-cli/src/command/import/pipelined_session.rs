@@ -74,7 +74,8 @@ impl ServerEndpoints {
         })
     }
 
-    /// The destination. It gets the credentials of the source, because nodes are copied with their access lists.
+    /// The destination. It gets the credentials of the source, because nodes are copied with their access
+    /// lists.
     pub(super) fn destination(
         address: &str,
         tls: &TlsArgs,

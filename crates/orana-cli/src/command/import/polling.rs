@@ -1,5 +1,5 @@
-//! Imports from registries that are asked for everything again and again, because they report changes of single
-//! services only: Nacos and Eureka.
+//! Imports from registries that are asked for everything again and again, because they report changes of
+//! single services only: Nacos and Eureka.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -26,7 +26,8 @@ pub(super) trait PolledRegistry {
     /// Copies everything that has changed, and returns the live instances.
     async fn copy(&mut self, import: &mut PolledImport<'_>) -> Result<LiveInstances, CommandError>;
 
-    /// Removes everything that the journal lists and that was not changed since. Returns the number of changed ones.
+    /// Removes everything that the journal lists and that was not changed since. Returns the number of
+    /// changed ones.
     async fn undo(&mut self, import: &mut PolledImport<'_>) -> Result<usize, CommandError>;
 }
 

@@ -1,4 +1,5 @@
-//! Counts what an import does, and prints what an operator must know: problems at once, the rest as a summary.
+//! Counts what an import does, and prints what an operator must know: problems at once, the rest as a
+//! summary.
 
 use std::time::{Duration, Instant};
 

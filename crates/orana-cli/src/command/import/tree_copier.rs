@@ -1,7 +1,7 @@
 //! Copies nodes from one tree to another. Reads both, and writes only the differences.
 //!
 //! ```text
-//!  pending paths ─▶ list (children, access lists) ─▶ parts of 8 MB ─▶ compare ─▶ write ─▶ children are pending
+//!  pending paths ─▶ list (children, access lists) ─▶ parts of 8 MB ─▶ compare ─▶ write ─▶ pending children
 //! ```
 //!
 //! The pending nodes are a stack, so memory depends on the depth and the width of the tree, not on its size.

@@ -1,4 +1,5 @@
-//! Imports from ZooKeeper: all nodes, and the live registrations. With `--follow`, watches report the changes.
+//! Imports from ZooKeeper: all nodes, and the live registrations. With `--follow`, watches report the
+//! changes.
 
 use std::collections::HashSet;
 use std::convert::Infallible;
@@ -212,8 +213,8 @@ impl ZooKeeperImport<'_> {
     }
 }
 
-/// Whether both sessions see one tree. The transaction that has created a node of another server can have the same
-/// number, but not the same time.
+/// Whether both sessions see one tree. The transaction that has created a node of another server can have the
+/// same number, but not the same time.
 async fn is_same_tree(source: &mut PipelinedSession, destination: &mut PipelinedSession) -> Result<bool, CommandError> {
     let root = [ClientRequest::GetChildren2(read("/", false))];
     let mut children = Vec::new();

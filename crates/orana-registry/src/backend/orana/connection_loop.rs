@@ -1,5 +1,5 @@
-//! Sessions and their connections. A session continues at the next member when its connection is lost, until a
-//! member says that its lease has expired.
+//! Sessions and their connections. A session continues at the next member when its connection is lost, until
+//! a member says that its lease has expired.
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -5,9 +5,9 @@
 //!                       subscriptions (topics, revisions) ◀─ event_stream (one response for all topics)
 //! ```
 //!
-//! A session is a lease. It owns all dynamic URLs and survives the loss of a connection. One streamed response
-//! reports the changes of all watched lists. It names the revision of each list, so after a reconnect, to any member,
-//! the server sends only what has changed since.
+//! A session is a lease. It owns all dynamic URLs and survives the loss of a connection. One streamed
+//! response reports the changes of all watched lists. It names the revision of each list, so after a
+//! reconnect, to any member, the server sends only what has changed since.
 
 mod connection;
 mod connection_loop;

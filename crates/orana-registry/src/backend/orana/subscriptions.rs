@@ -209,7 +209,8 @@ impl SessionSubscriptions {
         self.lists.notify();
     }
 
-    /// Removes subscribers that have dropped their receiver. The next event stream will not have their topics.
+    /// Removes subscribers that have dropped their receiver. The next event stream will not have their
+    /// topics.
     pub(super) fn remove_closed(&mut self) {
         let delta = self.lists.remove_closed();
         self.apply_delta(delta);

@@ -22,7 +22,8 @@ struct RedisCleaner {
     connection: RedisConnection,
 }
 
-/// Removes the entries of a `redis://` registry that have expired by the clock of the server, and returns them.
+/// Removes the entries of a `redis://` registry that have expired by the clock of the server, and returns
+/// them.
 ///
 /// # Errors
 /// The address is invalid, or the server is unreachable or refuses a command.

@@ -42,7 +42,8 @@ pub(super) async fn register(
     Ok(())
 }
 
-/// Creates all four directories of an interface, if `directory` is one of them. Tools for Dubbo Java expect them.
+/// Creates all four directories of an interface, if `directory` is one of them. Tools for Dubbo Java expect
+/// them.
 async fn create_categories(client: &Client, settings: &ZooKeeperSettings, directory: &str) {
     let Some((interface, name)) = directory.rsplit_once('/') else {
         return;

@@ -1,10 +1,10 @@
-//! All instances as Eureka clients see them, with the changes of the last minutes. It is read from the state, so
-//! each member of a cluster has the same one.
+//! All instances as Eureka clients see them, with the changes of the last minutes. It is read from the state,
+//! so each member of a cluster has the same one.
 //!
-//! Clients fetch the changes, apply them to their copy, and compare its hash with that of the registry. So a list
-//! of changes may contain more than the client has missed, but never less. After a start, the deletions of the last
-//! minutes are unknown. Clients that have missed one notice it by the hash, because all instances that were added or
-//! changed since are listed.
+//! Clients fetch the changes, apply them to their copy, and compare its hash with that of the registry. So a
+//! list of changes may contain more than the client has missed, but never less. After a start, the deletions
+//! of the last minutes are unknown. Clients that have missed one notice it by the hash, because all instances
+//! that were added or changed since are listed.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
@@ -193,8 +193,8 @@ impl ApplicationList {
             let instances = self.applications.get(name).into_iter().flat_map(|list| &list.instances);
             let changed = instances.filter(|instance| instance.changed_at >= since);
             let changed = changed.map(|instance| (&instance.info, instance.action));
-            // Java clients add an application that they do not know with all its entries, deleted ones included, at
-            // the first entry that was not deleted. They remove only those that follow.
+            // Java clients add an application that they do not know with all its entries, deleted ones
+            // included, at the first entry that was not deleted. They remove only those that follow.
             let removed = self.removed.get(name).into_iter().flatten();
             let removed = removed.map(|removed| (&*removed.info, ActionType::Deleted));
             let mut entries = changed.chain(removed).peekable();

@@ -59,7 +59,8 @@ impl From<EurekaDecodeError> for EurekaError {
 impl IntoResponse for EurekaError {
     fn into_response(self) -> Response {
         match self {
-            // Clients of Spring Cloud 2021 decode the body as an instance, and never register again if that fails.
+            // Clients of Spring Cloud 2021 decode the body as an instance, and never register again if that
+            // fails.
             EurekaError::NotFound => self.status().into_response(),
             error => (error.status(), crate::admin::shorten(&error) + "\n").into_response(),
         }

@@ -34,8 +34,8 @@ pub(super) fn to_record(instance: &InstanceInfo) -> (InstanceKind, InstanceRecor
     (kind, record)
 }
 
-/// Clients of other protocols may not know the host names of Eureka's clients, which are often those of containers.
-/// A host name that is an address was chosen on purpose.
+/// Clients of other protocols may not know the host names of Eureka's clients, which are often those of
+/// containers. A host name that is an address was chosen on purpose.
 fn callable_host(instance: &InstanceInfo) -> &str {
     let is_address = |host: &str| host.parse::<IpAddr>().is_ok();
     match !is_address(&instance.host_name) && is_address(&instance.ip_addr) {
@@ -44,8 +44,8 @@ fn callable_host(instance: &InstanceInfo) -> &str {
     }
 }
 
-/// Whether the port speaks Dubbo's protocols, so that other clients cannot call it. Dubbo lists its ports in the
-/// metadata. A Spring application with Dubbo has its web port here.
+/// Whether the port speaks Dubbo's protocols, so that other clients cannot call it. Dubbo lists its ports in
+/// the metadata. A Spring application with Dubbo has its web port here.
 fn is_dubbo_port(instance: &InstanceInfo, port: u16) -> bool {
     #[derive(Deserialize)]
     struct DubboEndpoint {

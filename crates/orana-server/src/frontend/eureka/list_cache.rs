@@ -1,8 +1,8 @@
 //! The encoded lists, which thousands of clients poll. A list is encoded once per change.
 //!
 //! With many instances this takes longer than the changes leave time, for example while all applications of a
-//! company start. Then clients get the same answer for a while, at most a second, so that encoding uses a tenth of
-//! the time of one processor core.
+//! company start. Then clients get the same answer for a while, at most a second, so that encoding uses a
+//! tenth of the time of one processor core.
 
 use std::collections::HashMap;
 use std::io::Write;

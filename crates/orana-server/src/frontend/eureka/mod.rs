@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  request.rs ─▶ mod.rs ─┬─▶ registrar.rs ─▶ instance_record.rs ─▶ command `Register` ─▶ state
-//!                        └─▶ list_cache.rs ─▶ application_list.rs ◀─ service_index.rs ◀─ changes of the state
+//!                        └─▶ list_cache.rs ─▶ application_list.rs ◀─ service_index.rs ◀─ state changes
 //! ```
 //!
 //! `docs/protocols/eureka.md` lists what is supported.

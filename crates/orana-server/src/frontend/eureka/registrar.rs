@@ -1,8 +1,8 @@
 //! What Eureka clients change: their registrations, and the statuses that operators set.
 //!
-//! An instance is one record of the state, owned by a lease of its own. A status that an operator sets is kept beside
-//! it, by the id alone, as in Eureka. Of two registrations, the one with the later clock of the client wins, so that
-//! requests that reach several members or servers in another order have the same result.
+//! An instance is one record of the state, owned by a lease of its own. A status that an operator sets is
+//! kept beside it, by the id alone, as in Eureka. Of two registrations, the one with the later clock of the
+//! client wins, so that requests that reach several members or servers in another order have the same result.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -300,8 +300,8 @@ impl EurekaRegistrar {
         }
     }
 
-    /// Statuses outlive a crash of their instance. Those of instances that have not come back are removed here,
-    /// because their number grows only here.
+    /// Statuses outlive a crash of their instance. Those of instances that have not come back are removed
+    /// here, because their number grows only here.
     async fn forget_old_overrides(&self) -> Result<(), EurekaError> {
         let before = unix_millis() - OVERRIDE_RETENTION;
         let old: Vec<String> = self.member.read(|state| {
@@ -345,8 +345,8 @@ fn read_status(data: &[u8]) -> Option<InstanceStatus> {
     InstanceStatus::from_name(std::str::from_utf8(data).ok()?)
 }
 
-/// The time without a renewal after which an instance is removed, in milliseconds. Eureka waits twice as long as the
-/// client asks for.
+/// The time without a renewal after which an instance is removed, in milliseconds. Eureka waits twice as long
+/// as the client asks for.
 fn lease_period(seconds: u64) -> u32 {
     u32::try_from(seconds.saturating_mul(2000)).unwrap_or(u32::MAX)
 }

@@ -1,7 +1,7 @@
 //! Receives what other Eureka servers pass on, so that a real one can have this server as its peer.
 //!
-//! The other server decides by the status code of each operation what it does next: after 404, it sends the whole
-//! instance. This server passes nothing on, because its members share one state.
+//! The other server decides by the status code of each operation what it does next: after 404, it sends the
+//! whole instance. This server passes nothing on, because its members share one state.
 
 use futures_util::{StreamExt, stream};
 use orana_wire::eureka::{ReplicatedOperation, ReplicationAction, ReplicationResult};

@@ -1,8 +1,9 @@
-//! Finds the services in the tree that belong to an application of Eureka, and remembers which ones have changed.
+//! Finds the services in the tree that belong to an application of Eureka, and remembers which ones have
+//! changed.
 //!
-//! Names of applications are in upper case and compared without case: `SHOP` is `/services/shop`. A service whose
-//! name is not in lower case, such as `/services/OrderService`, belongs to an application as well. There are few of
-//! them, so this module remembers them by application.
+//! Names of applications are in upper case and compared without case: `SHOP` is `/services/shop`. A service
+//! whose name is not in lower case, such as `/services/OrderService`, belongs to an application as well.
+//! There are few of them, so this module remembers them by application.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -111,7 +112,8 @@ impl ServiceIndex {
             let registrations = change_directory(PUBLIC_NAMESPACE, SERVICES_ROOT);
             self.watches.add(SERVICES_ROOT, WatchKind::Recursive);
             self.watches.add(&registrations, WatchKind::Recursive);
-            // Reports only that this member has received a snapshot, because this directory itself never changes.
+            // Reports only that this member has received a snapshot, because this directory itself never
+            // changes.
             self.watches.add(&registrations, WatchKind::Persistent);
         });
         self.observer.generation.load(Ordering::Acquire)
@@ -137,8 +139,8 @@ impl ServiceIndex {
         self.member.read(service_names)
     }
 
-    /// The services that belong to an application, whether they exist or not. The first one has the name in lower
-    /// case.
+    /// The services that belong to an application, whether they exist or not. The first one has the name in
+    /// lower case.
     pub(super) fn services(&self, app: &str) -> Vec<ServicePath> {
         self.generation();
         let mut observed = self.observer.observed.lock();

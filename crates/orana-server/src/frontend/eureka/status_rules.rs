@@ -5,8 +5,8 @@ use orana_wire::eureka::InstanceStatus;
 /// The status of an instance that was registered or renewed with `reported`. `overridden` is the one that an
 /// operator has set, `existing` the one that clients see until now.
 ///
-/// An application can always declare itself unavailable. It can return from `OUT_OF_SERVICE` only through another
-/// status, or if the operator gives up the override.
+/// An application can always declare itself unavailable. It can return from `OUT_OF_SERVICE` only through
+/// another status, or if the operator gives up the override.
 pub(super) fn effective_status(
     reported: InstanceStatus,
     overridden: Option<InstanceStatus>,

@@ -157,6 +157,11 @@ impl ClientConnection {
         self.notify_task(&mut queue, wakeups);
     }
 
+    /// The number of watches.
+    pub(super) fn watch_count(&self) -> usize {
+        self.watcher.lock().as_ref().map_or(0, WatchHandle::len)
+    }
+
     /// The watched paths, sorted.
     pub(super) fn watched(&self) -> Vec<Arc<str>> {
         self.watcher.lock().as_ref().map(WatchHandle::paths).unwrap_or_default()

@@ -1,7 +1,7 @@
 //! The four-letter words: plain-text commands on the client port, in the format that monitoring tools
 //! parse (ZooKeeper's `FourLetterCommands`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -182,11 +182,7 @@ impl FourLetterReport<'_> {
     fn monitor(&self) -> String {
         let (min, average, max) = self.frontend.stats.latency.millis();
         let stats = &self.frontend.stats;
-        let (census, watches, status) = (
-            self.frontend.member.state_stats(),
-            self.frontend.member.watch_stats(),
-            self.frontend.member.status(),
-        );
+        let (census, status) = (self.frontend.member.state_stats(), self.frontend.member.status());
         let sizes = *stats.response_sizes.lock();
         let (open, limit) = descriptors();
         let (connections, outstanding) = (self.open_connections().len(), self.outstanding());
@@ -211,7 +207,7 @@ impl FourLetterReport<'_> {
         row("num_alive_connections", &connections);
         row("outstanding_requests", &outstanding);
         row("znode_count", &node_count(&census));
-        row("watch_count", &watches.watches);
+        row("watch_count", &self.watch_count());
         row("ephemerals_count", &census.ephemerals);
         row("approximate_data_size", &census.bytes);
         row("global_sessions", &census.leases);
@@ -301,11 +297,20 @@ impl FourLetterReport<'_> {
         })
     }
 
+    /// The other front-ends have watches, too, but they are no clients of this port.
+    fn watch_count(&self) -> usize {
+        self.open_connections().iter().map(|one| one.watch_count()).sum()
+    }
+
     fn watch_summary(&self) -> String {
-        let census = self.frontend.member.watch_stats();
+        let mut watching = self.open_connections();
+        watching.retain(|one| one.watch_count() > 0);
+        let paths: HashSet<_> = watching.iter().flat_map(|one| one.watched()).collect();
         format!(
             "{} connections watching {} paths\nTotal watches:{}\n",
-            census.observers, census.paths, census.watches
+            watching.len(),
+            paths.len(),
+            self.watch_count()
         )
     }
 

@@ -94,7 +94,7 @@ fn configuration_centres_and_metadata_reports_are_recognised() {
         urls(&configuration.metadata_reports().unwrap()),
         ["zookeeper://m:1?sync-report=true"]
     );
-    assert!(configuration.warnings().is_empty());
+    assert!(format!("{:?}", configuration.warnings()).contains("sync-report"));
 }
 
 #[test]

@@ -257,8 +257,8 @@ impl NacosDocument {
         }
     }
 
-    /// Compares the document with the one in the destination, and writes it if necessary. `imported` is the content
-    /// that was imported earlier.
+    /// Compares the document with the one in the destination, and writes it if necessary. `imported` is the
+    /// content that was imported earlier.
     pub(super) async fn copy(
         &self,
         source: &NacosApi<'_>,
@@ -292,7 +292,8 @@ impl NacosDocument {
         }
     }
 
-    /// The description and the tags of a configuration, which lists leave out. r-nacos does not tell them at all.
+    /// The description and the tags of a configuration, which lists leave out. r-nacos does not tell them at
+    /// all.
     async fn read_description(&self, source: &NacosApi<'_>) -> Vec<(&'static str, String)> {
         let DocumentId::Configuration { .. } = self.id else {
             return Vec::new();

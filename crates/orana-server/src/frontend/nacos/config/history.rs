@@ -1,5 +1,5 @@
-//! Earlier texts of configurations. Nacos keeps them for 30 days; this server also limits their number and size,
-//! because they are a part of its memory.
+//! Earlier texts of configurations. Nacos keeps them for 30 days; this server also limits their number and
+//! size, because they are a part of its memory.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -1,7 +1,7 @@
 //! Tells clients that a configuration has changed, whichever protocol has changed it.
 //!
 //! ```text
-//!  change of the state ─▶ observer: marks the configuration ─▶ task: reads it ─▶ its listeners, if a text differs
+//!  state change ─▶ observer: marks the configuration ─▶ task: reads it ─▶ its listeners, if a text differs
 //! ```
 //!
 //! The observer runs while the state is locked, so it only marks. Changes that come together are reported

@@ -5,11 +5,11 @@
 //! |---|---|
 //! | group `mapping` | `/dubbo/mapping/KEY` |
 //! | metadata document: `app` is the key, `revision` the group | `/dubbo/metadata/KEY/GROUP` |
-//! | group `dubbo`, key `INTERFACE:VERSION:GROUP:SIDE:APPLICATION` | `/dubbo/metadata/INTERFACE/VERSION/GROUP/SIDE/APPLICATION` without empty and repeated parts |
+//! | group `dubbo`, key `INTERFACE:VERSION:GROUP:SIDE:APP` | the service definition in `/dubbo/metadata` |
 //! | any other | `/dubbo/config/GROUP/KEY` |
 //!
-//! Dubbo writes `$` as `___` in Nacos, and so does this mapping. What cannot be a node, and all other namespaces,
-//! are records of the system part.
+//! Dubbo writes `$` as `___` in Nacos, and so does this mapping. What cannot be a node, and all other
+//! namespaces, are records of the system part.
 
 use std::sync::Arc;
 
@@ -132,8 +132,8 @@ impl ConfigId {
         })
     }
 
-    /// The configuration in a node below [`CONFIG_ROOT`], [`MAPPING_ROOT`] or, for documents, [`METADATA_ROOT`].
-    /// `None` if Nacos clients cannot name it.
+    /// The configuration in a node below [`CONFIG_ROOT`], [`MAPPING_ROOT`] or, for documents,
+    /// [`METADATA_ROOT`]. `None` if Nacos clients cannot name it.
     pub(super) fn of_node(root: &str, parts: &[&str]) -> Option<ConfigId> {
         let (group, key) = match (root, parts) {
             (MAPPING_ROOT, [key]) => (MAPPING_GROUP, *key),

@@ -1,7 +1,7 @@
 //! The records of the configuration service in the system part, as JSON. Fields are only added.
 //!
 //! ```text
-//!  nacos-configs / NAMESPACE / GROUP / KEY                  ConfigRecord: attributes, and the text if no node has it
+//!  nacos-configs / NAMESPACE / GROUP / KEY                  ConfigRecord: attributes, text without a node
 //!  nacos-config-releases / NAMESPACE / GROUP / KEY / NAME   ReleaseRecord: `beta` or `tag:TAG`
 //!  nacos-config-history / NAMESPACE / GROUP / KEY / NUMBER  HistoryRecord
 //! ```

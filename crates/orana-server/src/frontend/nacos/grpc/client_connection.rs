@@ -106,7 +106,8 @@ impl ClientConnection {
         }
     }
 
-    /// Closes the connection. The client connects again, here or elsewhere, and registers its instances there.
+    /// Closes the connection. The client connects again, here or elsewhere, and registers its instances
+    /// there.
     pub(super) fn send_elsewhere(&self) {
         self.keeps_instances.store(true, Ordering::Release);
         self.pushes.close();

@@ -10,8 +10,8 @@ use super::push_queue::Push;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
 use crate::frontend::nacos::config::{ConfigAuthor, ConfigChange, ConfigError, ConfigId, ReleaseScope};
 
-/// Maximum number of configurations that one connection listens to. Java clients open another connection after
-/// 3,000.
+/// Maximum number of configurations that one connection listens to. Java clients open another connection
+/// after 3,000.
 const MAX_LISTENED: usize = 20_000;
 
 const QUERIED: &str = "ConfigQueryResponse";

@@ -1,5 +1,5 @@
-//! The lease that owns the ephemeral instances of one connection. It is granted with the first instance, so that
-//! clients that only subscribe need none.
+//! The lease that owns the ephemeral instances of one connection. It is granted with the first instance, so
+//! that clients that only subscribe need none.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,8 +8,8 @@ use orana_node::{Completion, LeaseDeadline, LeaseHolder, NodeError, NodeHandle, 
 use orana_state::{Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, State};
 use parking_lot::Mutex;
 
-/// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and register
-/// again within a few seconds.
+/// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and
+/// register again within a few seconds.
 const LEASE_PERIOD: Duration = Duration::from_secs(30);
 
 /// Why there is no lease.
@@ -91,7 +91,8 @@ impl ConnectionLease {
         }
     }
 
-    /// The connection has ended. Its instances are removed, unless the client is about to register them again.
+    /// The connection has ended. Its instances are removed, unless the client is about to register them
+    /// again.
     pub(super) fn close(&self, keeps_instances: bool) {
         let lease = {
             let mut state = self.state.lock();

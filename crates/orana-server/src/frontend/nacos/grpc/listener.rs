@@ -1,5 +1,5 @@
-//! The listening socket for gRPC clients. Reserved before the member starts, so that an address in use is known
-//! early; opened when clients can be served.
+//! The listening socket for gRPC clients. Reserved before the member starts, so that an address in use is
+//! known early; opened when clients can be served.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,8 +17,8 @@ use crate::config::ServerConfig;
 
 /// Space for the headers of a message beside its body.
 const HEADER_BYTES: usize = 64 << 10;
-/// Time after which a client that does not answer on the level of HTTP/2 is disconnected. Those that do are asked
-/// by the [`ConnectionTable`](super::connection_table::ConnectionTable).
+/// Time after which a client that does not answer on the level of HTTP/2 is disconnected. Those that do are
+/// asked by the [`ConnectionTable`](super::connection_table::ConnectionTable).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Clients connect to the port that is this much higher than the one in their settings.

@@ -1,14 +1,14 @@
-//! Serves Nacos clients over gRPC. There is one message type with a JSON body, and there are two methods: one for
-//! requests of the client, and a stream for requests of the server, which carries the client's acknowledgements.
-//! HTTP/2 is that of `orana-rpc`.
+//! Serves Nacos clients over gRPC. There is one message type with a JSON body, and there are two methods: one
+//! for requests of the client, and a stream for requests of the server, which carries the client's
+//! acknowledgements. HTTP/2 is that of `orana-rpc`.
 //!
 //! ```text
 //!  RequestService ─▶ request ─▶ config_request, naming_request ─▶ ConfigService, NamingService
 //!  StreamService  ─▶ ClientStream ◀─ PushQueue ◀─ ServiceTopics, ConfigListeners, ConnectionTable
 //! ```
 //!
-//! Both methods of a client use one TCP connection, so its address identifies the client. The first instance that
-//! a connection registers gets a lease, which owns all of its ephemeral instances:
+//! Both methods of a client use one TCP connection, so its address identifies the client. The first instance
+//! that a connection registers gets a lease, which owns all of its ephemeral instances:
 //!
 //! ```text
 //!  the connection lives ─▶ the lease is renewed     it ends     ─▶ the lease is revoked, as with Nacos

@@ -1,6 +1,6 @@
-//! The requests of the server that one client has not acknowledged yet. Each one is about a thing that can change
-//! again, such as a service, and only its newest state is sent. So a client that reads slowly needs no more memory
-//! than one entry per subscription.
+//! The requests of the server that one client has not acknowledged yet. Each one is about a thing that can
+//! change again, such as a service, and only its newest state is sent. So a client that reads slowly needs no
+//! more memory than one entry per subscription.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;

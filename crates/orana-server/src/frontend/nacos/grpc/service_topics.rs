@@ -1,5 +1,5 @@
-//! The services that gRPC clients have subscribed to. Each list is encoded once per change and filter, and all
-//! subscribers share the message.
+//! The services that gRPC clients have subscribed to. Each list is encoded once per change and filter, and
+//! all subscribers share the message.
 
 use std::collections::HashMap;
 use std::hash::{Hash, Hasher};
@@ -18,7 +18,8 @@ use crate::frontend::nacos::naming::{
     InstanceFilter, NameStyle, NamingError, NamingService, NamingSubscription, ServiceId,
 };
 
-/// Minimum time between two messages about a service. Further changes are merged. The first one is sent at once.
+/// Minimum time between two messages about a service. Further changes are merged. The first one is sent at
+/// once.
 const MERGE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A service and the clusters that a client wants.

@@ -1,4 +1,5 @@
-//! The naming API of Nacos over HTTP, and the paths that its clients need besides: logins, namespaces, probes.
+//! The naming API of Nacos over HTTP, and the paths that its clients need besides: logins, namespaces,
+//! probes.
 //!
 //! ```text
 //!  request ─▶ NamingRequest (query and form) ─▶ handler ─▶ Answer ─▶ plain (v1) or enveloped (v2, v3)

@@ -1,5 +1,5 @@
-//! The state of the server as clients, scripts and consoles ask for it; logins; and the health of instances that
-//! an operator decides.
+//! The state of the server as clients, scripts and consoles ask for it; logins; and the health of instances
+//! that an operator decides.
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -103,7 +103,8 @@ pub(super) async fn probe(_request: NamingRequest) -> &'static str {
     "OK"
 }
 
-/// Until there are users, every name and password is accepted: some clients do not start if their login fails.
+/// Until there are users, every name and password is accepted: some clients do not start if their login
+/// fails.
 pub(super) async fn login(request: NamingRequest) -> Response {
     let body = json!({
         "accessToken": TOKEN,

@@ -1,5 +1,6 @@
-//! Pushes lists over UDP to clients of Nacos 1.x. A client that lists a service and names a UDP port gets each new
-//! list for a few seconds, until it asks again. A packet may be lost: the next question repairs that.
+//! Pushes lists over UDP to clients of Nacos 1.x. A client that lists a service and names a UDP port gets
+//! each new list for a few seconds, until it asks again. A packet may be lost: the next question repairs
+//! that.
 
 use std::collections::HashMap;
 use std::io::Write;
@@ -79,8 +80,8 @@ impl UdpPushes {
         (Arc::new(UdpPushes { subscriptions: sender }), task)
     }
 
-    /// Subscribes a client, or prolongs its subscription. Returns false if it gets no pushes. The packets go to the
-    /// address of its connection: a client must not direct them elsewhere.
+    /// Subscribes a client, or prolongs its subscription. Returns false if it gets no pushes. The packets go
+    /// to the address of its connection: a client must not direct them elsewhere.
     pub(super) fn subscribe(
         &self,
         service: &ServiceId,

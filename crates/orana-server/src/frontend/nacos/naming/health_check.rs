@@ -1,5 +1,5 @@
-//! Checks persistent instances, whose clients send no beats. The leader connects to each of them, or sends a
-//! request over HTTP, and writes what has changed, so that all members agree.
+//! Checks persistent instances, whose clients send no beats. The reachable members share the instances. A
+//! member connects to each of its instances, or sends a request over HTTP, and writes changes to the log.
 //!
 //! ```text
 //!  refused ─▶ unhealthy at once      no answer, or an answer again ─▶ counts from the third time on
@@ -232,7 +232,7 @@ fn http_request(host: &str, port: u16, path: &str, headers: &str) -> String {
 }
 
 impl NamingService {
-    /// Checks persistent instances while this member is the leader. Runs until the server stops.
+    /// Checks this member's share of the persistent instances. Runs until the server stops.
     pub(crate) async fn check_instances(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
         let mut stopped = pin!(async move {
             // Fails if the server has stopped already.
@@ -247,7 +247,7 @@ impl NamingService {
         loop {
             tokio::select! {
                 now = tick.tick() => {
-                    if !self.member.is_leader() {
+                    if !self.member.has_majority() {
                         (instances, searched) = (PersistentInstances::default(), None);
                         schedules.clear();
                         continue;
@@ -256,7 +256,7 @@ impl NamingService {
                         searched = Some(now);
                         self.member.read(|state| instances.update(state));
                         let previous = std::mem::take(&mut schedules);
-                        schedules = instances.iter().map(|instance| {
+                        schedules = self.own_share(&instances).await.into_iter().map(|instance| {
                             let known = previous.get(&instance.key).cloned();
                             (instance.key.clone(), known.unwrap_or_else(|| CheckSchedule::new(now)))
                         }).collect();
@@ -286,6 +286,23 @@ impl NamingService {
                 () = &mut stopped => return,
             }
         }
+    }
+
+    /// The instances that this member checks. All members compute the same distribution.
+    async fn own_share<'i>(&self, instances: &'i PersistentInstances) -> Vec<&'i Arc<CheckedInstance>> {
+        let mut share: Vec<_> = instances.iter().collect();
+        if !share.is_empty() {
+            let mut report = self.member.cluster_report().await;
+            report
+                .members
+                .retain(|one| one.member == report.member || one.is_reachable == Some(true));
+            let position = report.members.iter().filter(|one| one.member < report.member).count();
+            share.retain(|instance| {
+                let host: usize = instance.record.host.bytes().map(usize::from).sum();
+                (host + usize::from(instance.record.port)) % report.members.len().max(1) == position
+            });
+        }
+        share
     }
 
     async fn check(self: Arc<Self>, instance: Arc<CheckedInstance>) -> (Arc<CheckedInstance>, Option<CheckResult>) {

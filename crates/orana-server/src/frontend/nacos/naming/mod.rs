@@ -1,5 +1,5 @@
-//! The naming service of Nacos clients: registers, lists and watches instances. Clients reach it over HTTP and
-//! over gRPC. It does not know either of them.
+//! The naming service of Nacos clients: registers, lists and watches instances. Clients reach it over HTTP
+//! and over gRPC. It does not know either of them.
 //!
 //! ```text
 //!  HTTP ─▶ register, deregister, beat ─┐                     ┌─▶ registration, settings ─▶ member
@@ -87,8 +87,8 @@ impl NamingService {
         })
     }
 
-    /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client sends
-    /// beats. For instances without a connection: those of HTTP clients, and persistent ones.
+    /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client
+    /// sends beats. For instances without a connection: those of HTTP clients, and persistent ones.
     pub(crate) async fn register(&self, service: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
         let lifetime = match instance.ephemeral {
             true => InstanceLifetime::Beats,
@@ -132,8 +132,8 @@ impl NamingService {
     /// caller grants one lease per connection, renews it while the connection lives, and revokes it when the
     /// connection closes.
     ///
-    /// A single registration of a gRPC client is a list with one instance, because Nacos keeps one registration
-    /// per connection and service.
+    /// A single registration of a gRPC client is a list with one instance, because Nacos keeps one
+    /// registration per connection and service.
     pub(crate) async fn publish(
         &self,
         service: &ServiceId,
@@ -215,8 +215,8 @@ impl NamingService {
         })
     }
 
-    /// One page of the names of the services in a group, without the group. `page` counts from 1; page 0 is the
-    /// first one, too. A page after the last one is empty.
+    /// One page of the names of the services in a group, without the group. `page` counts from 1; page 0 is
+    /// the first one, too. A page after the last one is empty.
     pub(crate) async fn services(&self, namespace: &str, group: &str, page: u64, size: u64) -> ServicePage {
         let services = self.all_services(namespace, Some(group_or_default(group))).await;
         ServicePage::select(services.iter().map(|service| service.name.to_string()), page, size)

@@ -1,9 +1,9 @@
-//! The identity of a service of Nacos clients, and its place among the services of all clients. The mapping is
-//! reversible; `docs/protocols/mapping.md` describes it.
+//! The identity of a service of Nacos clients, and its place among the services of all clients. The mapping
+//! is reversible; `docs/protocols/mapping.md` describes it.
 //!
 //! ```text
-//!  shop                      /services/shop                  shop of the group G              /G/shop
-//!  providers:a.B:1.0:g       /dubbo/a.B/providers            providers:a.B:1.0:g of G         /G/a.B/providers
+//!  shop                      /services/shop              shop of the group G              /G/shop
+//!  providers:a.B:1.0:g       /dubbo/a.B/providers        providers:a.B:1.0:g of G         /G/a.B/providers
 //! ```
 //!
 //! Names without such a place are kept in a namespace of their own, which only Nacos clients see.
@@ -25,7 +25,8 @@ use crate::instances::{SERVICES_ROOT, ServicePath};
 pub(super) const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 /// Between the group and the name.
 const SEPARATOR: &str = "@@";
-/// Appended to a namespace: its services that only Nacos clients see. No namespace of a client contains an `@`.
+/// Appended to a namespace: its services that only Nacos clients see. No namespace of a client contains an
+/// `@`.
 const HIDDEN: &str = "@nacos";
 /// Top-level directories that belong to the default group, or to ZooKeeper.
 const RESERVED_GROUPS: [&str; 3] = ["dubbo", "services", "zookeeper"];
@@ -52,7 +53,8 @@ pub(super) struct ProviderFilter {
 }
 
 impl ServiceId {
-    /// An empty namespace is `public`, an empty group [`DEFAULT_GROUP`]. `GROUP@@NAME` in `name` names the group.
+    /// An empty namespace is `public`, an empty group [`DEFAULT_GROUP`]. `GROUP@@NAME` in `name` names the
+    /// group.
     pub(crate) fn new(namespace: &str, group: &str, name: &str) -> Result<ServiceId, NamingError> {
         let namespace = check_namespace(namespace)?;
         let name = name.trim();
@@ -110,8 +112,8 @@ impl ServiceId {
         })
     }
 
-    /// The service that has its instances in this directory, if there is one. For the providers of an interface,
-    /// `provider` selects the version and group.
+    /// The service that has its instances in this directory, if there is one. For the providers of an
+    /// interface, `provider` selects the version and group.
     pub(super) fn of_directory(place: &ServicePath, provider: Option<(&str, &str)>) -> Option<ServiceId> {
         let (parent, last) = place.directory.strip_prefix('/')?.rsplit_once('/')?;
         let (namespace, group, name) = match (place.namespace.strip_suffix(HIDDEN), provider) {

@@ -1,4 +1,5 @@
-//! The instances of a service as Nacos clients see them: filters, protection, and the JSON of answers and pushes.
+//! The instances of a service as Nacos clients see them: filters, protection, and the JSON of answers and
+//! pushes.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -164,8 +165,8 @@ pub(super) fn encode(
     serde_json::to_vec(&message).unwrap_or_default().into()
 }
 
-/// Whether the share of healthy instances is not above the threshold. Zero is not "off": if none is healthy, all
-/// are returned.
+/// Whether the share of healthy instances is not above the threshold. Zero is not "off": if none is healthy,
+/// all are returned.
 fn is_below(healthy: usize, total: usize, threshold: f64) -> bool {
     // Far fewer than 2^52 instances.
     #[allow(clippy::cast_precision_loss)]

@@ -1,5 +1,5 @@
-//! Lists the names of services. The providers of an interface are a service for each version and group, so their
-//! URLs are read; this is repeated only for interfaces that have changed.
+//! Lists the names of services. The providers of an interface are a service for each version and group, so
+//! their URLs are read; this is repeated only for interfaces that have changed.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;

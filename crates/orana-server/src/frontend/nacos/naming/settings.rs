@@ -1,5 +1,5 @@
-//! Settings of a service that belong to no instance: its protect threshold and metadata, and what operators have
-//! changed at its instances. They are a record of the system part of the state.
+//! Settings of a service that belong to no instance: its protect threshold and metadata, and what operators
+//! have changed at its instances. They are a record of the system part of the state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -98,7 +98,7 @@ final class OutcomeCases {
     }
 
     private void attachments() {
-        Map<String, String> sent = Map.of("peer.a", "1", "peer.b", "\u4e2d \ud83d\ude00", "peer.c", "");
+        Map<String, String> sent = Map.of("peer.a", "1", "peer.b", "a b", "peer.c", "");
         Map<String, String> back = new TreeMap<>();
         cases.answers("attachments.there", sent, () -> {
             sent.forEach((key, value) -> RpcContext.getContext().setAttachment(key, value));
@@ -117,6 +117,11 @@ final class OutcomeCases {
         sent.forEach((key, value) -> expected.put("back." + key, value));
         expected.put("back.count", "3");
         cases.answers("attachments.back", expected, () -> back);
+        String unicode = "\u4e2d \ud83d\ude00";
+        cases.answers("attachments.unicode", Map.of("peer.u", unicode), () -> {
+            RpcContext.getContext().setAttachment("peer.u", unicode);
+            return corpus.attachments("peer.");
+        });
         cases.answers("attachments.not-kept", Collections.emptyMap(), () -> corpus.attachments("peer."));
     }
 

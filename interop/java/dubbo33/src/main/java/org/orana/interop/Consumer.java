@@ -36,8 +36,8 @@ final class Consumer implements DubboApplication.CommandHandler {
         reference.setRetries(0);
         reference.setTimeout(arguments.number("timeout", 5_000));
         reference.setLoadbalance("roundrobin");
-        // Only dubbo:// is used; providers of other protocols are ignored.
-        reference.setProtocol("dubbo");
+        // Providers of other protocols are ignored.
+        reference.setProtocol(arguments.text("protocol", "dubbo"));
         bootstrap.reference(reference).start();
         Consumer consumer = new Consumer(reference.get());
         consumer.waitForAnswer();
