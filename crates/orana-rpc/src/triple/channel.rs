@@ -14,10 +14,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::either::Either;
 
+use super::batched_socket::BatchedSocket;
 use crate::dubbo::ClientOptions;
 
 /// A socket without or with TLS.
-type ClientSocket = Either<TcpStream, Box<TlsClientStream>>;
+type ClientSocket = BatchedSocket<Either<TcpStream, Box<TlsClientStream>>>;
 
 /// Initial and maximum delay between connection attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -137,11 +138,11 @@ async fn connect_loop(
         };
         attempts += 1;
         match connected {
-            Ok((sender, connection)) => {
+            Ok((sender, connection, socket)) => {
                 tracing::debug!(address = &*address, "connected");
                 let connected_at = Instant::now();
                 let interval = options.heartbeat_interval;
-                let current = connections.spawn(drive(connection, interval)).id();
+                let current = connections.spawn(drive(connection, socket, interval)).id();
                 state.send_modify(|state| {
                     state.sender = Some(sender);
                     state.attempts = attempts;
@@ -187,7 +188,7 @@ async fn connect(
     address: &str,
     options: &ClientOptions,
     tls: Option<&TlsClient>,
-) -> Result<(SendRequest<Bytes>, Connection<ClientSocket>), RpcError> {
+) -> Result<(SendRequest<Bytes>, Connection<ClientSocket>, ClientSocket), RpcError> {
     let open = async {
         let socket = TcpStream::connect(address).await?;
         socket.set_nodelay(true)?;
@@ -198,12 +199,14 @@ async fn connect(
             Some(tls) => Either::Right(Box::new(Box::pin(tls.connect(host, socket)).await?)),
             None => Either::Left(socket),
         };
+        let socket = BatchedSocket::new(socket);
         let handshake = h2::client::Builder::new()
             .initial_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
             .enable_push(false)
-            .handshake(socket);
-        handshake.await.map_err(std::io::Error::other)
+            .handshake(socket.clone());
+        let (sender, connection) = socket.drive(handshake).await.map_err(std::io::Error::other)?;
+        std::io::Result::Ok((sender, connection, socket))
     };
     match timeout(options.connect_timeout, open).await {
         Ok(opened) => opened.map_err(|error| network_error(format!("cannot connect: {error}")).with_source(error)),
@@ -215,10 +218,10 @@ async fn connect(
 }
 
 /// Drives a connection until it ends, and returns the reason.
-async fn drive(mut connection: Connection<ClientSocket>, heartbeat: Duration) -> RpcError {
+async fn drive(mut connection: Connection<ClientSocket>, socket: ClientSocket, heartbeat: Duration) -> RpcError {
     let pings = connection.ping_pong();
     tokio::select! {
-        ended = connection => match ended {
+        ended = socket.drive(connection) => match ended {
             Ok(()) => network_error("the provider closed the connection"),
             Err(error) => network_error(format!("the connection broke: {error}")).with_source(error),
         },

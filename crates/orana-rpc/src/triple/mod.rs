@@ -28,6 +28,7 @@
 //! - A call whose first request message was taken is not repeated at another provider.
 
 mod arguments;
+mod batched_socket;
 mod builtin;
 mod channel;
 mod client;

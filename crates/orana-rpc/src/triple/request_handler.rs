@@ -44,7 +44,7 @@ pub(super) async fn handle_request(
     let (parts, body) = request.into_parts();
     let content_type = parts.headers.get(http::header::CONTENT_TYPE);
     if !content_type.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
-        return handle_plain_request(arriving, peer, &parts, body, respond, budget).await;
+        return Box::pin(handle_plain_request(arriving, peer, &parts, body, respond, budget)).await;
     }
     let received = async {
         let head = RequestHead::read(&parts, &shared, Instant::now())?;
@@ -149,6 +149,8 @@ async fn serve_call(call: MethodCall, peer: SocketAddr, mut sender: ResponseSend
         let (result, attachments) = run(task).await;
         return sender.send_result(result, &attachments).await;
     }
+    // A stream can compute for a long time, so it leaves the task of the connection.
+    tokio::task::yield_now().await;
     let expired = async {
         match context.deadline() {
             Some(deadline) => sleep_until(deadline.into()).await,

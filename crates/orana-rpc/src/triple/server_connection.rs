@@ -7,12 +7,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use h2::{Ping, PingPong, Reason};
 use orana_tls::AcceptedStream;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::batched_socket::BatchedSocket;
 use super::incoming_messages::ReceiveBudget;
 use super::request_handler::handle_request;
 use crate::dubbo::next_connection_id;
@@ -91,14 +93,15 @@ impl Drop for ActiveRequest {
 
 /// Serves a connection until the caller or the server closes it. Running calls are completed.
 pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
+    let socket = BatchedSocket::new(socket);
     let handshake = h2::server::Builder::new()
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_concurrent_streams(MAX_STREAMS)
         .max_header_list_size(MAX_HEADER_BYTES)
         .max_send_buffer_size(MAX_SEND_BUFFER)
-        .handshake::<_, Bytes>(socket);
-    let mut connection = match timeout(RESPONSE_TIMEOUT, handshake).await {
+        .handshake::<_, Bytes>(socket.clone());
+    let mut connection = match timeout(RESPONSE_TIMEOUT, socket.drive(handshake)).await {
         Ok(Ok(connection)) => connection,
         Ok(Err(error)) => return tracing::debug!(%peer, %error, "HTTP/2 connection failed"),
         Err(_) => return tracing::debug!(%peer, "the caller did not complete the HTTP/2 handshake"),
@@ -111,13 +114,17 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
     let mut calls = JoinSet::new();
     loop {
         tokio::select! {
-            accepted = connection.accept() => match accepted {
+            accepted = socket.drive(connection.accept()) => match accepted {
                 Some(Ok((_, mut respond))) if calls.len() >= MAX_RUNNING_CALLS => {
                     respond.send_reset(Reason::REFUSED_STREAM);
                 }
                 Some(Ok((request, respond))) => {
                     let arriving = ArrivingRequest::new(&shared);
-                    calls.spawn(handle_request(arriving, peer, request, respond, budget.clone()));
+                    // A quick call needs no task. A task polls the call again, with its own waker.
+                    let mut call = Box::pin(handle_request(arriving, peer, request, respond, budget.clone()));
+                    if call.as_mut().now_or_never().is_none() {
+                        calls.spawn(call);
+                    }
                 }
                 Some(Err(error)) => {
                     tracing::debug!(%peer, %error, "HTTP/2 connection ended");
@@ -135,7 +142,7 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
             }
         }
     }
-    drop(connection);
+    drop((connection, socket));
     while calls.join_next().await.is_some() {}
     shared.remove_connection(id);
 }
