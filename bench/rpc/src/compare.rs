@@ -46,6 +46,15 @@ pub(crate) fn run(part: &str, settings: ComparisonSettings) -> Result<()> {
         "{:<12}{:<8}{:>12}{:>10}{:>10}{:>14}{:>10}{:>8}",
         part, "", "calls/s", "p50 µs", "p99 µs", "CPU s/million", "RSS MiB", "failed"
     );
+    // The compiler of Java needs much longer for the code of Triple than for that of `dubbo://`.
+    if let Some(java) = other.as_mut().filter(|_| part == "tri") {
+        java.run(CallLoad {
+            what: "text",
+            callers: 64,
+            warm_seconds: 35,
+            seconds: 1,
+        })?;
+    }
     let mut rows = Vec::new();
     for what in loads {
         for callers in CALLERS {

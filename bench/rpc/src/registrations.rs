@@ -1,13 +1,16 @@
 //! One application with 100 interfaces and 50 instances, registered by interface and by instance: the size in
 //! the registry, and the time until 200 consumers of five interfaces each know all instances after a restart.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use futures_util::future::{join_all, try_join_all};
 use orana_core::ServiceUrl;
 use orana_interop::{ServerProduct, ServerSetup, TestScenario};
+use orana_registry::discovery::MetadataService;
 use orana_registry::{Registration, Registry, Subscription};
+use orana_rpc::dubbo::{DubboServer, ServerOptions};
 
 const INTERFACES: usize = 100;
 const INSTANCES: usize = 50;
@@ -18,26 +21,34 @@ pub(crate) fn run() -> Result<()> {
         "{:<16}{:>10}{:>12}{:>24}",
         "register-mode", "records", "bytes", "restart known after"
     );
-    let (_, all_bytes) = measure("interface", "zookeeper")?;
-    let (records, bytes) = measure("instance", "service-discovery-registry")?;
+    let (_, all_bytes) = measure("interface", "zookeeper", "local")?;
+    let (records, bytes) = measure("instance", "service-discovery-registry", "local")?;
+    measure("instance, remote", "service-discovery-registry", "remote")?;
     let share = 100.0 * bytes as f64 / all_bytes as f64;
     let verdict = if records == INSTANCES as u64 && share < 3.0 {
         "reached"
     } else {
         "MISSED"
     };
-    println!("  {share:.1} % of the bytes, with mappings and document; goals: 50 records and less than 3 % {verdict}");
+    println!("  instance: {share:.1} % of the bytes, with mappings; goals: 50 records and less than 3 % {verdict}");
     Ok(())
 }
 
-fn measure(mode: &str, scheme: &str) -> Result<(u64, u64)> {
+fn measure(mode: &str, scheme: &str, storage: &str) -> Result<(u64, u64)> {
     let scenario = TestScenario::start("bench-registrations", 0)?;
     let server = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
     let address = ServiceUrl::parse(&format!(
-        "{scheme}://{}?registry=zookeeper&metadata-type=remote&timeout=60000",
+        "{scheme}://{}?registry=zookeeper&metadata-type={storage}&timeout=60000",
         server.address()
     ))?;
     tokio::runtime::Runtime::new()?.block_on(async {
+        let mut metadata_services = Vec::new();
+        for (instance, port) in (1..=INSTANCES).flat_map(|instance| [(instance, 20880), (instance, 20881)]) {
+            let address = format!("127.0.1.{instance}:{port}");
+            let url = ServiceUrl::parse(&format!("dubbo://{address}/org.apache.dubbo.metadata.MetadataService"))?;
+            let server = DubboServer::bind(address, ServerOptions::default()).await?;
+            metadata_services.push((server.serve(url, Arc::new(MetadataService::new("shop")))?, server));
+        }
         let before = start_instances(&address, 20880).await?;
         let status = server.status()?;
         let size = status["ephemerals"].as_u64().zip(status["bytes"]["tree"].as_u64());

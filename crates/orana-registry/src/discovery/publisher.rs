@@ -24,6 +24,9 @@ use crate::error::{RegistryError, RegistryErrorKind};
 /// How long a change waits for others.
 const MERGE_TIME: Duration = Duration::from_millis(10);
 
+/// How often the wait is repeated while changes keep arriving.
+const MAX_MERGE_ROUNDS: usize = 50;
+
 /// The number of mappings that are written at the same time.
 const MAX_CONCURRENT_MAPPINGS: usize = 16;
 
@@ -146,7 +149,14 @@ impl PublishLoop {
     async fn run(mut self) {
         loop {
             self.publisher.changed.notified().await;
-            sleep(MERGE_TIME).await;
+            // Each revision with only a part of the services costs all consumers one more document.
+            for _ in 0..MAX_MERGE_ROUNDS {
+                let before = self.publisher.desired.lock().requests;
+                sleep(MERGE_TIME).await;
+                if self.publisher.desired.lock().requests == before {
+                    break;
+                }
+            }
             let (applications, requests) = {
                 let desired = self.publisher.desired.lock();
                 (desired.applications.clone(), desired.requests)
