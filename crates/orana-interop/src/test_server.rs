@@ -113,8 +113,9 @@ impl ServerSetup {
             .setting(ServerProduct::Zookeeper, "tickTime", &millis.to_string())
     }
 
-    /// Adds a line to the configuration file if the server has this implementation.
+    /// Sets a line of the configuration file if the server has this implementation.
     pub fn setting(mut self, product: ServerProduct, key: &str, value: &str) -> ServerSetup {
+        self.settings.retain(|(of, known, _)| (*of, &**known) != (product, key));
         self.settings.push((product, key.to_owned(), value.to_owned()));
         self
     }

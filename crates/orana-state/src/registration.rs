@@ -255,7 +255,9 @@ pub fn change_directory(namespace: &str, directory: &str) -> String {
 /// The name of the node of a registration: protocol, kind, and name of the instance.
 fn node_name(protocol: ClientProtocol, kind: InstanceKind, name: &str) -> String {
     let symbols = [PROTOCOLS[protocol as usize].1, KINDS[kind as usize].1];
-    symbols.into_iter().chain(name.chars()).collect()
+    let mut node = String::with_capacity(symbols.len() + name.len());
+    node.extend(symbols);
+    node + name
 }
 
 fn parse_node_name(name: &str) -> Option<(ClientProtocol, InstanceKind, &str)> {
@@ -587,7 +589,8 @@ impl State {
             match change.path.strip_prefix(SYSTEM_PREFIX) {
                 Some(system) => {
                     let registration = system.strip_prefix("/registrations/public/").and_then(path::split);
-                    let registration = registration.map(|(directory, node)| (format!("/{directory}"), node.to_owned()));
+                    let registration =
+                        registration.map(|(directory, node)| (["/", directory].concat(), node.to_owned()));
                     let kind = change.kind;
                     changes.push(change);
                     if let Some((directory, node)) = registration {
@@ -620,8 +623,8 @@ impl State {
         let after = summary.visible();
         if self.tree_child(directory, name).is_none() {
             let other = |kinds| self.first_visible(slot, kinds, name, Some(node)).is_some();
-            let was_visible = other(before) || (kind != ChangeKind::Created && before.contains(instance));
-            let is_visible = other(after) || (kind != ChangeKind::Deleted && after.contains(instance));
+            let was_visible = (kind != ChangeKind::Created && before.contains(instance)) || other(before);
+            let is_visible = (kind != ChangeKind::Deleted && after.contains(instance)) || other(after);
             self.publish_visibility(directory, name, was_visible, is_visible, changes);
         }
         self.publish_kinds(directory, slot, before, after, name, changes);
@@ -714,7 +717,7 @@ impl State {
             (true, true) => ChangeKind::DataSet,
         };
         let parent = self.tree.find(directory).unwrap_or(NodeSlot::ROOT);
-        changes.push(self.change(kind, format!("{directory}/{name}").into(), AclTable::OPEN, parent));
+        changes.push(self.change(kind, [directory, name].join("/").into(), AclTable::OPEN, parent));
     }
 
     fn tree_child(&self, directory: &str, name: &str) -> Option<NodeSlot> {

@@ -10,6 +10,8 @@ import nacos
 # Seconds between two beats, and between two looks at a service.
 BEAT_INTERVAL = 1
 POLL_INTERVAL = 0.5
+# Without a name, the client registers in the cluster `None`.
+CLUSTER = "DEFAULT"
 
 
 class Peer:
@@ -24,7 +26,7 @@ class Peer:
             time.sleep(BEAT_INTERVAL)
             for (service, ip, port), metadata in list(self.instances.items()):
                 try:
-                    self.client.send_heartbeat(service, ip, port, metadata=metadata)
+                    self.client.send_heartbeat(service, ip, port, CLUSTER, metadata=metadata)
                 except Exception as error:
                     print("no beat:", error, file=sys.stderr)
 
@@ -48,14 +50,14 @@ class Peer:
         if word == "REGISTER":
             ip, port, *metadata = rest
             metadata = dict(entry.split("=", 1) for entry in metadata)
-            if not self.client.add_naming_instance(service, ip, int(port), metadata=metadata):
+            if not self.client.add_naming_instance(service, ip, int(port), CLUSTER, metadata=metadata):
                 return say("ERROR not registered")
             self.instances[service, ip, int(port)] = metadata
             say("REGISTERED")
         elif word == "DEREGISTER":
             ip, port = rest
             self.instances.pop((service, ip, int(port)), None)
-            self.client.remove_naming_instance(service, ip, int(port))
+            self.client.remove_naming_instance(service, ip, int(port), CLUSTER)
             say("DEREGISTERED")
         elif word == "SUBSCRIBE":
             threading.Thread(target=self.watch, args=[service], daemon=True).start()

@@ -56,7 +56,7 @@ impl InstanceRecord {
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         // Writing to memory cannot fail, and all fields have a known length.
-        postcard::to_extend(self, vec![FORMAT]).unwrap_or_default()
+        postcard::to_extend(&(FORMAT, self), Vec::with_capacity(96)).unwrap_or_default()
     }
 
     /// `None` if a newer version has written the record.

@@ -78,11 +78,8 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
         BeatResult::Renewed { interval_ms } => (BEAT_ACCEPTED, interval_ms),
         BeatResult::UnknownInstance => (BEAT_UNKNOWN, 5000),
     };
-    Ok(Answer::Json(json!({
-        "clientBeatInterval": interval_ms,
-        "code": code,
-        "lightBeatEnabled": true,
-    })))
+    let answer = format!(r#"{{"clientBeatInterval":{interval_ms},"code":{code},"lightBeatEnabled":true}}"#);
+    Ok(Answer::Encoded(answer.into()))
 }
 
 /// The object `ServiceInfo`.
@@ -334,6 +331,9 @@ fn instance(parameters: &RequestParameters) -> Result<Instance, NamingError> {
 
 /// Reads metadata: a JSON object, or `KEY=VALUE,KEY=VALUE`.
 pub(super) fn metadata(text: &str) -> Result<BTreeMap<String, String>, NamingError> {
+    if let Ok(texts) = serde_json::from_str(text) {
+        return Ok(texts);
+    }
     if let Ok(fields) = serde_json::from_str::<BTreeMap<String, Value>>(text) {
         let value = |value| match value {
             Value::String(text) => text,

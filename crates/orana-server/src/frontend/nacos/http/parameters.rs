@@ -1,10 +1,10 @@
 //! The parameters of a request. Clients put them into the query, into a form in the body, or into both.
 
-use std::borrow::Cow;
+use std::ops::Range;
 use std::str::FromStr;
 use std::time::Duration;
 
-use axum::body::to_bytes;
+use axum::body::{HttpBody, to_bytes};
 use axum::extract::Request;
 use axum::http::{HeaderMap, header};
 use orana_core::percent;
@@ -19,7 +19,9 @@ const MAX_PARAMETERS: usize = 200;
 /// The parameters and headers of a request.
 #[derive(Debug, Default)]
 pub(crate) struct RequestParameters {
-    values: Vec<(String, String)>,
+    /// The positions of each name and value in `decoded`.
+    values: Vec<[Range<usize>; 2]>,
+    decoded: String,
     pub(crate) headers: HeaderMap,
 }
 
@@ -28,14 +30,16 @@ impl RequestParameters {
     pub(crate) async fn read(request: Request, max_bytes: usize) -> Result<RequestParameters, NamingError> {
         let (parts, body) = request.into_parts();
         let mut parameters = RequestParameters {
-            values: Vec::new(),
+            values: Vec::with_capacity(16),
+            decoded: String::new(),
             headers: parts.headers,
         };
         parameters.add(parts.uri.query().unwrap_or_default())?;
         let content_type = parameters.header(header::CONTENT_TYPE.as_str());
-        if ["application/json", "multipart/"]
-            .iter()
-            .any(|other| content_type.starts_with(other))
+        if body.is_end_stream()
+            || ["application/json", "multipart/"]
+                .iter()
+                .any(|other| content_type.starts_with(other))
         {
             return Ok(parameters);
         }
@@ -49,10 +53,10 @@ impl RequestParameters {
     }
 
     fn add(&mut self, encoded: &str) -> Result<(), NamingError> {
+        self.decoded.reserve(encoded.len());
         for pair in encoded.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let decode = |text| percent::decode(text).map(Cow::into_owned);
-            let (Ok(name), Ok(value)) = (decode(name), decode(value)) else {
+            let (Ok(name), Ok(value)) = (percent::decode(name), percent::decode(value)) else {
                 return Err(NamingError::InvalidParameter(format!(
                     "Param '{name}' is not encoded correctly"
                 )));
@@ -60,17 +64,21 @@ impl RequestParameters {
             if self.values.len() == MAX_PARAMETERS {
                 return Err(NamingError::InvalidParameter("too many params".to_owned()));
             }
-            self.values.push((name, value));
+            self.values.push([name, value].map(|text| {
+                self.decoded.push_str(&text);
+                self.decoded.len() - text.len()..self.decoded.len()
+            }));
         }
         Ok(())
     }
 
     /// The first value with one of these names; `None` if there is none.
     pub(crate) fn find(&self, names: &[&str]) -> Option<&str> {
-        let mut values = names
+        let text = |range: &Range<usize>| self.decoded.get(range.clone());
+        let [_, value] = names
             .iter()
-            .flat_map(|name| self.values.iter().filter(move |(key, _)| key == name));
-        values.next().map(|(_, value)| value.as_str())
+            .find_map(|name| self.values.iter().find(|[key, _]| text(key) == Some(name)))?;
+        text(value)
     }
 
     /// The value without blanks around it; empty if it is missing.

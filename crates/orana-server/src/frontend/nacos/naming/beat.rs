@@ -72,7 +72,9 @@ impl NamingService {
         let now = Instant::now();
         let renewed = self.member.read(|state| {
             let registration = registration::find(state, service, &instance.ip, instance.port)?;
-            let metadata = InstanceRecord::decode(registration.record).map(|record| record.metadata);
+            // Few instances have their own schedule, and the other records need no decoding.
+            let record = Some(registration.record).filter(|record| record.windows(10).any(|key| key == b"preserved."));
+            let metadata = record.and_then(InstanceRecord::decode).map(|record| record.metadata);
             let schedule = BeatSchedule::of_metadata(&metadata.unwrap_or_default()).ok()?;
             Some((registration.lease, schedule.interval_ms))
         });

@@ -96,9 +96,8 @@ impl NamingService {
         };
         let registration = registration::registration(service, instance, lifetime)?;
         // The node of a Dubbo provider contains its metadata, which may have changed.
-        let previous = self
-            .find(service, instance)
-            .filter(|previous| *previous != registration.key);
+        let previous = service.provider().and_then(|_| self.find(service, instance));
+        let previous = previous.filter(|previous| *previous != registration.key);
         propose(&self.member, CommandAction::Register(registration)).await?;
         match previous {
             Some(previous) => self.remove(previous, true).await,

@@ -85,7 +85,7 @@ pub(super) fn registration(
             instance_id(&instance.ip, instance.port),
         ),
     };
-    if !path::is_valid(&format!("/{id}")) {
+    if !path::is_valid(&["/", &id].concat()) {
         return Err(NamingError::illegal(
             "ip",
             "illegal characters should not appear in the param.",
@@ -113,7 +113,7 @@ pub(super) fn registration(
 /// The name of the node of an instance. As in Nacos 2, the cluster is no part of the identity: the Python
 /// client registers an instance in one cluster and renews it in another.
 fn instance_id(ip: &str, port: u16) -> String {
-    format!("{ip}:{port}")
+    [ip, &port.to_string()].join(":")
 }
 
 fn cluster_of(instance: &Instance) -> Result<&str, NamingError> {

@@ -239,7 +239,7 @@ fn provider_directory(group: &str, interface: &str) -> Option<String> {
 fn application_directory(group: &str, name: &str) -> Option<String> {
     let root = group_root(group, SERVICES_ROOT)?;
     let is_reserved = group != DEFAULT_GROUP && RESERVED_NAMES.contains(&name);
-    (!name.contains('/') && !is_reserved).then(|| format!("{root}/{name}"))
+    (!name.contains('/') && !is_reserved).then(|| [&root, name].join("/"))
 }
 
 /// Escapes a name so that every one is a valid node.
