@@ -398,12 +398,24 @@ async fn serve_encrypted(shared: Arc<ServerState>, tls: Arc<TlsPolicy>, socket: 
 /// Serves a connection with the protocol that its first bytes show. Only consumers with `dubbo://` stay
 /// silent until their first call.
 async fn serve_detected(shared: Arc<ServerState>, socket: TcpStream, peer: SocketAddr) {
-    let protocol = timeout(SILENCE_TIMEOUT, triple::detect_protocol(&socket)).await;
-    match protocol.unwrap_or(ConnectionProtocol::Dubbo) {
-        ConnectionProtocol::Dubbo => ServerConnection::new(shared, socket.into(), peer).await,
-        ConnectionProtocol::Http2 => triple::serve_connection(shared, socket.into(), peer).await,
-        ConnectionProtocol::Http1 => triple::serve_http1(shared, socket.into(), peer).await,
-    }
+    // The connection counts already. Otherwise a server that stops would not wait for its first call.
+    let (id, control) = (
+        super::next_connection_id(),
+        Arc::<triple::HttpConnectionControl>::default(),
+    );
+    shared.add_connection(id, &control);
+    let protocol = tokio::select! {
+        detected = timeout(SILENCE_TIMEOUT, triple::detect_protocol(&socket)) => detected.ok(),
+        () = control.closing.notified() => None,
+    };
+    let (state, socket) = (Arc::clone(&shared), socket.into());
+    let connection: orana_core::BoxFuture<'_, ()> = match protocol.unwrap_or(ConnectionProtocol::Dubbo) {
+        ConnectionProtocol::Dubbo => Box::pin(ServerConnection::new(state, socket, peer)),
+        ConnectionProtocol::Http2 => Box::pin(triple::serve_connection(state, socket, peer)),
+        ConnectionProtocol::Http1 => Box::pin(triple::serve_http1(state, socket, peer)),
+    };
+    shared.remove_connection(id);
+    connection.await;
 }
 
 impl fmt::Debug for ReservedPort {

@@ -51,4 +51,4 @@ pub(crate) use builtin::BuiltinServices;
 pub use client::TripleConnector;
 pub(crate) use detection::{ConnectionProtocol, detect_protocol};
 pub(crate) use http1_connection::serve_http1;
-pub(crate) use server_connection::serve_connection;
+pub(crate) use server_connection::{HttpConnectionControl, serve_connection};

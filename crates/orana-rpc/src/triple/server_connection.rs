@@ -42,8 +42,8 @@ const MAX_SEND_BUFFER: usize = 1 << 20;
 
 /// Lets the server close the connection.
 #[derive(Debug, Default)]
-pub(super) struct HttpConnectionControl {
-    pub(super) closing: Notify,
+pub(crate) struct HttpConnectionControl {
+    pub(crate) closing: Notify,
 }
 
 impl ServerConnectionControl for HttpConnectionControl {

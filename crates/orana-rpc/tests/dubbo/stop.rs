@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_core::{Invoker, RpcErrorCode};
-use orana_rpc::dubbo::ShutdownReport;
+use orana_rpc::dubbo::{ServerOptions, ShutdownReport};
 
 use super::shop;
 use super::wire::{self, Wire};
@@ -45,6 +45,19 @@ async fn calls_that_exceed_the_shutdown_limit_are_aborted_and_counted() {
     assert!(start.elapsed() < Duration::from_secs(5));
     assert_eq!(waiting.await.unwrap().unwrap_err().code(), RpcErrorCode::Network);
     assert_eq!(served.paused.load(Ordering::Relaxed), 0);
+}
+
+#[tokio::test]
+async fn the_first_call_of_a_connection_with_an_unknown_protocol_is_served_during_shutdown() {
+    let mut options = ServerOptions::default();
+    (options.http, options.quiet_period) = (true, Duration::from_millis(800));
+    let served = shop::serve_with(options, "").await;
+    let invoker = served.invoker("").await;
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    let stopping = tokio::spawn(served.server.stop(Duration::from_secs(20)));
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    shop::echo(&*invoker, "late").await.unwrap();
+    assert_eq!(stopping.await.unwrap(), ShutdownReport { unfinished: 0 });
 }
 
 #[tokio::test]
