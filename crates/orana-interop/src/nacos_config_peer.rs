@@ -41,7 +41,11 @@ pub const NODE: NodeProgram = NodeProgram {
 
 /// A running client.
 #[derive(Debug)]
-pub struct NacosConfigPeer(PeerProcess);
+pub struct NacosConfigPeer {
+    peer: PeerProcess,
+    /// A change that was printed before the answer to a command.
+    early_change: Option<String>,
+}
 
 impl NacosConfigPeer {
     /// Starts a client of the server at `address`.
@@ -54,7 +58,10 @@ impl NacosConfigPeer {
     ) -> Result<NacosConfigPeer> {
         let mut arguments = vec![address];
         arguments.extend(options);
-        Ok(NacosConfigPeer(scenario.start_peer(program, name, &arguments)?))
+        Ok(NacosConfigPeer {
+            peer: scenario.start_peer(program, name, &arguments)?,
+            early_change: None,
+        })
     }
 
     /// Waits until the client is connected.
@@ -64,55 +71,61 @@ impl NacosConfigPeer {
 
     /// Publishes a text.
     pub fn publish(&mut self, id: &str, group: &str, text: &str) -> Result<()> {
-        self.0.send_line(&format!("PUBLISH {id} {group} {text}"))?;
+        self.peer.send_line(&format!("PUBLISH {id} {group} {text}"))?;
         let answer = self.answer("PUBLISHED")?;
-        ensure!(answer == "true", "{} cannot publish {id}: {answer}", self.0.name());
+        ensure!(answer == "true", "{} cannot publish {id}: {answer}", self.peer.name());
         Ok(())
     }
 
     /// Publishes a text in place of the one with this checksum. Returns false if there is another one.
     pub fn replace(&mut self, id: &str, group: &str, text: &str, md5: &str) -> Result<bool> {
-        self.0.send_line(&format!("REPLACE {id} {group} {text} {md5}"))?;
+        self.peer.send_line(&format!("REPLACE {id} {group} {text} {md5}"))?;
         Ok(self.answer("PUBLISHED")? == "true")
     }
 
     /// Reads a text; empty if there is none.
     pub fn get(&mut self, id: &str, group: &str) -> Result<String> {
-        self.0.send_line(&format!("GET {id} {group}"))?;
+        self.peer.send_line(&format!("GET {id} {group}"))?;
         self.answer("TEXT")
     }
 
     /// Removes a text.
     pub fn remove(&mut self, id: &str, group: &str) -> Result<()> {
-        self.0.send_line(&format!("REMOVE {id} {group}"))?;
+        self.peer.send_line(&format!("REMOVE {id} {group}"))?;
         let answer = self.answer("REMOVED")?;
-        ensure!(answer == "true", "{} cannot remove {id}: {answer}", self.0.name());
+        ensure!(answer == "true", "{} cannot remove {id}: {answer}", self.peer.name());
         Ok(())
     }
 
     /// Starts to listen.
     pub fn listen(&mut self, id: &str, group: &str) -> Result<()> {
-        self.0.send_line(&format!("LISTEN {id} {group}"))?;
+        self.peer.send_line(&format!("LISTEN {id} {group}"))?;
         self.answer("LISTENING").map(drop)
     }
 
     /// Waits until the client has received this text.
     pub fn wait_for_change(&mut self, id: &str, group: &str, text: &str) -> Result<()> {
         let wanted = format!("CHANGED {id} {group} {text}");
-        let found = self.0.wait_until(WAIT_TIMEOUT, |line| {
+        if self.early_change.take().as_ref() == Some(&wanted) {
+            return Ok(());
+        }
+        let found = self.peer.wait_until(WAIT_TIMEOUT, |line| {
             (line.trim_end() == wanted.trim_end()).then_some(())
         });
-        found.with_context(|| format!("{} did not receive `{wanted}`", self.0.name()))
+        found.with_context(|| format!("{} did not receive `{wanted}`", self.peer.name()))
     }
 
     fn answer(&mut self, start: &str) -> Result<String> {
-        let answer = self.0.wait_until(WAIT_TIMEOUT, |line| {
+        let answer = self.peer.wait_until(WAIT_TIMEOUT, |line| {
+            if line.starts_with("CHANGED ") {
+                self.early_change = Some(line.to_owned());
+            }
             let failed = line.strip_prefix("ERROR ").map(|why| Err(why.to_owned()));
             failed.or(line.strip_prefix(start).map(|rest| Ok(rest.trim().to_owned())))
         })?;
         match answer {
             Ok(answer) => Ok(answer),
-            Err(why) => bail!("{}: {why}", self.0.name()),
+            Err(why) => bail!("{}: {why}", self.peer.name()),
         }
     }
 }

@@ -47,7 +47,11 @@ pub struct SharedServer<S>(Mutex<S>);
 
 /// The server under test, with short sessions.
 pub fn start_subject(scenario: &TestScenario) -> Result<TestServer> {
-    scenario.start_server(ServerSetup::new(ServerProduct::from_environment()?).tick(TICK))
+    scenario.start_server(
+        ServerSetup::new(ServerProduct::from_environment()?)
+            .tick(TICK)
+            .without_mass_expiry_hold(),
+    )
 }
 
 impl<'d> OldZooKeeper<'d> {

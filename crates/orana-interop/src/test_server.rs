@@ -106,6 +106,11 @@ impl ServerSetup {
         self
     }
 
+    /// Lets all silent clients expire. The cases of a contract suite abandon many clients on one server.
+    pub fn without_mass_expiry_hold(self) -> ServerSetup {
+        self.setting(ServerProduct::Orana, "mass-expiry-hold", "0s")
+    }
+
     /// Sets the tick. Sessions last from 2 to 20 ticks.
     pub fn tick(self, tick: Duration) -> ServerSetup {
         let millis = tick.as_millis();

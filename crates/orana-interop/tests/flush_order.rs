@@ -2,7 +2,12 @@
 
 #![cfg(feature = "peers")]
 
-use std::{collections::BTreeMap, path::Path, thread};
+use std::{
+    collections::BTreeMap,
+    hash::{BuildHasher, RandomState},
+    path::Path,
+    thread,
+};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use orana_interop::{
@@ -94,9 +99,11 @@ fn create_many(client: &mut RawClient, name: &str, count: usize) -> Result<Vec<T
     let port = client.stream().local_addr()?.port();
     let mut writes = Vec::new();
     for number in 0..count {
-        let token = format!("token:{name}-{number}:").into_bytes();
         let path = format!("/{name}-{number}");
-        let xid = client.queue(&requests::create(&path, &token, NodeMode::Persistent));
+        // The log compresses large entries, but the middle of random data stays as it is.
+        let data = [0, 1, 2].map(|part| RandomState::new().hash_one(part).to_le_bytes());
+        let token = data[1].to_vec();
+        let xid = client.queue(&requests::create(&path, data.as_flattened(), NodeMode::Persistent));
         writes.push(TracedWrite { token, port, xid });
     }
     client.flush()?;
@@ -127,7 +134,7 @@ fn trace_writes(scenario: &TestScenario, work: impl FnOnce(u16) -> Result<Vec<Tr
 /// Checks the order: received, written to the log, flushed, acknowledged. Returns the line at which the
 /// flush ended.
 fn check(calls: &[SyscallRecord], write: &TracedWrite, log: &Path) -> Result<usize> {
-    let name = String::from_utf8_lossy(&write.token).into_owned();
+    let name = format!("request {} from port {}", write.xid, write.port);
     let peer = format!("->127.0.0.1:{}]", write.port);
     let of_client = |call: &&SyscallRecord| call.target.ends_with(&peer);
     let holds = |bytes: &[u8]| bytes.windows(write.token.len()).any(|window| window == write.token);

@@ -177,7 +177,11 @@ struct ProxiedClient<B: ?Sized> {
 
 impl ServerUnderTest {
     fn start(scenario: &TestScenario) -> Result<ServerUnderTest> {
-        let server = scenario.start_server(ServerSetup::new(ServerProduct::Orana).tick(TICK))?;
+        let server = scenario.start_server(
+            ServerSetup::new(ServerProduct::Orana)
+                .tick(TICK)
+                .without_mass_expiry_hold(),
+        )?;
         Ok(ServerUnderTest(SharedServer::new(HttpServer(server))))
     }
 

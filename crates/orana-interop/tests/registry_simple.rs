@@ -350,6 +350,7 @@ impl OranaRegistry {
         let address = format!("127.0.0.1:{port}");
         let session = format!("{}s", SESSION.as_secs());
         let setup = ServerSetup::new(test_server::ServerProduct::Orana)
+            .without_mass_expiry_hold()
             .setting(test_server::ServerProduct::Orana, "dubbo", &address)
             .setting(test_server::ServerProduct::Orana, "dubbo-session-timeout", &session);
         Ok(OranaRegistry {

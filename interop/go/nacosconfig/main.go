@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/nacos-group/nacos-sdk-go/v2/clients"
 	"github.com/nacos-group/nacos-sdk-go/v2/clients/config_client"
@@ -72,6 +73,11 @@ func execute(configs config_client.IConfigClient, words []string) error {
 		return nil
 	case "GET":
 		text, err := configs.GetConfig(param)
+		// The client limits its own queries for each key.
+		for err != nil && strings.Contains(err.Error(), "is limited") {
+			time.Sleep(200 * time.Millisecond)
+			text, err = configs.GetConfig(param)
+		}
 		if err != nil && strings.Contains(err.Error(), "not exist") {
 			err = nil
 		}

@@ -54,7 +54,11 @@ pub fn provider_number(address: &str) -> Option<usize> {
 
 /// Starts and registers all providers.
 pub async fn start_providers(registry: &str) -> Result<Vec<Provider>> {
-    let application = Application::new(APPLICATION).registry(registry);
+    // The instance of an application has one port for each service, and these providers share the
+    // application.
+    let application = Application::new(APPLICATION)
+        .registry(registry)
+        .register_mode(orana::RegisterMode::Interface);
     let mut providers = Vec::new();
     for number in 1..=PROVIDERS {
         let address = provider_address(number);

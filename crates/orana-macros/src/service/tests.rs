@@ -44,7 +44,7 @@ fn an_unknown_setting_is_an_error_that_lists_the_supported_ones() {
     );
     assert_eq!(
         whole.unwrap_err().to_string(),
-        "unknown setting; supported: `interface`, `group`, `version`, `crate`"
+        "unknown setting; supported: `interface`, `group`, `version`, `crate`, `protobuf`, `descriptors`"
     );
 }
 

@@ -6,7 +6,6 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
-import java.util.stream.Collectors;
 import org.apache.dubbo.common.stream.StreamObserver;
 import org.apache.dubbo.rpc.RpcContext;
 import org.apache.dubbo.rpc.TriRpcStatus;
@@ -124,10 +123,21 @@ public final class StreamPeer {
         }
 
         public StreamObserver<StringValue> join(StreamObserver<StringValue> answer) {
-            MessageList<StringValue> words = new MessageList<>();
-            words.thenApply(all -> all.stream().map(StringValue::getValue).collect(Collectors.joining(",")))
-                    .thenAccept(text -> send(List.of(StringValue.of(text)), answer));
-            return words;
+            // No MessageList, because Dubbo takes a returned future for an asynchronous result.
+            List<String> words = new ArrayList<>();
+            return new StreamObserver<StringValue>() {
+                public void onNext(StringValue word) {
+                    words.add(word.getValue());
+                }
+
+                public void onError(Throwable error) {
+                    answer.onError(error);
+                }
+
+                public void onCompleted() {
+                    send(List.of(StringValue.of(String.join(",", words))), answer);
+                }
+            };
         }
 
         public StreamObserver<StringValue> chat(StreamObserver<StringValue> answers) {
