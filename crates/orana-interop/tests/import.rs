@@ -63,9 +63,12 @@ fn provider(number: usize) -> (String, String) {
 
 impl Registries {
     fn start(scenario: &TestScenario) -> Result<Registries> {
-        let zookeeper = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;
+        // The session of the providers sends no pings, and must last for all imports of the long form.
+        let setup = ServerSetup::new(ServerProduct::Zookeeper);
+        let zookeeper =
+            scenario.start_server(setup.setting(ServerProduct::Zookeeper, "maxSessionTimeout", "900000"))?;
         let orana = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
-        let session = RawClient::connect(zookeeper.port(), SESSION_TIMEOUT_MS)?;
+        let session = RawClient::connect(zookeeper.port(), 900_000)?;
         Ok(Registries {
             zookeeper,
             orana,
