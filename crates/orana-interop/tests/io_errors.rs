@@ -76,11 +76,14 @@ fn run_failures(name: &str, failure: DiskFailure) {
 fn fail_and_repair(server: &mut TestServer, disk: &mut FailingDisk, failure: DiskFailure) -> Result<()> {
     let (before, port) = (server.log().length(), server.port());
     let mut client = RawClient::connect(port, SESSION_MS)?;
+    let mut writer = RawClient::connect(port, SESSION_MS)?;
     // No flush may be in progress. Linux reports some flushes as successful if they coincide with such
     // an intervention, unlike with a real failure.
     pause_completely(server)?;
     disk.fail()?;
     server.process()?.resume()?;
+    // The other clients may all have closed their sessions. This write reaches the log and changes nothing.
+    writer.send(&requests::delete("/missing"))?;
     let message = health::wait_for_line(server.log(), before, &["ERROR", "does not work"], REACTION_TIMEOUT)?;
     eprintln!("{message}");
     let place = disk.path().join("data");

@@ -6,7 +6,7 @@
 use std::{
     io::{Read, Write},
     net::{Ipv4Addr, TcpListener},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError, Weak},
     thread,
     time::{Duration, Instant},
 };
@@ -304,12 +304,13 @@ fn a_client_uses_the_next_server_and_reports_if_there_is_none() {
 struct NacosServers {
     open: Mutex<NacosServer>,
     guarded: Mutex<NacosServer>,
+    proxies: Mutex<Vec<Weak<TcpProxy>>>,
 }
 
 /// A client whose gRPC connection uses a proxy.
 struct ProxiedClient<B: ?Sized> {
     backend: Arc<B>,
-    proxy: TcpProxy,
+    proxy: Arc<TcpProxy>,
 }
 
 impl NacosServers {
@@ -317,18 +318,23 @@ impl NacosServers {
         Ok(NacosServers {
             open: Mutex::new(NacosServer::start(scenario)?),
             guarded: Mutex::new(NacosServer::start_with_login(scenario, "ann", "secret")?),
+            proxies: Mutex::default(),
         })
     }
 
     /// The URL of a client with this login, and its proxy.
-    fn proxied_url(&self, login: TestLogin) -> Result<(ServiceUrl, TcpProxy)> {
+    fn proxied_url(&self, login: TestLogin) -> Result<(ServiceUrl, Arc<TcpProxy>)> {
         let (server, user) = match login {
             TestLogin::Anonymous => (&self.open, ""),
             TestLogin::Owner => (&self.guarded, "ann:secret@"),
             TestLogin::WrongCredentials => (&self.guarded, "ann:guess@"),
         };
         let server = server.lock().unwrap_or_else(PoisonError::into_inner);
-        let proxy = TcpProxy::new(server.grpc_port())?;
+        let proxy = Arc::new(TcpProxy::new(server.grpc_port())?);
+        self.proxies
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(Arc::downgrade(&proxy));
         let offset = i32::from(proxy.address().port()) - i32::from(server.port());
         let text = format!(
             "nacos://{user}{}?grpc-port-offset={offset}&timeout=30000&lookup-interval={}",
@@ -340,8 +346,15 @@ impl NacosServers {
 
     /// Restarts the server. Needs a multi-threaded runtime.
     fn with_server(&self, what: impl FnOnce(&mut NacosServer) -> Result<()>) -> Result<(), String> {
-        tokio::task::block_in_place(|| what(&mut self.open.lock().unwrap_or_else(PoisonError::into_inner)))
-            .map_err(|error| format!("{error:#}"))
+        // Until r-nacos has read its log, it tells clients that their documents do not exist.
+        let proxies = self.proxies.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        proxies.iter().filter_map(Weak::upgrade).for_each(|proxy| proxy.cut());
+        let result = block_in_place(|| what(&mut self.open.lock().unwrap_or_else(PoisonError::into_inner)));
+        proxies
+            .iter()
+            .filter_map(Weak::upgrade)
+            .for_each(|proxy| proxy.restore());
+        result.map_err(|error| format!("{error:#}"))
     }
 }
 
