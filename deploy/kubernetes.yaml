@@ -10,6 +10,9 @@ spec:
   ports:
     - {name: zookeeper, port: 2181, targetPort: zookeeper}
     - {name: http, port: 7710, targetPort: http}
+    - {name: nacos, port: 8848, targetPort: nacos}
+    - {name: nacos-grpc, port: 9848, targetPort: nacos-grpc}
+    - {name: eureka, port: 8761, targetPort: eureka}
 ---
 # Gives each member a name of its own.
 apiVersion: v1
@@ -78,7 +81,11 @@ spec:
             - server
             - --zookeeper=0.0.0.0:2181
             - --http=0.0.0.0:7710
-            - --allow-remote
+            - --nacos=0.0.0.0:8848
+            - --eureka=0.0.0.0:8761
+            # Applications need no user. Operators log in over TLS; see docs/users.md.
+            - --anonymous=zookeeper,nacos,eureka,http
+            - --http-tls=optional
             # Clients that follow the members connect to this name. Remove it if some of them run outside of Kubernetes.
             - --client-address=$(POD_NAME).orana-members.$(NAMESPACE).svc:2181
             - --peer=0.0.0.0:7711
@@ -94,6 +101,9 @@ spec:
           ports:
             - {name: zookeeper, containerPort: 2181}
             - {name: http, containerPort: 7710}
+            - {name: nacos, containerPort: 8848}
+            - {name: nacos-grpc, containerPort: 9848}
+            - {name: eureka, containerPort: 8761}
             - {name: peer, containerPort: 7711}
           # Neither needs a leader. A probe that does would restart healthy members until no majority is left.
           livenessProbe:

@@ -69,6 +69,26 @@ const PEERS: &[SystemPackage] = &[
         package: "python3-venv",
     },
     SystemPackage {
+        what: "Chromium",
+        is_installed: || exists("/usr/bin/chromium"),
+        package: "chromium",
+    },
+    SystemPackage {
+        what: "a font for Chinese",
+        is_installed: || exists("/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc"),
+        package: "fonts-noto-cjk",
+    },
+    SystemPackage {
+        what: "the font of the console",
+        is_installed: || exists("/usr/share/fonts/opentype/inter"),
+        package: "fonts-inter",
+    },
+    SystemPackage {
+        what: "Prometheus",
+        is_installed: || runs("prometheus", &["--version"]),
+        package: "prometheus",
+    },
+    SystemPackage {
         what: "Node.js",
         is_installed: || runs("node", &["--version"]),
         package: "nodejs",

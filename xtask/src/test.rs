@@ -140,10 +140,13 @@ fn next<'a>(queue: &Mutex<impl Iterator<Item = &'a Step>>) -> Option<&'a Step> {
 /// The steps of the chosen rows and of the rows that they need.
 fn steps(selection: Selection<'_>, length: Length) -> Result<Vec<Step>> {
     let mut rows = rows::with_needs(|row| selection.selects(row, length));
-    // The build of r-nacos takes minutes. Scenarios that do not use it skip it.
-    if let Selection::Interop(Some(name)) = selection
-        && !scenarios::mention(name, "nacos_server")
-    {
+    // The build of r-nacos takes minutes. Only the long form and its scenarios use it.
+    let uses_rnacos = match selection {
+        Selection::Interop(Some(name)) => scenarios::mention(name, "nacos_server"),
+        Selection::Bench(_) => true,
+        _ => length == Length::Long,
+    };
+    if !uses_rnacos {
         rows.retain(|row| row.name != "r-nacos");
     }
     if let (Selection::Bench(Some(name)), true) = (selection, rows.is_empty()) {

@@ -9,6 +9,7 @@
 //! missed.
 #![allow(clippy::print_stdout)] // the program prints its results
 
+mod console_load;
 mod http_load;
 mod workload;
 
@@ -24,7 +25,7 @@ use http_load::HttpTarget;
 #[derive(Parser)]
 #[command(name = "bench-clients", about = "Compares Orana with r-nacos")]
 struct Arguments {
-    /// Run only these benchmarks: registrations, lists, beats, pushes, memory, idle.
+    /// Run only these benchmarks: registrations, lists, beats, pushes, memory, console, idle.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Rounds of each comparison.
@@ -80,6 +81,20 @@ const BENCHMARKS: &[BenchmarkRow] = &[
         &[("resident bytes each", FigureGoal::AtMost(600.0))],
     ),
     (
+        "console",
+        "10,000 services × 100 instances; p99",
+        &[
+            ("search, ms", FigureGoal::AtMost(20.0)),
+            ("filtered list, ms", FigureGoal::AtMost(20.0)),
+            ("search for a host, ms", FigureGoal::AtMost(20.0)),
+            ("first page, ms", FigureGoal::AtMost(100.0)),
+            ("page of services, ms", FigureGoal::None),
+            ("page of applications, ms", FigureGoal::None),
+            ("page of one service, ms", FigureGoal::None),
+            ("changes/s meanwhile", FigureGoal::AtLeast(990.0)),
+        ],
+    ),
+    (
         "idle",
         "server with all front-ends",
         &[
@@ -108,7 +123,7 @@ fn main() -> Result<()> {
             continue;
         }
         let (mut theirs, mut ours) = (Vec::new(), vec![measure_orana(name)?]);
-        for round in (0..arguments.rounds).filter(|_| !matches!(*name, "memory" | "idle")) {
+        for round in (0..arguments.rounds).filter(|_| !matches!(*name, "memory" | "console" | "idle")) {
             if round > 0 {
                 ours.push(measure_orana(name)?);
             }
@@ -144,6 +159,7 @@ fn measure_orana(name: &str) -> Result<Vec<f64>> {
     let (ports, server) = (cluster.ports[0], cluster.members.server(0));
     let process = server.process()?.id();
     match name {
+        "console" => console_load::run(ports),
         "idle" => workload::idle(process, &server.log().text_from(0)),
         "memory" => workload::run(
             name,

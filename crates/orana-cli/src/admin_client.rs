@@ -4,6 +4,7 @@ use std::error::Error;
 use std::fmt::Display;
 use std::time::Duration;
 
+use base64::Engine;
 use bytes::Bytes;
 use clap::Args;
 use http_body_util::{BodyExt, Full, Limited};
@@ -51,6 +52,14 @@ pub(crate) struct AdminClient {
         default_value_t = default_address()
     )]
     admin: String,
+    /// Token for a server that requires users
+    #[arg(long, global = true, env = "ORANA_TOKEN", hide_env_values = true)]
+    token: Option<String>,
+    /// User for a server that requires users. The password comes from ORANA_PASSWORD or from the terminal
+    #[arg(long, global = true, value_name = "NAME", env = "ORANA_USER")]
+    user: Option<String>,
+    #[arg(skip)]
+    basic_credentials: std::sync::OnceLock<String>,
     #[command(flatten)]
     tls: TlsArgs,
     /// Whether the server is another product.
@@ -73,6 +82,9 @@ impl AdminClient {
     pub(crate) fn foreign(address: String) -> AdminClient {
         AdminClient {
             admin: address,
+            token: None,
+            user: None,
+            basic_credentials: Default::default(),
             tls: TlsArgs::default(),
             is_foreign: true,
         }
@@ -176,6 +188,29 @@ impl AdminClient {
         })
     }
 
+    fn authorization(&self, uri: &Uri) -> Result<Option<String>, CommandError> {
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let is_private = uri.scheme_str() == Some("https")
+            || host == "localhost"
+            || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback());
+        Ok(Some(match (&self.user, &self.token, self.basic_credentials.get()) {
+            (None, None, _) => return Ok(None),
+            _ if !is_private => {
+                return Err(self.failure(FailureKind::Usage, "passwords and tokens are sent over `https://` only"));
+            }
+            (_, _, Some(known)) => known.clone(),
+            (None, Some(token), _) => format!("Bearer {token}"),
+            (Some(user), ..) => {
+                let password = std::env::var("ORANA_PASSWORD")
+                    .or_else(|_| crate::password::ask(&format!("Password of {user}")))?;
+                let encoded = base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}"));
+                self.basic_credentials
+                    .get_or_init(|| format!("Basic {encoded}"))
+                    .clone()
+            }
+        }))
+    }
+
     fn url(&self, path: &str) -> String {
         let scheme = match self.admin.contains("://") {
             true => "",
@@ -208,6 +243,9 @@ impl AdminClient {
         let target = uri.path_and_query().map_or("/", |target| target.as_str());
         let host = uri.authority().map_or("", |authority| authority.as_str());
         let mut request = Request::builder().method(method).uri(target).header(header::HOST, host);
+        if let Some(credentials) = self.authorization(&uri)? {
+            request = request.header(header::AUTHORIZATION, credentials);
+        }
         for (name, value) in headers {
             request = request.header(name, *value);
         }
@@ -290,6 +328,13 @@ pub(crate) fn refusal(url: &str, status: StatusCode, body: &[u8]) -> CommandErro
         let kind = match status {
             StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY => FailureKind::Usage,
             StatusCode::NOT_FOUND => FailureKind::NotFound,
+            StatusCode::UNAUTHORIZED => {
+                return CommandError::new(
+                    FailureKind::Forbidden,
+                    problem.detail + "; use `--user NAME` or ORANA_TOKEN",
+                );
+            }
+            StatusCode::FORBIDDEN | StatusCode::TOO_MANY_REQUESTS => FailureKind::Forbidden,
             StatusCode::SERVICE_UNAVAILABLE => FailureKind::Unreachable,
             _ => FailureKind::Failed,
         };

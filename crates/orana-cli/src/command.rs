@@ -1,16 +1,20 @@
 //! The commands. Each has its own file and one variant here.
 
+mod accounts;
 mod backup;
 mod call;
 mod certificates;
+mod change;
 mod clean;
 mod cluster;
 mod consumers;
+mod drain;
 mod explain;
 mod get;
 mod import;
 mod instance;
 mod ls;
+mod operations;
 mod providers;
 mod registries;
 mod restore;
@@ -61,6 +65,18 @@ pub(crate) enum CliCommand {
     Call(call::CallCommand),
     /// Explain which providers a call can reach and why, without calling them
     Explain(explain::ExplainCommand),
+    /// Take a host or an instance out of all lists before it is stopped, or bring it back
+    Drain(drain::DrainCommand),
+    /// Change a time-out, weight, route or other rule of running Dubbo applications
+    Change(change::ChangeCommand),
+    /// Undo a change of rules or configurations
+    Undo(change::UndoCommand),
+    #[command(flatten)]
+    Operations(operations::OperationsCommand),
+    /// List and change the users of a server
+    Users(accounts::UsersCommand),
+    /// List, create and revoke the tokens of a server
+    Tokens(accounts::TokensCommand),
     /// List the child nodes of a path (Orana or ZooKeeper)
     Ls(ls::LsCommand),
     /// Print the data of a node (Orana or ZooKeeper)
@@ -89,6 +105,12 @@ impl CliCommand {
             CliCommand::Watch(command) => command.run(),
             CliCommand::Call(command) => command.run(),
             CliCommand::Explain(command) => command.run(),
+            CliCommand::Drain(command) => command.run(),
+            CliCommand::Change(command) => command.run(),
+            CliCommand::Undo(command) => command.run(),
+            CliCommand::Operations(command) => command.run(),
+            CliCommand::Users(command) => command.run(),
+            CliCommand::Tokens(command) => command.run(),
             CliCommand::Ls(command) => command.run(),
             CliCommand::Get(command) => command.run(),
             CliCommand::Stat(command) => command.run(),

@@ -12,6 +12,8 @@ use tracing_subscriber::{Layer, fmt, registry};
 
 /// Libraries that log a lot at `info`.
 const NOISY_TARGETS: &[&str] = &["fjall", "lsm_tree"];
+/// In the server, the SDK only makes dry runs and test calls. Their answers contain its warnings.
+const SDK_TARGETS: [&str; 3] = ["orana::governance", "orana_cluster", "orana_registry"];
 /// Warns ten times per second about each member that is not reachable. `orana_node` logs the same once.
 const NOISIEST_TARGET: &str = "openraft";
 
@@ -56,6 +58,7 @@ pub(crate) fn start(ours: LevelFilter, format: LogFormat) {
     let targets = Targets::new()
         .with_default(ours)
         .with_targets(NOISY_TARGETS.iter().map(|target| (*target, limited(LevelFilter::WARN))))
+        .with_targets(SDK_TARGETS.map(|target| (target, limited(LevelFilter::OFF))))
         .with_target(NOISIEST_TARGET, limited(LevelFilter::ERROR));
     let lines = fmt::layer().with_writer(move || EventWriter {
         out: io::stderr(),

@@ -6,12 +6,14 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 
 mod admin_client;
+mod api_client;
 mod command;
 mod consumer;
 mod disabled_providers;
 mod failure;
 mod instance;
 mod logging;
+mod password;
 mod print;
 mod query_results;
 mod registry;

@@ -106,7 +106,10 @@ fn health_status_and_services_are_served_after_the_ready_line() {
         assert!(!status[field].is_null(), "{field} is missing in {body}");
     }
     let (code, body) = get(&server, "/v1/services?page=1&size=10");
-    assert_eq!((&*code, &*body), ("200", r#"{"total":0,"services":[]}"#));
+    assert!(
+        code == "200" && body.contains(r#""services":[]"#) && body.contains(r#""total":0"#),
+        "{code} {body}"
+    );
     assert_eq!(get(&server, "/v1/services?page=0").0, "400");
     assert_eq!(get(&server, "/v1/nothing").0, "404");
 }

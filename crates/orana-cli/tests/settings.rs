@@ -102,8 +102,8 @@ fn an_invalid_configuration_exits_with_code_two_and_a_solution() {
             "remote",
             None,
             &[][..],
-            &["--http", "0.0.0.0:7710"][..],
-            "allow-remote = true",
+            &["--monitor", "192.0.2.1:7070"][..],
+            "add `dubbo` to `anonymous`",
         ),
         (
             "absent",

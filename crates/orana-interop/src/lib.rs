@@ -2,6 +2,7 @@
 //! original Apache ZooKeeper), builds and runs peer programs in Java, Go, Python and JavaScript, and keeps
 //! their output for failure messages. The scenarios themselves are in `tests/`.
 
+pub mod admin_client;
 pub mod cli_check;
 pub mod cluster_drill;
 pub mod differential;

@@ -100,7 +100,7 @@ impl NacosServer {
         NacosServer::launch(scenario, product, None)
     }
 
-    /// Starts r-nacos so that it only accepts this user. Orana has no users.
+    /// Starts r-nacos so that it only accepts this user.
     pub fn start_with_login(scenario: &TestScenario, user: &str, password: &str) -> Result<NacosServer> {
         let user = (user.to_owned(), password.to_owned());
         NacosServer::launch(scenario, NacosProduct::Rnacos, Some(user))

@@ -33,7 +33,7 @@ use crate::replica::Replica;
 use crate::restore::StartProgress;
 
 pub(crate) use report::ConnectionCounter;
-pub use report::{ClusterReport, MemberLoad, MemberSummary};
+pub use report::{ClusterReport, MemberLoad, MemberQueryHandler, MemberSummary};
 
 /// Maximum time for a short call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -90,6 +90,7 @@ pub(crate) struct ClusterMember {
     removal: OnceLock<HandshakeRefusal>,
     /// Set once the front-ends exist.
     pub(crate) connection_counter: OnceLock<ConnectionCounter>,
+    pub(crate) query_handler: OnceLock<std::sync::Weak<dyn MemberQueryHandler>>,
 }
 
 impl PeerService for ClusterMember {
@@ -101,16 +102,18 @@ impl PeerService for ClusterMember {
         let own = self.hello();
         own.check(other)?;
         match (own.cluster, other.cluster) {
-            // Without contact to a majority, this member may not know the latest members, and one of them may
-            // lead.
-            (Some(cluster), Some(_)) if self.has_majority() => match self.raft.find_in_members(other.member) {
-                Some((since, false)) => Err(HandshakeRefusal::Removed {
-                    cluster,
-                    member: other.member,
-                    since,
-                }),
-                _ => Ok(()),
-            },
+            // Without contact to a majority, or with only the beginning of the log, this member may not know
+            // the latest members, and one of them may lead.
+            (Some(cluster), Some(_)) if self.has_majority() && self.has_joined() => {
+                match self.raft.find_in_members(other.member) {
+                    Some((since, false)) => Err(HandshakeRefusal::Removed {
+                        cluster,
+                        member: other.member,
+                        since,
+                    }),
+                    _ => Ok(()),
+                }
+            }
             _ => Ok(()),
         }
     }
@@ -142,6 +145,7 @@ impl PeerService for ClusterMember {
                 method::CHANGE => encode(&self.change(decode(&body)?).await?),
                 method::MEMBERS => encode(&self.list_members().await?),
                 method::LOAD => encode(&self.load()),
+                method::QUERY => self.answer_query(body).await,
                 _ => Err(format!("unknown method {method}")),
             }
         })
@@ -159,6 +163,7 @@ impl ClusterMember {
         ClusterMember {
             removal: OnceLock::new(),
             connection_counter: OnceLock::new(),
+            query_handler: OnceLock::new(),
             member,
             raft,
             proposer,
@@ -251,7 +256,8 @@ impl ClusterMember {
         };
         if index.is_none() && self.removal().is_none() {
             tracing::warn!(
-                "no majority of the members is connected: clients can read the data on the disk of this member, but not \
+                "no majority of the members is connected: clients can read the data on the disk of this member, \
+                 but not \
                  write"
             );
         }

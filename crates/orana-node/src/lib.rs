@@ -34,7 +34,8 @@ mod wakeup;
 mod watches;
 
 pub use backup::{Backup, BackupChecker, BackupError, BackupHeader, restore_backup};
-pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberSummary};
+pub use clock::unix_ms;
+pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberSummary};
 pub use error::{NodeError, StartError};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use local_node::{NodeConfig, NodeStatus};

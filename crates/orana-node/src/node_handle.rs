@@ -3,11 +3,11 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{Command, CommandOutcome, LeaseId, State, StateStats};
+use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
 use tokio::sync::{oneshot, watch};
 
 use crate::backup::Backup;
-use crate::cluster::{ClusterConfig, ClusterReport};
+use crate::cluster::{ClusterConfig, ClusterReport, MemberQueryHandler};
 use crate::error::{NodeError, StartError};
 use crate::lease_claim;
 use crate::leases::{LeaseDeadline, LeaseHolder};
@@ -69,6 +69,12 @@ impl NodeHandle {
     /// the command.
     pub fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
         self.node.proposer.submit(command, bytes, completion, tag);
+    }
+
+    /// Submits a command whose outcome the caller does not need.
+    pub fn submit_and_forget(&self, command: Command) {
+        let bytes = 256 + command.data_len();
+        self.submit(command, bytes, Arc::new(crate::replica::IgnoreOutcome), 0);
     }
 
     /// Returns false while too many bytes of commands are outstanding. Front-ends then stop reading from
@@ -204,6 +210,26 @@ impl NodeHandle {
     pub fn set_connection_counter(&self, count: impl Fn() -> usize + Send + Sync + 'static) {
         // Set once, at the start of the server.
         let _ = self.node.cluster.connection_counter.set(Box::new(count));
+    }
+
+    /// Sets the observer of all later changes of instances. Only the first call has an effect.
+    pub fn set_instance_observer(&self, observer: Arc<dyn InstanceObserver>) {
+        let _ = self.node.replica.instance_observer.set(observer);
+    }
+
+    /// Sets the handler for [`NodeHandle::query_members`]. Only the first call has an effect.
+    pub fn set_query_handler(&self, handler: Weak<dyn MemberQueryHandler>) {
+        let _ = self.node.cluster.query_handler.set(handler);
+    }
+
+    /// Sends a question to all members, this one first. Returns the answer or the failure of each.
+    pub async fn query_members(&self, question: &[u8]) -> Vec<Result<Vec<u8>, String>> {
+        self.node.cluster.query_members(question).await
+    }
+
+    /// Whether this member leads the cluster.
+    pub fn is_leader(&self) -> bool {
+        self.node.raft.leader().is_own()
     }
 
     /// Whether a change of several voters is not complete yet.

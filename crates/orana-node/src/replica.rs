@@ -63,6 +63,7 @@ pub(crate) struct Replica {
     pub(crate) state: RwLock<State>,
     pub(crate) watches: Arc<WatchRegistry>,
     pub(crate) lease_deadlines: LeaseDeadlines,
+    pub(crate) instance_observer: std::sync::OnceLock<Arc<dyn orana_state::InstanceObserver>>,
     fan_out: FanOutPool,
     node_id: u64,
     incarnation: u64,
@@ -96,6 +97,7 @@ impl Replica {
     ) -> Replica {
         Replica {
             state: RwLock::new(state),
+            instance_observer: Default::default(),
             watches,
             lease_deadlines,
             fan_out,
@@ -183,6 +185,9 @@ impl Replica {
             self.lease_deadlines.disconnect_holders(&current, now, &mut wakeups);
             // For observers without a client of their own.
             self.watches.report_all(current.zxid(), &mut wakeups);
+            if let Some(observer) = self.instance_observer.get() {
+                observer.state_replaced();
+            }
             previous
         };
         wakeups.wake_all();
@@ -287,7 +292,7 @@ impl EntryApplier<'_> {
                 is_complete = true;
                 break;
             };
-            let outcome = state.apply_command(command, &mut changes);
+            let outcome = state.apply_observed(command, &mut changes, replica.instance_observer.get().map(Arc::as_ref));
             replica.watches.dispatch(&changes, now, &mut wakeups);
             changes.clear();
             replica.track_lease(&state, command, &outcome, now);

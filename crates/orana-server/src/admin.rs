@@ -5,6 +5,7 @@ mod backup;
 mod cluster;
 mod documents;
 mod events;
+mod http_access;
 mod http_listener;
 mod http_members;
 mod http_server;
@@ -14,23 +15,20 @@ mod instances;
 mod interfaces;
 mod metrics;
 mod new_instance;
-mod problem;
 mod request_body;
 mod request_guard;
-mod services;
 mod shared_lease;
 mod status;
 
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
-use axum::extract::{FromRequestParts, Query};
+use axum::extract::{FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use orana_node::StartProgress;
-use serde::Deserialize;
 use tokio::sync::watch;
 
 use crate::app::RunningServer;
@@ -38,7 +36,7 @@ use crate::app::RunningServer;
 pub(crate) use http_listener::{HttpConnection, HttpListener};
 pub(crate) use http_members::announce_address;
 pub(crate) use http_server::serve;
-pub(crate) use problem::shorten;
+pub(crate) use orana_admin::{ApiError, shorten};
 pub(crate) use request_body::read_limited_body;
 pub(crate) use request_guard::RequestGuard;
 
@@ -61,11 +59,11 @@ pub(crate) fn routes(guard: &RequestGuard) -> Router<AdminState> {
         .route("/health/writable", get(writable))
         .route("/metrics", get(metrics))
         .route("/v1/status", get(status))
-        .route("/v1/services", get(services))
         .merge(backup::routes(guard.clone()))
         .merge(cluster::routes(guard.clone()))
         .merge(instances::routes())
         .merge(imports::routes())
+        .fallback(serve_operator)
 }
 
 impl ServerLifecycle {
@@ -123,30 +121,22 @@ async fn status(server: RunningServer) -> axum::Json<serde_json::Value> {
     axum::Json(status::status_document(&server))
 }
 
-/// Query parameters that select a page of a list.
-#[derive(Deserialize)]
-struct PageQuery {
-    page: Option<usize>,
-    size: Option<usize>,
-}
+/// A form of the console encodes each byte of a text with up to three.
+const MAX_OPERATOR_BODY_BYTES: usize = 3 << 20;
+const MAX_LOGIN_BODY_BYTES: usize = 8 << 10;
 
-/// Default and maximum number of rows of a page.
-const DEFAULT_PAGE_SIZE: usize = 50;
-/// Each page costs a scan of the tree, so clients that need all services fetch them at once.
-const MAX_PAGE_SIZE: usize = 100_000;
-
-async fn services(server: RunningServer, Query(page): Query<PageQuery>) -> Response {
-    let (page, size) = (page.page.unwrap_or(1), page.size.unwrap_or(DEFAULT_PAGE_SIZE));
-    if page == 0 || size == 0 || size > MAX_PAGE_SIZE {
-        let what = format!("`page` must be at least 1 and `size` between 1 and {MAX_PAGE_SIZE}\n");
-        return (StatusCode::BAD_REQUEST, what).into_response();
-    }
-    // Works on an immutable copy on a blocking thread, because a large tree takes time to scan.
-    let state = server.member.clone_state();
-    match tokio::task::spawn_blocking(move || services::page(&state, page, size)).await {
-        Ok(services) => axum::Json(services).into_response(),
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
-    }
+/// The API for operators and the console, which have their own tables of routes.
+async fn serve_operator(server: RunningServer, request: Request) -> Result<Response, ApiError> {
+    let ((head, body), caller) = (request.into_parts(), http_access::current_caller()?);
+    let body = read_limited_body(
+        body,
+        caller.role().map_or(MAX_LOGIN_BODY_BYTES, |_| MAX_OPERATOR_BODY_BYTES),
+    )
+    .await?;
+    Ok(match head.uri.path().starts_with("/v1/") {
+        true => server.api.serve(caller, &head, &body).await,
+        false => orana_console::serve(&server.api, caller, &head, &body).await,
+    })
 }
 
 #[cfg(test)]
@@ -171,7 +161,14 @@ mod tests {
         });
         let guard = RequestGuard::new(address, Vec::new());
         let listener = HttpListener::new(listener, None);
-        let serving = tokio::spawn(serve(listener, routes(&guard), state, guard, Duration::from_millis(50)));
+        let serving = tokio::spawn(serve(
+            listener,
+            routes(&guard),
+            false,
+            state,
+            guard,
+            Duration::from_millis(50),
+        ));
         let get = async |path: &str, host: &str| {
             let mut stream = TcpStream::connect(address).await.expect("the server listens");
             let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");

@@ -12,6 +12,8 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use orana_access::{AccessControl, Frontend};
+use orana_admin::{AdminApi, AdminConfig, ClientPort};
 use orana_node::peer::{PeerListener, PeerTransport, TcpTransport};
 use orana_node::{ClusterConfig, MassExpiryConfig, NodeConfig, NodeHandle, StartError, StartProgress};
 use orana_tls::{TlsError, TlsIdentity, TlsPolicy};
@@ -19,8 +21,8 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 
 use crate::admin;
-use crate::config::{ServerConfig, TlsMode};
-use crate::frontend::{dubbo, eureka, nacos, zookeeper};
+use crate::config::{ServerConfig, TlsMode, is_loopback};
+use crate::frontend::{ConnectedFrontends, dubbo, eureka, nacos, zookeeper};
 use crate::instances::InstanceCatalog;
 use crate::peer_transport::{TlsPeerListener, TlsTransport};
 
@@ -80,6 +82,9 @@ impl std::ops::Deref for RunningServer {
 /// The member and its front-ends. Each front-end exists even if it is switched off.
 pub(crate) struct ServerParts {
     pub(crate) member: NodeHandle,
+    pub(crate) access: Arc<AccessControl>,
+    /// The API for operators.
+    pub(crate) api: Arc<AdminApi>,
     pub(crate) zookeeper: Arc<zookeeper::ZooKeeperFrontend>,
     pub(crate) dubbo: Arc<dubbo::DubboFrontend>,
     /// The instances that other protocols register and read.
@@ -111,6 +116,10 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
         dubbo::DubboListener::reserve(address, &config, dubbo_tls.clone()).await
     });
     let dubbo_port = dubbo_port.await?;
+    let monitor_port = bind("monitor", config.monitor, async |address| {
+        dubbo::DubboListener::reserve(address, &config, dubbo_tls.clone()).await
+    });
+    let monitor_port = monitor_port.await?;
     let http_listener = bind("http", config.http, async |address| {
         bind_socket(address)?.listen(ACCEPT_BACKLOG)
     });
@@ -140,7 +149,14 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
             _ => admin::routes(&guard).merge(nacos::routes()).merge(eureka::routes()),
         };
         let listener = admin::HttpListener::new(listener, http_tls.clone());
-        tasks.spawn(admin::serve(listener, routes, admin.clone(), guard, SHUTDOWN_TIMEOUT));
+        tasks.spawn(admin::serve(
+            listener,
+            routes,
+            key != "eureka",
+            admin.clone(),
+            guard,
+            SHUTDOWN_TIMEOUT,
+        ));
     }
 
     let member = tokio::select! {
@@ -151,21 +167,46 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
     let naming = nacos::naming::NamingService::new(member.clone(), instances.clone());
     let (udp_pushes, udp_push_task) = nacos::UdpPushes::new(naming.clone());
     tasks.spawn(udp_push_task.run(stopping.clone()));
+    let (access, configs) = (
+        AccessControl::new(member.clone(), config.anonymous_policy()),
+        nacos::config::ConfigService::new(member.clone()),
+    );
+    let connected = ConnectedFrontends {
+        zookeeper: zookeeper::ZooKeeperFrontend::new(member.clone(), config.clone(), access.clone()),
+        dubbo: dubbo::DubboFrontend::new(member.clone(), config.clone(), access.clone()),
+        nacos: nacos::grpc::NacosGrpcFrontend::new(
+            member.clone(),
+            config.clone(),
+            access.clone(),
+            naming.clone(),
+            configs.clone(),
+        ),
+    };
+    let nacos_grpc = connected.nacos.clone();
     let server = RunningServer(Arc::new(ServerParts {
-        zookeeper: zookeeper::ZooKeeperFrontend::new(member.clone(), config.clone()),
-        dubbo: dubbo::DubboFrontend::new(member.clone(), config.clone()),
+        zookeeper: connected.zookeeper.clone(),
+        dubbo: connected.dubbo.clone(),
+        api: AdminApi::new(
+            member.clone(),
+            access.clone(),
+            admin_config(&config, &http_ports),
+            Box::new(connected),
+            stopping.clone(),
+        ),
+        eureka: eureka::EurekaFrontend::new(member.clone()),
         naming,
         udp_pushes,
         instances,
-        eureka: eureka::EurekaFrontend::new(member.clone()),
-        configs: nacos::config::ConfigService::new(member.clone()),
+        configs,
+        access,
         member,
     }));
+    tasks.spawn(server.api.clone().run());
+    tasks.spawn(server.zookeeper.clone().disconnect_changed_accounts(stopping.clone()));
     tasks.spawn(server.instances.clone().run(stopping.clone()));
     tasks.spawn(server.naming.clone().check_instances(stopping.clone()));
     tasks.spawn(server.eureka.clone().run(stopping.clone()));
     tasks.spawn(server.configs.clone().run(stopping.clone()));
-    let nacos_grpc = nacos::grpc::NacosGrpcFrontend::new(&server);
     // Weak, because the front-ends use the member.
     let frontends = (
         Arc::downgrade(&server.zookeeper),
@@ -213,6 +254,14 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
         let listener = dubbo::DubboListener::open(port, server.dubbo.clone()).map_err(|source| bound.error(source))?;
         others += &format!(" dubbo={}", listener.address());
         tasks.spawn(listener.run(stopping.clone(), SHUTDOWN_TIMEOUT));
+    }
+    if let Some((port, bound)) = monitor_port {
+        let monitor = port.open().map_err(|source| bound.error(source))?;
+        others += &format!(" monitor={}", monitor.local_addr());
+        let host = client_host.map_or(bound.address.ip().to_string(), |(host, _)| host.to_owned());
+        tasks.spawn(
+            orana_admin::serve_monitor(server.api.clone(), monitor, &host).map_err(|source| bound.error(source))?,
+        );
     }
     if let Some((port, bound)) = nacos_grpc_port {
         let listener = nacos::grpc::NacosGrpcListener::open(port, nacos_grpc).map_err(|source| bound.error(source))?;
@@ -437,6 +486,41 @@ fn bind_socket(address: SocketAddr) -> io::Result<TcpSocket> {
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     Ok(socket)
+}
+
+/// `http_ports` are the ports that are really open, because a default port can be in use.
+fn admin_config(config: &ServerConfig, http_ports: &[(&str, SocketAddr)]) -> AdminConfig {
+    let port = |frontend: Frontend| {
+        let (configured, tls) = config.port_of(frontend);
+        let bound = |wanted: Frontend| {
+            http_ports
+                .iter()
+                .find(|(key, _)| *key == wanted.name())
+                .map(|(_, address)| *address)
+        };
+        let address = match frontend {
+            Frontend::ZooKeeper | Frontend::Dubbo => configured?,
+            // The HTTP port has the paths of Nacos and Eureka, too. The more open address counts.
+            _ => [frontend, Frontend::Http]
+                .into_iter()
+                .filter_map(bound)
+                .min_by_key(|address| is_loopback(*address))?,
+        };
+        Some(ClientPort {
+            frontend,
+            address,
+            has_tls: tls != TlsMode::Off,
+            anonymous: config.anonymous_policy().role(frontend, is_loopback(address)),
+        })
+    };
+    AdminConfig {
+        directory: config.data.clone(),
+        ports: Frontend::ALL.into_iter().filter_map(port).collect(),
+        dubbo_apply_time: config.drain_apply_dubbo,
+        plain_apply_time: config.drain_apply_other,
+        journal_bytes: config.journal_bytes,
+        prometheus: config.prometheus.clone(),
+    }
 }
 
 fn member_config(config: &ServerConfig) -> NodeConfig {

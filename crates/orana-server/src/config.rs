@@ -15,6 +15,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use orana_access::{AnonymousPolicy, Frontend};
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -77,6 +78,18 @@ pub struct ServerConfig {
     pub log_format: LogFormat,
     /// Whether the server may listen on addresses other than loopback.
     pub allow_remote: bool,
+    /// The front-ends that serve clients without an account. `None` for those that listen on loopback.
+    pub anonymous: Option<Vec<Frontend>>,
+    /// Address of Dubbo's `MonitorService`.
+    pub monitor: Option<SocketAddr>,
+    /// Base URL of a Prometheus server with the metrics of Dubbo 3 applications.
+    pub prometheus: Option<String>,
+    /// Time that a Dubbo consumer needs to use a list without a drained instance.
+    pub drain_apply_dubbo: Duration,
+    /// The same for other consumers.
+    pub drain_apply_other: Duration,
+    /// Maximum size of the journal of instances.
+    pub journal_bytes: usize,
     /// Interval at which session expiry is checked.
     pub tick_time: Duration,
     /// Shortest session time-out; [`ServerConfig::min_session_timeout`] converts it to a duration.
@@ -194,27 +207,90 @@ impl ServerConfig {
         self.max_session.to_duration(self.tick_time)
     }
 
-    /// Listening addresses that other machines can reach without a certificate, with the key of each.
-    pub fn remote_addresses(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
-        let authentication = self.client_certificates;
-        let is_open = move |tls| tls == TlsMode::Off || authentication == ClientAuthentication::Off;
-        let open = self.client_ports().filter(move |(.., tls)| is_open(*tls));
-        open.map(|(key, address, _)| (key, address))
-            .filter(|(_, address)| !address.ip().to_canonical().is_loopback())
+    /// The front-ends that serve clients without an account.
+    pub(crate) fn anonymous_policy(&self) -> AnonymousPolicy {
+        if let Some(named) = &self.anonymous {
+            return AnonymousPolicy {
+                on_loopback: named.clone(),
+                elsewhere: named.clone(),
+            };
+        }
+        // A required certificate authenticates a client, too.
+        let is_open = |frontend: &Frontend| {
+            (self.allow_remote && *frontend != Frontend::Http)
+                || (self.client_certificates == ClientAuthentication::Required
+                    && self.port_of(*frontend).1 != TlsMode::Off)
+        };
+        AnonymousPolicy {
+            on_loopback: Frontend::ALL.into(),
+            elsewhere: Frontend::ALL.into_iter().filter(is_open).collect(),
+        }
+    }
+
+    /// The address of a front-end, and its use of TLS.
+    pub(crate) fn port_of(&self, frontend: Frontend) -> (Option<SocketAddr>, TlsMode) {
+        match frontend {
+            Frontend::ZooKeeper => (self.zookeeper, self.zookeeper_tls),
+            Frontend::Dubbo => (self.dubbo, self.dubbo_tls),
+            Frontend::Http => (self.http, self.http_tls),
+            Frontend::Nacos => (self.nacos, self.http_tls),
+            Frontend::Eureka => (self.eureka, self.http_tls),
+        }
+    }
+
+    /// The origin of a client at the own port of a front-end.
+    pub(crate) fn origin(
+        &self,
+        frontend: Frontend,
+        client: SocketAddr,
+        is_encrypted: bool,
+    ) -> orana_access::ClientOrigin {
+        let is_loopback_port = self.port_of(frontend).0.is_none_or(is_loopback);
+        orana_access::ClientOrigin {
+            frontend,
+            address: client.ip(),
+            is_loopback_port,
+            is_encrypted,
+        }
+    }
+
+    /// Describes the ports that are open to all machines, and those that no client can use.
+    pub fn access_warnings(&self) -> Vec<String> {
+        let describe = |frontend: Frontend| {
+            let ((address, tls), key) = (self.port_of(frontend), frontend.name());
+            let address = address.filter(|address| !is_loopback(*address))?;
+            let problem = match (self.anonymous_policy().role(frontend, false), tls) {
+                (Some(_), _) if tls == TlsMode::Off || self.client_certificates == ClientAuthentication::Off => {
+                    "other machines can connect, and clients are not authenticated".to_owned()
+                }
+                (None, _) if frontend == Frontend::Dubbo => {
+                    "its clients have no passwords and are all refused; add `dubbo` to `anonymous`".to_owned()
+                }
+                (None, TlsMode::Off) => {
+                    format!("clients need a user, and passwords need TLS; enable TLS, or add `{key}` to `anonymous`")
+                }
+                _ => return None,
+            };
+            Some(format!("`{key}` is `{address}`: {problem}"))
+        };
+        let old = self
+            .allow_remote
+            .then(|| "`allow-remote` is outdated; write `anonymous = \"zookeeper,nacos,eureka,dubbo\"`".to_owned());
+        old.into_iter()
+            .chain(Frontend::ALL.into_iter().filter_map(describe))
+            .collect()
     }
 
     /// The listening addresses for clients, with the key and the use of TLS of each.
     fn client_ports(&self) -> impl Iterator<Item = (&'static str, SocketAddr, TlsMode)> {
-        [
-            ("zookeeper", self.zookeeper, self.zookeeper_tls),
-            ("dubbo", self.dubbo, self.dubbo_tls),
-            ("http", self.http, self.http_tls),
-            ("nacos", self.nacos, self.http_tls),
-            ("eureka", self.eureka, self.http_tls),
-        ]
-        .into_iter()
-        .filter_map(|(key, address, tls)| address.map(|address| (key, address, tls)))
+        Frontend::ALL
+            .into_iter()
+            .filter_map(|frontend| Some((frontend.name(), self.port_of(frontend).0?, self.port_of(frontend).1)))
     }
+}
+
+pub(crate) fn is_loopback(address: SocketAddr) -> bool {
+    address.ip().to_canonical().is_loopback()
 }
 
 impl Default for ServerConfig {
@@ -244,6 +320,13 @@ impl Default for ServerConfig {
             log_level: LevelFilter::INFO,
             log_format: LogFormat::Text,
             allow_remote: false,
+            anonymous: None,
+            monitor: None,
+            prometheus: None,
+            // Dubbo 3 delays a notification by up to 5 s, and Spring's load balancer caches a list for 35 s.
+            drain_apply_dubbo: Duration::from_secs(5),
+            drain_apply_other: Duration::from_secs(35),
+            journal_bytes: 64 << 20,
             tick_time: Duration::from_secs(2),
             min_session: SessionBound::Ticks(2),
             max_session: SessionBound::Ticks(20),
@@ -312,17 +395,21 @@ impl LoadedConfig {
         let (min, max) = (config.min_session_timeout(), config.max_session_timeout());
         let (request, outstanding) = (config.max_request_bytes, config.max_outstanding_bytes);
         let encrypted_port = config.client_ports().find(|(.., tls)| *tls != TlsMode::Off);
-        let problem = if let Some((key, address)) = config.remote_addresses().find(|_| !config.allow_remote) {
-            let origin = self.origin(key).unwrap_or(&SettingOrigin::Default);
-            format!(
-                "`{key}` ({origin}) is `{address}`, which other machines can reach, but clients are not \
-                 authenticated; use a loopback address, or set `allow-remote = true` to allow remote clients"
-            )
+        let problem = if config.monitor.is_some_and(|address| {
+            config
+                .anonymous_policy()
+                .role(Frontend::Dubbo, is_loopback(address))
+                .is_none()
+        }) {
+            "applications send no password to `monitor`; add `dubbo` to `anonymous`".to_owned()
+        } else if config.monitor.is_some_and(|address| address.ip().is_unspecified()) && config.client_address.is_none()
+        {
+            "`monitor` listens on all addresses; set `client-address`, so that applications learn the host".to_owned()
         } else if config.client_ports().next().is_none() {
             "`zookeeper`, `dubbo`, `http`, `nacos` and `eureka` are all `off`; enable at least one of them".to_owned()
         } else if config.peer.is_none() && (!config.peers.is_empty() || config.join.is_some()) {
             "`peers` and `join` need `peer`, the address where this member listens for the others".to_owned()
-        } else if config.peer.is_none() && config.client_address.is_some() {
+        } else if config.peer.is_none() && config.monitor.is_none() && config.client_address.is_some() {
             "`client-address` needs `peer`: it tells clients the members of a cluster".to_owned()
         } else if let Some(address) = config
             .client_address

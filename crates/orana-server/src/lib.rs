@@ -10,11 +10,11 @@ pub mod config;
 #[deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 #[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 pub mod frontend;
-#[allow(dead_code, unused_imports)] // used by the front-ends for other protocols
 mod instances;
 mod peer_transport;
 
 pub use app::{ServerError, run};
+pub use orana_access::SetupSecret;
 // For the commands that work with the data of a server that does not run.
 pub use orana_node::{
     BackupChecker, BackupError, BackupHeader, RecoveryError, SurvivingMember, SurvivorReport, restore_backup,

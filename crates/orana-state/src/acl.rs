@@ -116,7 +116,7 @@ pub fn normalise(requested: &[AclEntry], identities: &[ClientIdentity]) -> Resul
                 // `ip` and `super` are not proved by credentials, so `auth` does not include them.
                 for identity in identities
                     .iter()
-                    .filter(|identity| !matches!(&*identity.scheme, "ip" | "super"))
+                    .filter(|identity| !matches!(&*identity.scheme, "ip" | "super" | crate::audit::USER_SCHEME))
                 {
                     any = true;
                     let (scheme, id) = (identity.scheme.clone(), identity.id.clone());

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::acl::SharedAcl;
 use crate::id::Zxid;
+use crate::node::ArcBytes;
 
 /// One change made by a command.
 #[derive(Clone, Debug)]
@@ -19,6 +20,25 @@ pub struct TreeChange {
     pub acl: Option<SharedAcl>,
     /// The access control list of the parent. `None` if everyone may read.
     pub parent_acl: Option<SharedAcl>,
+    /// The data of a new node, otherwise the data before the change.
+    pub data: NodeData,
+}
+
+/// The data of a node, which can outlive the node.
+#[derive(Clone, Debug, Default)]
+pub struct NodeData(Option<ArcBytes>);
+
+impl TreeChange {
+    pub(crate) fn with_data(self, data: &Option<ArcBytes>) -> TreeChange {
+        TreeChange {
+            data: NodeData(data.clone()),
+            ..self
+        }
+    }
+
+    pub(crate) fn data(&self) -> &[u8] {
+        self.data.0.as_deref().unwrap_or_default()
+    }
 }
 
 /// Kinds of change. New access control lists are not included, because no watch reports them.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::acl::{AclEntry, ClientIdentities};
+use crate::audit::AuditedChange;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::RefusalReason;
 use crate::registration::{Registration, RegistrationKey};
@@ -55,6 +56,7 @@ impl Command {
             CommandAction::Register(registration) => registration.record.len(),
             CommandAction::UpdateRegistration { record, .. } => record.len(),
             CommandAction::WriteRecord(write) => write.data.as_ref().map_or(0, Vec::len),
+            CommandAction::Audited(change) => change.data_len(),
             _ => 0,
         }
     }
@@ -150,6 +152,8 @@ pub enum CommandAction {
         /// Term of the leader.
         term: u64,
     },
+    /// Writes of an operator, together with their entry in the audit log.
+    Audited(Box<AuditedChange>),
 }
 
 /// A write operation on the tree.
@@ -228,7 +232,7 @@ pub enum WriteOp {
 }
 
 impl WriteOp {
-    fn data_len(&self) -> usize {
+    pub(crate) fn data_len(&self) -> usize {
         match self {
             WriteOp::Create { data, .. } | WriteOp::SetData { data, .. } | WriteOp::CreateWithParents { data, .. } => {
                 data.as_ref().map_or(0, Vec::len)

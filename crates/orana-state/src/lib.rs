@@ -11,10 +11,16 @@
 //! ```
 
 pub mod acl;
+pub mod audit;
 pub mod change;
 pub mod command;
+pub mod drain;
 pub mod ensemble;
+pub mod history;
 pub mod id;
+mod instance;
+mod instance_change;
+mod instance_record;
 pub mod lease;
 mod members;
 mod new_cluster;
@@ -36,10 +42,13 @@ mod tree;
 mod write;
 
 pub use acl::{AclEntry, ClientIdentities, ClientIdentity, Permission, SharedAcl};
-pub use change::{ChangeKind, TreeChange};
+pub use change::{ChangeKind, NodeData, TreeChange};
 pub use command::{Command, CommandAction, LogEntry, NodeLifetime, WriteOp};
 pub use ensemble::EnsembleMember;
 pub use id::{LeaseId, Zxid};
+pub use instance::{InstanceAddress, InstanceRef};
+pub use instance_change::{InstanceChange, InstanceEvent, InstanceObserver};
+pub use instance_record::{InstanceRecord, kind_of_metadata};
 pub use lease::Lease;
 pub use members::MemberBatch;
 pub use outcome::{AppliedEntry, CommandEffect, CommandOutcome, RefusalReason};

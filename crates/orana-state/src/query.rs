@@ -86,6 +86,9 @@ impl<'s> NodeRef<'s> {
             stat.pzxid = stat.pzxid.max(registered.pzxid);
             stat.num_children += self.state.visible_registrations(directory, self.slot).count() as i32;
         }
+        if stat.num_children > 0 && self.drainable_path().is_some() {
+            stat.num_children = self.children().count() as i32;
+        }
         stat
     }
 
@@ -113,13 +116,28 @@ impl<'s> NodeRef<'s> {
         children(self.slot) + self.registrations().map_or(0, children)
     }
 
-    /// The direct children in the order of creation.
+    /// The direct children in the order of creation, without drained instances.
     pub fn children(&self) -> impl Iterator<Item = NodeRef<'s>> + use<'s> {
         let (state, tree) = (self.state, self.slot);
         let registrations = self.registrations().into_iter();
         let registrations = registrations.flat_map(move |directory| state.visible_registrations(directory, tree));
         let children = state.tree.children(tree).map(move |slot| NodeRef::new(state, slot));
-        children.chain(registrations.map(move |slot| NodeRef::of_registration(state, slot)))
+        let children = children.chain(registrations.map(move |slot| NodeRef::of_registration(state, slot)));
+        let directory = self.drainable_path();
+        children.filter(move |child| {
+            directory
+                .as_ref()
+                .is_none_or(|directory| !state.is_node_drained(directory, child))
+        })
+    }
+
+    /// The path of this node, if a drain could hide some of its children.
+    fn drainable_path(&self) -> Option<std::sync::Arc<str>> {
+        let path = self
+            .state
+            .has_drains()
+            .then(|| PathBuilder::new().of(&self.state.tree, self.slot))?;
+        crate::drain::applies_to(&path).then_some(path)
     }
 
     /// The last component of the path; empty for the root.

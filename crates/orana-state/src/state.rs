@@ -7,6 +7,7 @@ use crate::acl::{AclEntry, AclTable, Permission};
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction, LogEntry};
 use crate::id::{LeaseId, Zxid};
+use crate::instance_change::InstanceObserver;
 use crate::lease::Lease;
 use crate::members::Members;
 use crate::node::{NodeOwner, NodeSlot, TreeNode};
@@ -125,6 +126,16 @@ impl State {
 
     /// Applies one command of the current log entry and appends the changes to `changes`.
     pub fn apply_command(&mut self, command: &Command, changes: &mut Vec<TreeChange>) -> CommandOutcome {
+        self.apply_observed(command, changes, None)
+    }
+
+    /// Like [`State::apply_command`], and tells `observer` how the command has changed instances.
+    pub fn apply_observed(
+        &mut self,
+        command: &Command,
+        changes: &mut Vec<TreeChange>,
+        observer: Option<&dyn InstanceObserver>,
+    ) -> CommandOutcome {
         self.zxid = self.zxid.next();
         let start = changes.len();
         let result = match command.issuer {
@@ -133,8 +144,15 @@ impl State {
             Some(lease) if self.has_moved(lease) => Err(RefusalReason::LeaseMoved),
             _ => self.execute(command, changes),
         };
+        if let Ok(effect) = &result {
+            self.audit_command(command, &changes[start..]);
+            if let Some(observer) = observer {
+                self.report_instances(command, effect, &changes[start..], observer);
+            }
+        }
         if self.system_root != NodeSlot::NONE {
             self.publish_registrations(changes, start);
+            self.hide_drained(command, changes, start);
         }
         CommandOutcome {
             zxid: self.zxid,
@@ -173,6 +191,7 @@ impl State {
             }
             CommandAction::Register(registration) => self.register(command, registration, changes),
             CommandAction::Deregister { key, ends_lease } => self.deregister(key, *ends_lease, changes),
+            CommandAction::Audited(change) => self.apply_audited(command, change, changes),
             CommandAction::WriteRecord(write) => self.write_record(write, changes),
             CommandAction::ReportSilence { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
             CommandAction::ReportSilence { lease, is_silent, .. } => self.report_silence(*lease, *is_silent, changes),

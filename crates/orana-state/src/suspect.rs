@@ -15,12 +15,22 @@ use crate::state::State;
 use crate::tree::PathBuilder;
 
 /// The directory of a service.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct ServiceDirectory {
     /// [`PUBLIC_NAMESPACE`], or the id of another namespace.
     pub namespace: Arc<str>,
     /// The path, such as `/services/shop`.
     pub path: Arc<str>,
+}
+
+impl ServiceDirectory {
+    /// The directory at `path` in a namespace.
+    pub fn new(namespace: &str, path: &str) -> ServiceDirectory {
+        ServiceDirectory {
+            namespace: namespace.into(),
+            path: path.into(),
+        }
+    }
 }
 
 impl State {
@@ -115,7 +125,7 @@ impl State {
         }
     }
 
-    fn owned_slots(&self, lease: LeaseId) -> impl Iterator<Item = NodeSlot> + '_ {
+    pub(crate) fn owned_slots(&self, lease: LeaseId) -> impl Iterator<Item = NodeSlot> + '_ {
         self.owned_from(
             self.lease(lease)
                 .map_or(NodeSlot::NONE, |lease| lease.owned_nodes.first),

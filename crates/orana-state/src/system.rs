@@ -32,6 +32,26 @@ pub struct RecordWrite {
     pub expected: Option<Zxid>,
 }
 
+impl RecordWrite {
+    /// Writes a record, or removes it if there are no data, whatever its present content is.
+    pub fn new(names: &[&str], data: Option<Vec<u8>>) -> RecordWrite {
+        RecordWrite {
+            names: names.iter().map(|name| Arc::from(*name)).collect(),
+            data,
+            expected: None,
+        }
+    }
+
+    /// Sets [`RecordWrite::expected`].
+    #[must_use]
+    pub fn expecting(self, changed: Zxid) -> RecordWrite {
+        RecordWrite {
+            expected: Some(changed),
+            ..self
+        }
+    }
+}
+
 /// Read access to a record of the system part.
 #[derive(Clone, Copy, Debug)]
 pub struct RecordRef<'s> {
@@ -39,6 +59,8 @@ pub struct RecordRef<'s> {
     pub name: &'s str,
     /// The content.
     pub data: &'s [u8],
+    /// The command that has created it.
+    pub created: Zxid,
     /// The command that has last changed it.
     pub changed: Zxid,
     /// Time of the last change in milliseconds since 1970.
@@ -52,10 +74,19 @@ impl State {
     }
 
     /// The records directly below `names`.
-    pub fn records(&self, names: &[&str]) -> impl Iterator<Item = RecordRef<'_>> {
+    pub fn records(&self, names: &[&str]) -> impl Iterator<Item = RecordRef<'_>> + use<'_> {
         let parent = self.system_node(names);
         let slots = parent.into_iter().flat_map(|slot| self.tree.children(slot));
         slots.filter_map(|slot| self.record_ref(slot))
+    }
+
+    /// The records directly below `names`, the newest one first.
+    pub(crate) fn newest_records(&self, names: &[&str]) -> impl Iterator<Item = RecordRef<'_>> + use<'_> {
+        let last = self
+            .system_node(names)
+            .and_then(|parent| self.tree.node(parent).last_child.some());
+        std::iter::successors(last, |slot| self.tree.node(*slot).previous.some())
+            .filter_map(|slot| self.record_ref(slot))
     }
 
     /// The names directly below `names`, also of records that contain only others.
@@ -65,14 +96,33 @@ impl State {
         slots.map(|slot| self.tree.node(slot).name_str())
     }
 
-    fn record_ref(&self, slot: NodeSlot) -> Option<RecordRef<'_>> {
+    pub(crate) fn record_ref(&self, slot: NodeSlot) -> Option<RecordRef<'_>> {
         let node = self.tree.node(slot);
         Some(RecordRef {
             name: node.name_str(),
             data: node.data()?,
+            created: node.czxid,
             changed: node.mzxid,
             changed_at: node.mtime,
         })
+    }
+
+    /// Returns the present record, or the reason why the write would be refused.
+    pub(crate) fn check_record(&self, write: &RecordWrite) -> Result<Option<NodeSlot>, RefusalReason> {
+        let names: Vec<&str> = write.names.iter().map(|name| &**name).collect();
+        if names.is_empty() || names.iter().any(|name| name.is_empty()) {
+            return Err(RefusalReason::BadArguments);
+        }
+        let current = self
+            .system_node(&names)
+            .filter(|slot| self.tree.node(*slot).data.is_some());
+        let changed = current.map_or(Zxid(0), |slot| self.tree.node(slot).mzxid);
+        match (&write.data, current) {
+            _ if write.expected.is_some_and(|expected| expected != changed) => Err(RefusalReason::BadVersion),
+            (None, None) => Err(RefusalReason::NoNode),
+            (None, Some(slot)) if self.tree.node(slot).children > 0 => Err(RefusalReason::NotEmpty),
+            _ => Ok(current),
+        }
     }
 
     pub(crate) fn write_record(
@@ -81,15 +131,7 @@ impl State {
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RefusalReason> {
         let names: Vec<&str> = write.names.iter().map(|name| &**name).collect();
-        if names.is_empty() || names.iter().any(|name| name.is_empty()) {
-            return Err(RefusalReason::BadArguments);
-        }
-        let found = self.system_node(&names);
-        let current = found.filter(|slot| self.tree.node(*slot).data.is_some());
-        let changed = current.map_or(Zxid(0), |slot| self.tree.node(slot).mzxid);
-        if write.expected.is_some_and(|expected| expected != changed) {
-            return Err(RefusalReason::BadVersion);
-        }
+        let current = self.check_record(write)?;
         match (&write.data, current) {
             (Some(data), Some(slot)) => self.set_system_data(slot, data, changes),
             (Some(data), None) => {
@@ -97,10 +139,9 @@ impl State {
                 let node = self.tree.node_mut(slot);
                 node.data = Some(ArcBytes::from(&data[..]));
                 self.bytes += data.len() as u64;
-                self.push_system_change(slot, ChangeKind::Created, changes);
+                changes.push(self.change_of(slot, ChangeKind::Created));
             }
-            (None, None) => return Err(RefusalReason::NoNode),
-            (None, Some(slot)) if self.tree.node(slot).children > 0 => return Err(RefusalReason::NotEmpty),
+            (None, None) => {}
             (None, Some(slot)) => self.remove_system_node(slot, changes),
         }
         Ok(CommandEffect::RecordWritten)
@@ -147,7 +188,7 @@ impl State {
         self.tree.node_mut(parent).pzxid = self.zxid;
         self.add_to_owner(slot);
         self.bytes += (self.tree.path_len(slot) + data.len()) as u64;
-        self.push_system_change(slot, ChangeKind::Created, changes);
+        changes.push(self.change_of(slot, ChangeKind::Created));
     }
 
     pub(crate) fn set_system_data(&mut self, slot: NodeSlot, data: &[u8], changes: &mut Vec<TreeChange>) {
@@ -155,8 +196,8 @@ impl State {
         let node = self.tree.node_mut(slot);
         let previous = node.data.replace(ArcBytes::from(data));
         (node.mzxid, node.mtime, node.version) = (zxid, at, node.version.wrapping_add(1));
-        self.bytes = self.bytes + data.len() as u64 - previous.map_or(0, |data| data.len() as u64);
-        self.push_system_change(slot, ChangeKind::DataSet, changes);
+        self.bytes = self.bytes + data.len() as u64 - previous.as_ref().map_or(0, |data| data.len() as u64);
+        changes.push(self.change_of(slot, ChangeKind::DataSet).with_data(&previous));
     }
 
     pub(crate) fn remove_system_node(&mut self, slot: NodeSlot, changes: &mut Vec<TreeChange>) {
@@ -171,9 +212,9 @@ impl State {
         }
     }
 
-    fn push_system_change(&self, slot: NodeSlot, kind: ChangeKind, changes: &mut Vec<TreeChange>) {
+    pub(crate) fn change_of(&self, slot: NodeSlot, kind: ChangeKind) -> TreeChange {
         let path = PathBuilder::new().of(&self.tree, slot);
         let node = self.tree.node(slot);
-        changes.push(self.change(kind, path, node.acl, node.parent));
+        self.change(kind, path, node.acl, node.parent).with_data(&node.data)
     }
 }

@@ -242,7 +242,10 @@ impl State {
         parent_node.created = created.wrapping_add(1);
         self.add_to_owner(slot);
         self.bytes += (path.len() + data.map_or(0, <[u8]>::len)) as u64;
-        changes.push(self.change(ChangeKind::Created, path.clone(), acl, parent));
+        changes.push(
+            self.change(ChangeKind::Created, path.clone(), acl, parent)
+                .with_data(&self.tree.node(slot).data),
+        );
         let stat = self.tree.node(slot).stat();
         Ok((
             CommandEffect::Created { path, stat },
@@ -310,7 +313,10 @@ impl State {
             pzxid: std::mem::replace(&mut parent_node.pzxid, self.zxid),
         };
         self.bytes -= (path.len() + node.data().map_or(0, <[u8]>::len)) as u64;
-        changes.push(self.change(ChangeKind::Deleted, path, node.acl, parent));
+        changes.push(
+            self.change(ChangeKind::Deleted, path, node.acl, parent)
+                .with_data(&node.data),
+        );
         (node, before)
     }
 
@@ -343,7 +349,10 @@ impl State {
         let length = |data: Option<&[u8]>| data.map_or(0, |data| data.len() as u64);
         self.bytes = bytes - length(before.data.as_deref()) + length(data);
         let parent = parent.some().unwrap_or(NodeSlot::ROOT);
-        changes.push(self.change(ChangeKind::DataSet, path.clone(), acl, parent));
+        changes.push(
+            self.change(ChangeKind::DataSet, path.clone(), acl, parent)
+                .with_data(&before.data),
+        );
         Ok((
             CommandEffect::DataSet(stat),
             UndoRecord::SetData {
@@ -422,6 +431,7 @@ impl State {
             kind,
             path,
             acl: self.acls.shared(acl),
+            data: Default::default(),
             parent_acl,
         }
     }

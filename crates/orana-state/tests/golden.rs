@@ -239,6 +239,20 @@ fn later_commands() -> Vec<Command> {
             },
         ),
         command(None, CommandAction::HoldBack { lease: LEASE, term: 3 }),
+        command(
+            None,
+            CommandAction::Audited(Box::new(orana_state::audit::AuditedChange {
+                note: orana_state::audit::AuditNote {
+                    action: "drain".into(),
+                    subject: "h:1".into(),
+                    reason: "deploy".into(),
+                    is_refusal: false,
+                },
+                expected: vec![("/a".into(), Zxid(7))],
+                writes: vec![WriteOp::Refuse(RefusalReason::NoNode)],
+                records: vec![RecordWrite::new(&["drains", "h:1"], None)],
+            })),
+        ),
     ]
 }
 
@@ -282,6 +296,7 @@ fn is_covered(command: &Command) {
         CommandAction::UseLogFormat(_) | CommandAction::Deregister { .. } | CommandAction::WriteRecord(_) => {}
         CommandAction::ReportSilence { .. }
         | CommandAction::HoldBack { .. }
+        | CommandAction::Audited(_)
         | CommandAction::UpdateRegistration { .. } => {}
         CommandAction::Register(registration) => match registration.owner {
             RegistrationOwner::Persistent | RegistrationOwner::Lease(_) | RegistrationOwner::OwnLease { .. } => {}

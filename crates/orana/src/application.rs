@@ -18,6 +18,7 @@ use crate::Result;
 use crate::config::{Configuration, EndpointConfig, Layers, Settings};
 use crate::consumer::Consumer;
 use crate::governance::RuleObserver;
+use crate::monitor::{self, MonitorLink};
 use crate::provider::ProviderBuilder;
 use crate::register_mode::{self, RegisterMode, is_application_registry};
 use crate::remote_config::{self, RemoteConfig};
@@ -36,7 +37,8 @@ pub struct Application {
     config_center_url: Option<String>,
     metadata_report_url: Option<String>,
     config_centers: Arc<ConfigCenterFactory>,
-    pub(crate) filter_context: FilterContext,
+    filter_context: FilterContext,
+    monitor: Option<Arc<MonitorLink>>,
     /// Observes the rule documents that references and services read.
     pub(crate) rule_observer: RuleObserver,
     configuration: Arc<ArcSwap<Configuration>>,
@@ -58,6 +60,7 @@ impl Application {
             metadata_report_url: None,
             config_centers: Arc::new(ConfigCenterFactory::default()),
             filter_context: FilterContext::default(),
+            monitor: None,
             rule_observer: RuleObserver::default(),
             configuration: Arc::default(),
             remote_config: None,
@@ -75,6 +78,22 @@ impl Application {
         let configuration = Configuration::load(layers).map_err(remote_config::invalid_configuration)?;
         for warning in configuration.warnings() {
             tracing::warn!(application = &*self.name, "{warning}");
+        }
+        let settings = configuration.monitor();
+        if let Some(address) = settings
+            .text("protocol")
+            .filter(|name| *name == monitor::REGISTRY)
+            .or(settings.text("address"))
+        {
+            let interval = settings
+                .text("interval")
+                .and_then(|millis| millis.parse().ok())
+                .map(std::time::Duration::from_millis);
+            self = self.monitor(address);
+            self.monitor = Some(Arc::new(MonitorLink::new(
+                address,
+                interval.unwrap_or(monitor::DEFAULT_INTERVAL),
+            )));
         }
         self.configuration = Arc::new(ArcSwap::from_pointee(configuration));
         self.apply_configured_name();
@@ -163,6 +182,26 @@ impl Application {
     pub fn metadata_report(mut self, url: &str) -> Application {
         self.metadata_report_url = Some(url.to_owned());
         self
+    }
+
+    /// Reports the numbers and times of calls once a minute to the monitor at `HOST:PORT`. With `registry`,
+    /// the registries name the monitor, as with Dubbo's `dubbo.monitor.protocol=registry`.
+    #[must_use]
+    pub fn monitor(mut self, address: &str) -> Application {
+        self.monitor = Some(Arc::new(MonitorLink::new(address, monitor::DEFAULT_INTERVAL)));
+        self.parameter("monitor", address)
+    }
+
+    /// The context for the filters of a new service or reference. Needs a runtime.
+    pub(crate) fn filters(&self) -> FilterContext {
+        let mut context = self.filter_context.clone();
+        if let Some(link) = &self.monitor {
+            context.monitor = Some(link.counters(|| Application {
+                monitor: None,
+                ..self.clone()
+            }));
+        }
+        context
     }
 
     /// Sets the metrics, access logs, monitor and traces that filters use.

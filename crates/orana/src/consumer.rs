@@ -275,7 +275,8 @@ impl<C> ReferenceBuilder<C> {
             self.service.version.as_deref(),
         ));
         if self.direct.is_empty() && registries.is_empty() {
-            let message = "the application has no registry and the reference has no provider address; call `registry` or `direct`";
+            let message = "the application has no registry and the reference has no provider address; call \
+             `registry` or `direct`";
             return Err(RpcError::new(RpcErrorCode::Registry, message).with_subject(service));
         }
         let registry_mode = self.registry_mode(&registries, &url, &service)?;
@@ -334,7 +335,7 @@ impl<C> ReferenceBuilder<C> {
     fn directory(&self, url: &ServiceUrl, origin: &str) -> Arc<Directory> {
         let connector = Arc::clone(&self.consumer.connector);
         let options = DirectoryOptions {
-            filters: self.consumer.application.filter_context.clone(),
+            filters: self.consumer.application.filters(),
             ..DirectoryOptions::default()
         };
         Arc::new(Directory::new(url.clone(), origin, connector, options))
@@ -396,7 +397,7 @@ impl<C> ReferenceBuilder<C> {
         filter::build_chain(
             filter::FilterPosition::ConsumerCall,
             url,
-            &application.filter_context,
+            &application.filters(),
             &nothing,
             &own,
         )

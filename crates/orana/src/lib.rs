@@ -59,6 +59,7 @@ pub mod grpc;
 pub mod macros;
 mod merger;
 mod mock;
+mod monitor;
 mod provider;
 mod provider_url;
 mod reference;
@@ -77,6 +78,7 @@ pub use context_propagation::ForwardedAttachments;
 pub use exception::{caught, throw};
 pub use export::Export;
 pub use futures_util::Stream;
+pub use governance::RegistrySnapshot;
 pub use orana_cluster as cluster;
 pub use orana_cluster::explain::{ExplainStage, ExplainedCandidate, Explanation, SourcedValue};
 pub use orana_core::{

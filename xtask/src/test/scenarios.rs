@@ -23,6 +23,8 @@ struct Scenario {
     orana_only: bool,
     /// Takes too long for the short form.
     long_only: bool,
+    /// The short form leaves out the tests with one of these texts in their names.
+    long_tests: &'static [&'static str],
     /// Environment variables with their values in the short and in the long form, unless the caller sets
     /// them. The original product always gets the short form, because it only proves that the scenario is
     /// right.
@@ -31,7 +33,20 @@ struct Scenario {
 
 /// Scenario files that must exist.
 const SCENARIOS: &[Scenario] = &[
-    file("differential").alone(),
+    file("access_clients").orana_only().long_only(),
+    file("access_control").orana_only(),
+    file("admin_api").orana_only(),
+    file("console")
+        .orana_only()
+        .with(&[("SUITE", "short", "long"), ("MEMBERS", "1", "3")]),
+    file("dubbo_intents")
+        .alone()
+        .orana_only()
+        .with(&[("MEMBERS", "1", "3")]),
+    file("dubbo_monitor").orana_only().long_only(),
+    file("differential")
+        .alone()
+        .with(&[("DIFFERENTIAL_EPISODES", "20", "60")]),
     file("durability").alone().with(&[("KILLS", "20", "1000")]),
     file("cluster_drills")
         .alone()
@@ -45,7 +60,9 @@ const SCENARIOS: &[Scenario] = &[
     file("cluster_sessions").alone().with(&[("KILLS", "3", "200")]),
     file("flush_order").orana_only(),
     file("governance_live").alone().with(&[("CHANGES", "60", "1000")]),
-    file("governance_java").with(&[("EVERY", "3", "1")]),
+    file("governance_java")
+        .long_tests(&["dubbo_27"])
+        .with(&[("EVERY", "3", "1")]),
     file("hostile").alone().orana_only(),
     file("tls_clients").alone().orana_only(),
     file("slow_clients").alone().orana_only(),
@@ -56,19 +73,20 @@ const SCENARIOS: &[Scenario] = &[
     file("deliberate").orana_only(),
     file("several_registries")
         .orana_only()
-        .with(&[("SUITE", "short", "long")]),
-    file("hessian_java").orana_only(),
+        .with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
+    file("hessian_java").long_tests(&["of_dubbo_2"]).orana_only(),
     file("simple_registry").orana_only(),
     file("simple_registry_clients").orana_only(),
     file("rig"),
     file("cli"),
-    file("dubbo_interface"),
-    file("dubbo_application").with(&[("SUITE", "short", "long")]),
+    file("dubbo_interface").long_tests(&["a_dubbo_27"]),
+    file("dubbo_application").with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
     file("triple_examples").orana_only(),
-    file("dubbo_rules"),
+    file("dubbo_rules").long_only(),
     file("dubbo_restart"),
-    file("dubbo_swap").orana_only(),
+    file("dubbo_swap").long_tests(&["go_applications"]).orana_only(),
     file("import")
+        .long_tests(&["of_nacos"])
         .orana_only()
         .with(&[("NODES", "2000", "100000"), ("PROVIDERS", "100", "5000")]),
     file("sdk_drills").with(&[("PAUSE", "3", "300")]),
@@ -87,22 +105,25 @@ const SCENARIOS: &[Scenario] = &[
     file("nacos_peers")
         .orana_only()
         .with(&[("NACOS_SUBJECT", "orana", "rnacos")]),
-    file("nacos_sdks").orana_only(),
+    file("nacos_sdks").long_only().orana_only(),
     file("triple_grpc").orana_only(),
     file("curator"),
     file("zookeeper_java"),
     file("zkcli"),
-    file("kazoo"),
+    file("kazoo").long_tests(&["the_test_suite"]),
     file("go_zk"),
-    file("registry_nacos").orana_only().with(&[("SUITE", "short", "long")]),
+    file("registry_nacos")
+        .long_only()
+        .orana_only()
+        .with(&[("SUITE", "short", "long")]),
     file("registry_multicast")
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
-    file("registry_eureka_peers").orana_only(),
+    file("registry_eureka_peers").long_only().orana_only(),
     file("registry_eureka").orana_only().with(&[("SUITE", "short", "long")]),
     file("registry_redis").orana_only().with(&[("SUITE", "short", "long")]),
     file("registry_simple").orana_only().with(&[("SUITE", "short", "long")]),
-    file("registry_redis_java").orana_only(),
+    file("registry_redis_java").long_only().orana_only(),
     file("registry_zookeeper").with(&[("SUITE", "short", "long")]),
     file("rust_client"),
 ];
@@ -113,6 +134,7 @@ const fn file(file: &'static str) -> Scenario {
         alone: false,
         orana_only: false,
         long_only: false,
+        long_tests: &[],
         variables: &[],
     }
 }
@@ -130,6 +152,11 @@ impl Scenario {
 
     const fn long_only(mut self) -> Scenario {
         self.long_only = true;
+        self
+    }
+
+    const fn long_tests(mut self, names: &'static [&'static str]) -> Scenario {
+        self.long_tests = names;
         self
     }
 
@@ -194,7 +221,7 @@ pub(super) fn steps(
 }
 
 fn step(needs: &'static [&'static str], name: &str, scenario: &Scenario, subject: &str, length: Length) -> Step {
-    let mut work = StepAction::cargo(&[
+    let mut arguments = vec![
         "test",
         "--locked",
         "--workspace",
@@ -203,8 +230,12 @@ fn step(needs: &'static [&'static str], name: &str, scenario: &Scenario, subject
         "--no-fail-fast",
         "--test",
         name,
-    ])
-    .with(&[("SUBJECT", subject)]);
+        "--",
+    ];
+    if length == Length::Short {
+        arguments.extend(scenario.long_tests.iter().flat_map(|test| ["--skip", test]));
+    }
+    let mut work = StepAction::cargo(&arguments).with(&[("SUBJECT", subject)]);
     if std::env::var_os("ORANA_BIN").is_none() {
         let product = paths::built("release/orana");
         work = work.with(&[("ORANA_BIN", &product.to_string_lossy())]);

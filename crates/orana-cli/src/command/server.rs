@@ -52,8 +52,8 @@ impl ServerCommand {
         let config = loaded.config;
         abort_on_panic();
         super::keep_new_files_private();
-        for (key, address) in config.remote_addresses() {
-            tracing::warn!(key, %address, "other machines can connect to this address, and clients are not authenticated");
+        for warning in config.access_warnings() {
+            tracing::warn!("{warning}");
         }
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
         let runtime = runtime.map_err(|error| {

@@ -138,7 +138,7 @@ impl ClusterMember {
 
     /// Whether this member belongs to a cluster. Until the entry that adds it is committed, it can be lost
     /// with its leader.
-    fn has_joined(&self) -> bool {
+    pub(super) fn has_joined(&self) -> bool {
         let committed = self.raft.find_in_members(self.member);
         self.is_voter() || committed.is_some_and(|(_, is_member)| is_member)
     }

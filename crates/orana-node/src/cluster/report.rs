@@ -59,7 +59,46 @@ pub struct MemberLoad {
     pub has_disk_failed: bool,
 }
 
+/// Answers questions about data that each member keeps for itself, such as its connections.
+pub trait MemberQueryHandler: Send + Sync {
+    /// Returns the encoded answer, or the reason why there is none. May block.
+    fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String>;
+}
+
 impl ClusterMember {
+    pub(super) async fn answer_query(&self, question: Vec<u8>) -> Result<Vec<u8>, String> {
+        let handler = self
+            .query_handler
+            .get()
+            .and_then(std::sync::Weak::upgrade)
+            .ok_or("the member is starting")?;
+        let answer = crate::blocking::spawn_blocking(move || handler.answer(&question)).await;
+        answer.map_err(|error| error.to_string())?
+    }
+
+    pub(crate) async fn query_members(&self, question: &[u8]) -> Vec<Result<Vec<u8>, String>> {
+        let others = self
+            .raft
+            .members()
+            .into_iter()
+            .map(|(report, _)| report.member)
+            .filter(|member| *member != self.member);
+        let calls = others.map(|member| {
+            self.links.call(
+                member,
+                ConnectionPurpose::Control,
+                method::QUERY,
+                question.to_vec(),
+                super::CALL_TIMEOUT,
+            )
+        });
+        let (own, others) = tokio::join!(self.answer_query(question.to_vec()), join_all(calls));
+        let others = others
+            .into_iter()
+            .map(|answer| answer.map_err(|error| error.to_string()));
+        std::iter::once(own).chain(others).collect()
+    }
+
     /// Lists the members, as the leader sees them if it answers.
     pub(crate) async fn report(&self) -> ClusterReport {
         let leadership = self.raft.leader();

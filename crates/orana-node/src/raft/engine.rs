@@ -11,16 +11,17 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::{Instant as _, WatchReceiver};
 use openraft::errors::{ChangeMembershipError, ClientWriteError, Fatal, RaftError};
 use openraft::impls::ProgressResponder;
-use openraft::raft::TransferLeaderRequest;
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
 use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
 use orana_state::EnsembleMember;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use super::network::RaftService;
+use super::new_cluster::FIRST_LEADER;
 use super::running_engine::{EngineContext, RunningEngine};
 use super::state_machine::{StateMachine, current_snapshot, ensemble};
-use super::{BatchOrigin, CommandBatch, CommandEntry, TypeConfig};
+use super::{BatchOrigin, CommandBatch, CommandEntry, LogId, RaftEntry, TypeConfig, Vote};
 use crate::error::StartError;
 use crate::membership::{ChangeRequest, MemberAddresses, MemberReport, MemberRole};
 use crate::peer::{CallResult, ConnectionPurpose, MemberId, PeerLinks};
@@ -181,7 +182,24 @@ impl RaftEngine {
             .into_iter()
             .map(|(member, addresses)| (member.0, addresses))
             .collect();
-        self.raft().initialize(members).await.map_err(start_error)
+        let metrics = self.metrics();
+        if metrics.last_log_index.is_some() || metrics.current_term == 0 {
+            return self.raft().initialize(members).await.map_err(start_error);
+        }
+        // This member has voted for a founder that then lost its disk, and `initialize` is refused after a
+        // vote. So the first entry comes from the id 0, which no member has, and an election follows.
+        let members =
+            openraft::Membership::new(vec![members.keys().copied().collect()], members).map_err(start_error)?;
+        let request = AppendEntriesRequest {
+            vote: Vote::new_committed(metrics.current_term + 1, 0),
+            prev_log_id: None,
+            entries: vec![RaftEntry {
+                log_id: LogId::new(FIRST_LEADER, 0),
+                payload: openraft::EntryPayload::Membership(members),
+            }],
+            leader_commit: None,
+        };
+        self.raft().append_entries(request).await.map(drop).map_err(start_error)
     }
 
     /// Starts an election without waiting for a time-out. For the only voter.

@@ -47,6 +47,8 @@ pub(crate) mod method {
     pub(crate) const CHANGE: u8 = 14;
     pub(crate) const MEMBERS: u8 = 15;
     pub(crate) const LOAD: u8 = 16;
+    /// A question about data that each member keeps for itself.
+    pub(crate) const QUERY: u8 = 17;
 }
 
 /// Maximum time until a follower has received and flushed entries. The engine sends them again after an

@@ -122,7 +122,7 @@ impl LogEnd {
 }
 
 /// Comes before the first election.
-const FIRST_LEADER: LeaderId<u64, u64> = LeaderId { term: 0, node_id: 0 };
+pub(super) const FIRST_LEADER: LeaderId<u64, u64> = LeaderId { term: 0, node_id: 0 };
 
 fn encode(value: &impl serde::Serialize) -> Vec<u8> {
     postcard::to_allocvec(value).expect("numbers and texts have an encoding")

@@ -97,7 +97,8 @@ impl ClientAccess {
         };
         tokio::select! {
             biased;
-            reason = node.wait_for_failure() => self.history.lock().fail(format!("member {member} has failed: {reason}")),
+            reason = node.wait_for_failure() => self.history.lock().fail(format!("member {member} has failed: \
+             {reason}")),
             () = serving => {}
         }
     }
@@ -457,12 +458,12 @@ impl LeaseRenewals {
         self.sent.clear();
     }
 
-    /// Whether the lease may end now.
-    fn allow_end(&self, period: Duration) -> bool {
+    /// Whether the lease may have ended between `seen` and now.
+    fn allow_end(&self, period: Duration, seen: Option<Instant>) -> bool {
         let (Some(known), Some(steady)) = (self.known, self.steady_since) else {
             return true;
         };
-        known.elapsed() >= period || steady.elapsed() < MAX_REVOCATION_TIME
+        known.elapsed() >= period || seen < Some(steady + MAX_REVOCATION_TIME)
     }
 }
 
@@ -482,6 +483,7 @@ async fn renew(access: &ClientAccess, member: &mut usize, lease: LeaseId, period
             let renewal = access.call(*member, period / 10, |response| ClientRequest::Renew(lease, response));
             if renewal.await == Some(true) {
                 renewals.renew(now);
+                super::log(format_args!("lease {lease} is renewed at member {member}"));
             }
         }
         let asked = Instant::now();
@@ -497,7 +499,7 @@ async fn renew(access: &ClientAccess, member: &mut usize, lease: LeaseId, period
                     "lease {lease} of {period:?} has ended too early after a change of leader"
                 ));
             }
-            if !renewals.allow_end(period) {
+            if !renewals.allow_end(period, seen) {
                 history.fail(format!(
                     "lease {lease} of {period:?} has ended, but its client is alive"
                 ));

@@ -378,6 +378,10 @@ impl World {
         let is_unused = |other: &usize| !self.members[*other].is_wanted && !self.members[*other].directory.exists();
         let unused = (0..MAX_MEMBERS).find(is_unused);
         let voters = self.access.members(leader).iter().filter(|(votes, _)| *votes).count();
+        // A member that is removed during its first start joins again, and must not be discarded then.
+        let as_voter = (true, self.members[member].address.clone());
+        let has_joined = self.access.is_serving(member)
+            || (self.members[member].process.is_none() && self.access.members(leader).contains(&as_voter));
         match (random(0..4), unused) {
             (0 | 1, Some(new)) => {
                 log(format_args!("member {new} is added"));
@@ -385,7 +389,7 @@ impl World {
                 self.start(new);
             }
             // With fewer members, the loss of one disk could stop the cluster.
-            (0..=2, _) if self.removing.is_none() && voters > FIRST_MEMBERS => {
+            (0..=2, _) if self.removing.is_none() && voters > FIRST_MEMBERS && has_joined => {
                 let via = self.any_member();
                 let replacement = self.any_member();
                 let replacement = (replacement != member).then(|| self.members[replacement].address.clone());

@@ -45,6 +45,7 @@ impl Fixture {
 
     fn change(&self, kind: ChangeKind, path: &str) {
         let change = TreeChange {
+            data: Default::default(),
             zxid: Zxid(1),
             kind,
             path: path.into(),

@@ -21,7 +21,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_EXCERPT_CHARS: usize = 200;
 
 /// The client with its connection pool.
-pub(super) struct HttpClient {
+pub struct HttpClient {
     client: Client<HttpConnector, Full<Bytes>>,
     request_timeout: Duration,
     max_response_bytes: usize,
@@ -29,7 +29,7 @@ pub(super) struct HttpClient {
 
 /// Why there is no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum HttpError {
+pub enum HttpError {
     /// The server accepts no connection.
     #[error("{0}")]
     NotConnected(String),
@@ -45,7 +45,8 @@ pub(super) enum HttpError {
 }
 
 impl HttpClient {
-    pub(super) fn new(request_timeout: Duration, max_response_bytes: usize) -> HttpClient {
+    /// A client for plain HTTP with these limits for each request.
+    pub fn new(request_timeout: Duration, max_response_bytes: usize) -> HttpClient {
         let mut connector = HttpConnector::new();
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT.min(request_timeout)));
         connector.set_nodelay(true);
@@ -60,7 +61,7 @@ impl HttpClient {
     }
 
     /// Sends a request to the server in its URI. Must be idempotent, because it may be sent twice.
-    pub(super) async fn send(&self, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, HttpError> {
+    pub async fn send(&self, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, HttpError> {
         let exchange = async {
             match self.exchange(request.clone()).await {
                 // The server may have closed an idle connection at the moment when it was used.
@@ -89,7 +90,7 @@ impl HttpClient {
 }
 
 /// The beginning of a response, on one line.
-pub(super) fn excerpt(body: &[u8]) -> String {
+pub fn excerpt(body: &[u8]) -> String {
     let text = String::from_utf8_lossy(body);
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     text.chars().take(MAX_EXCERPT_CHARS).collect()

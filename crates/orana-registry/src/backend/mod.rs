@@ -10,7 +10,7 @@ mod description;
 #[cfg(feature = "eureka")]
 pub(crate) mod eureka;
 #[cfg(feature = "http")]
-mod http_client;
+pub mod http_client;
 mod memory;
 #[cfg(feature = "multicast")]
 mod multicast;

@@ -8,14 +8,15 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use axum::{Json, Router, routing};
+use orana_access::{Caller, Role};
 use orana_node::NodeHandle;
 use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RefusalReason, WriteOp, path};
 use orana_wire::instance_api::StoredDocument;
 use serde::Deserialize;
 
 use super::AdminState;
+use super::ApiError;
 use super::instances::{InstanceServer, PathName, decode_path};
-use super::problem::ApiError;
 use super::request_body::read_limited_body;
 
 /// ZooKeeper clients cannot read a larger node.
@@ -34,6 +35,7 @@ pub(super) fn routes() -> Router<AdminState> {
 /// Checks the path of a document. `field` is the part of the request that names it.
 pub(super) fn document_path(field: &str, text: &str) -> Result<Arc<str>, ApiError> {
     let path = format!("/{}", text.trim_start_matches('/'));
+    Caller::check_current(|caller| caller.check_reading("public", &path))?;
     let mut directories = path::parent(&path).split('/').skip(2);
     let is_document = directories.any(|name| matches!(name, "config" | "mapping" | "metadata"));
     match is_document && path::is_valid(&path) && path.matches('/').count() <= MAX_LEVELS {
@@ -79,7 +81,7 @@ async fn put(
     body: Body,
 ) -> Result<StatusCode, ApiError> {
     let data = Some(read_limited_body(body, MAX_DOCUMENT_BYTES).await?.to_vec());
-    let (path, expected) = (document_path("path", &decode_path(path)?)?, query?.version);
+    let (path, expected) = (writable_path(path)?, query?.version);
     let create = || {
         CommandAction::Write(WriteOp::CreateWithParents {
             path: path.clone(),
@@ -110,7 +112,7 @@ async fn put(
 }
 
 async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, ApiError> {
-    let (path, version) = (document_path("path", &decode_path(path)?)?, ANY_VERSION);
+    let (path, version) = (writable_path(path)?, ANY_VERSION);
     let delete = WriteOp::Delete {
         path: path.clone(),
         version,
@@ -129,4 +131,20 @@ async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, Ap
         deleted => deleted?,
     };
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Applications write their mappings and metadata. Rules and configurations need an operator.
+fn writable_path(path: PathName) -> Result<Arc<str>, ApiError> {
+    let path = document_path("path", &decode_path(path)?)?;
+    let role = if path.contains("/config/") {
+        Role::Operator
+    } else {
+        Role::Client
+    };
+    Caller::check_current(|caller| {
+        caller
+            .require(role, "write", &path)
+            .and_then(|()| caller.check_path("public", &path))
+    })?;
+    Ok(path)
 }

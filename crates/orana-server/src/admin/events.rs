@@ -21,12 +21,12 @@ use orana_node::NodeHandle;
 use orana_state::ClientProtocol;
 use serde::Deserialize;
 
+use super::ApiError;
 use super::documents::{self, document_path};
 use super::instance_list::{InstanceSelector, encode, encode_since, to_json, too_many_services};
 use super::instances::InstanceServer;
 use super::interfaces::{self, root_path};
 use super::new_instance::service_path;
-use super::problem::ApiError;
 use super::request_body::read_body;
 use super::shared_lease::LeaseBinding;
 use crate::instances::{ServiceInstances, ServicePath, ServiceSubscription};
@@ -58,10 +58,14 @@ pub(super) async fn follow_topics(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let Query(query) = query?;
-    let topics = parse_topics(query.topics.as_deref().unwrap_or_default())?;
     let last: Option<i64> = headers
         .get("last-event-id")
         .and_then(|id| id.to_str().ok()?.parse().ok());
+    let topics = query.topics.as_deref().unwrap_or_default();
+    if !query.deltas && topics.split(',').any(orana_admin::AdminApi::has_topic) {
+        return server.api.follow(server.caller.clone(), topics, last);
+    }
+    let topics = parse_topics(topics)?;
     catch_up_with(&server, last).await?;
     // A greater number is older than a backup that was restored.
     let last = last.filter(|last| *last <= applied_commands(&server));
@@ -155,6 +159,7 @@ struct EventStream {
     has_deltas: bool,
     lease: Option<LeaseBinding>,
     server: InstanceServer,
+    has_started: bool,
 }
 
 /// What a topic is about.
@@ -221,6 +226,18 @@ impl Topic {
     }
 }
 
+impl Drop for EventStream {
+    fn drop(&mut self) {
+        for topic in &self.topics {
+            self.server.api.list_reads.forget(
+                orana_access::Frontend::Http,
+                self.server.client,
+                topic.name.path.names(),
+            );
+        }
+    }
+}
+
 impl EventStream {
     async fn start(server: InstanceServer, topics: Vec<Topic>, query: &EventQuery) -> Result<Response, ApiError> {
         let lease = match &query.lease {
@@ -230,6 +247,7 @@ impl EventStream {
         Ok(EventStream {
             topics,
             has_deltas: query.deltas,
+            has_started: false,
             lease,
             server,
         }
@@ -256,6 +274,9 @@ impl EventStream {
     /// another member.
     async fn next(&mut self) -> Option<Vec<u8>> {
         loop {
+            if !self.server.caller.is_current() {
+                return None;
+            }
             match self.due_events() {
                 DueEvents::Some(events) => return Some(events),
                 DueEvents::Later => continue,
@@ -288,12 +309,17 @@ impl EventStream {
                 has_later = true;
                 continue;
             }
+            if topic.sent != Some(revision) || !self.has_started {
+                self.server
+                    .record_read(self.server.client.port(), &topic.name.path, complete);
+            }
             if topic.sent.replace(revision) != Some(revision) {
                 let data = topic.encode(&self.server.member, &instances, self.has_deltas);
                 due.push((revision, &topic.name.text, data));
             }
             topic.base = self.has_deltas.then_some(instances);
         }
+        self.has_started = true;
         due.sort_by_key(|(revision, ..)| *revision);
         let mut events = Vec::new();
         for (revision, name, data) in &due {

@@ -144,6 +144,10 @@ impl HttpListener {
 }
 
 impl HttpStream {
+    pub(super) fn is_encrypted(&self) -> bool {
+        matches!(self.stream, AcceptedStream::Encrypted(_))
+    }
+
     fn or_timeout<T>(&mut self, context: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         match polled {
             Poll::Pending => self

@@ -1,23 +1,27 @@
 //! Serves the connections of one HTTP port, with HTTP/1.1 or HTTP/2. The guard sees each request before the
 //! routes.
 
+use std::convert::Infallible;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{ConnectInfo, Request};
-use axum::response::IntoResponse;
-use futures_util::future::{Either, ready};
+use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
+use orana_access::{ClientOrigin, Frontend};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::http_access::{self, HttpClientAccess};
 use super::http_listener::HttpStream;
-use super::{AdminState, HttpListener, RequestGuard};
+use super::{AdminState, ApiError, HttpConnection, HttpListener, RequestGuard};
+use crate::frontend::nacos;
 
 /// Maximum size of the head of a request. Nacos clients put metadata into the query.
 const MAX_HEAD_BYTES: usize = 96 << 10;
@@ -26,6 +30,7 @@ const MAX_HEAD_BYTES: usize = 96 << 10;
 pub(crate) async fn serve(
     mut listener: HttpListener,
     routes: Router<AdminState>,
+    serves_nacos: bool,
     admin: AdminState,
     guard: RequestGuard,
     timeout: Duration,
@@ -35,7 +40,8 @@ pub(crate) async fn serve(
     loop {
         tokio::select! {
             stream = listener.accept() => {
-                connections.spawn(serve_connection(stream, router.clone(), guard.clone(), admin.stopping.clone()));
+                let client = ConnectionHandler::new(&stream, &router, serves_nacos, &admin, &guard);
+                connections.spawn(serve_connection(stream, client));
             }
             Some(_) = connections.join_next() => {}
             () = &mut stop => break,
@@ -49,17 +55,79 @@ pub(crate) async fn serve(
     }
 }
 
-async fn serve_connection(stream: HttpStream, router: Router, guard: RequestGuard, stopping: watch::Receiver<bool>) {
-    let (ends, router) = (stream.ends, TowerToHyperService::new(router));
-    let service = service_fn(
-        move |mut request: Request<Incoming>| match guard.check(request.headers()) {
-            Ok(()) => {
-                request.extensions_mut().insert(ConnectInfo(ends));
-                Either::Left(router.call(request))
-            }
-            Err(refusal) => Either::Right(ready(Ok(refusal.into_response()))),
-        },
-    );
+/// Answers the requests of one connection.
+struct ConnectionHandler {
+    ends: HttpConnection,
+    access: HttpClientAccess,
+    router: TowerToHyperService<Router>,
+    serves_nacos: bool,
+    admin: AdminState,
+    guard: RequestGuard,
+}
+
+impl ConnectionHandler {
+    fn new(
+        stream: &HttpStream,
+        router: &Router,
+        serves_nacos: bool,
+        admin: &AdminState,
+        guard: &RequestGuard,
+    ) -> Arc<ConnectionHandler> {
+        let origin = ClientOrigin {
+            frontend: Frontend::Http,
+            address: stream.ends.client.ip(),
+            is_loopback_port: guard.is_loopback(),
+            is_encrypted: stream.is_encrypted(),
+        };
+        Arc::new(ConnectionHandler {
+            ends: stream.ends,
+            access: HttpClientAccess::new(origin),
+            router: TowerToHyperService::new(router.clone()),
+            serves_nacos,
+            admin: admin.clone(),
+            guard: guard.clone(),
+        })
+    }
+
+    async fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> Result<Response, Infallible> {
+        if let Err(refusal) = self.guard.check_request(&request) {
+            return Ok(refusal.into_response());
+        }
+        // Without the accounts, no request can be checked.
+        let Some(server) = self.admin.running.get() else {
+            let (reason, path) = (
+                format!("starting: {}", *self.admin.starting.borrow()),
+                request.uri().path(),
+            );
+            return Ok(match http_access::frontend_of(path) {
+                _ if path == "/health/live" => super::live().await.into_response(),
+                Frontend::Nacos => nacos::server_down(&reason).into_response(),
+                _ if path.starts_with("/v1/instances") => ApiError::unavailable(reason).into_response(),
+                _ => super::unavailable(reason),
+            });
+        };
+        let caller = match self
+            .access
+            .admit(&server.access, request.method(), request.uri(), request.headers())
+            .await
+        {
+            Ok(caller) => caller,
+            Err(denial) => return Ok(http_access::refusal(denial, request.uri())),
+        };
+        if self.serves_nacos
+            && let Some(route) = nacos::FrequentRoute::of(request.method(), request.uri().path())
+        {
+            let answer = pin!(route.answer(request.map(axum::body::Body::new), self.ends.client.ip(), &self.admin));
+            return Ok(caller.scope(answer).await);
+        }
+        request.extensions_mut().insert(ConnectInfo(self.ends));
+        caller.scope(self.router.call(request)).await
+    }
+}
+
+async fn serve_connection(stream: HttpStream, client: Arc<ConnectionHandler>) {
+    let (ends, stopping) = (stream.ends, client.admin.stopping.clone());
+    let service = service_fn(move |request| client.clone().answer(request));
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder.http1().max_buf_size(MAX_HEAD_BYTES);
     builder.http2().max_header_list_size(MAX_HEAD_BYTES as u32);

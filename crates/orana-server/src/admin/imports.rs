@@ -17,8 +17,8 @@ use orana_wire::nacos::Instance;
 use serde::Deserialize;
 
 use super::AdminState;
+use super::ApiError;
 use super::instances::{InstanceServer, PathName, decode_path};
-use super::problem::ApiError;
 use super::request_body::{read_body, read_limited_body};
 use super::shared_lease::LeaseToken;
 use crate::app::RunningServer;

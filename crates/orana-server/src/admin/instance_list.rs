@@ -14,9 +14,9 @@ use orana_state::{ClientProtocol, InstanceKind, LeaseId};
 use orana_wire::instance_api::{InstanceList, ListedInstance};
 use serde::Deserialize;
 
+use super::ApiError;
 use super::instances::{InstanceServer, PathName, decode_path};
 use super::new_instance::service_path;
-use super::problem::ApiError;
 use crate::config::parse_duration;
 use crate::instances::{Instance, ServiceInstances, ServicePath};
 
@@ -32,7 +32,7 @@ pub(super) struct ListQuery {
 
 /// Answers with the list, or with 304 if the client has it already.
 pub(super) async fn list(
-    mut server: InstanceServer,
+    server: InstanceServer,
     service: PathName,
     query: Result<Query<ListQuery>, QueryRejection>,
     headers: HeaderMap,
@@ -58,6 +58,11 @@ pub(super) async fn list(
         server.member.catch_up().await?;
         instances = server.catalog.instances(&path);
     }
+    // A single request without a revision does not make the client a subscriber.
+    if known.is_some() || !wait.is_zero() {
+        server.record_read(0, &path, server.api.revision());
+        instances = server.catalog.instances(&path);
+    }
     if known != Some(instances.revision) {
         return Ok(answer(&server.member, &path, &instances));
     }
@@ -68,6 +73,7 @@ pub(super) async fn list(
     let mut subscription = server.catalog.subscribe(&path).ok_or_else(too_many_services)?;
     let changed = async {
         loop {
+            server.record_read(0, &path, server.api.revision());
             let instances = subscription.instances();
             if Some(instances.revision) != known {
                 return instances;
@@ -75,10 +81,11 @@ pub(super) async fn list(
             subscription.changed().await;
         }
     };
+    let mut stopping = server.stopping.clone();
     tokio::select! {
         instances = changed => Ok(answer(&server.member, &path, &instances)),
         () = tokio::time::sleep(wait) => Ok(unchanged),
-        _ = server.stopping.wait_for(|stopping| *stopping) => Err(ApiError::unavailable("stopping")),
+        _ = stopping.wait_for(|stopping| *stopping) => Err(ApiError::unavailable("stopping")),
     }
 }
 

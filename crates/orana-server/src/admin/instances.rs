@@ -15,15 +15,14 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, Router, routing};
 use orana_node::NodeHandle;
 use orana_state::{
-    ClientProtocol, Command, CommandAction, CommandEffect, RefusalReason, Registration, RegistrationKey,
-    RegistrationOwner,
+    ClientProtocol, CommandAction, CommandEffect, RefusalReason, Registration, RegistrationKey, RegistrationOwner,
 };
 use orana_wire::instance_api::{InstanceRequest, RegisteredInstance, encode_segment};
 use serde::Deserialize;
 use tokio::sync::watch;
 
+use super::ApiError;
 use super::new_instance::{InstanceOwner, NewInstance, check_name, service_path};
-use super::problem::ApiError;
 use super::request_body::read_body;
 use super::{AdminState, documents, events, http_members, instance_list, interfaces, shared_lease};
 use crate::config::format_duration;
@@ -53,6 +52,9 @@ pub(super) fn routes() -> Router<AdminState> {
 /// What the requests use of the server. It answers them while it runs and is a member of its cluster.
 pub(super) struct InstanceServer {
     pub(super) member: NodeHandle,
+    pub(super) api: Arc<orana_admin::AdminApi>,
+    pub(super) caller: orana_access::Caller,
+    pub(super) client: std::net::SocketAddr,
     pub(super) catalog: Arc<InstanceCatalog>,
     pub(super) stopping: watch::Receiver<bool>,
 }
@@ -60,12 +62,20 @@ pub(super) struct InstanceServer {
 impl FromRequestParts<AdminState> for InstanceServer {
     type Rejection = ApiError;
 
-    async fn from_request_parts(_parts: &mut Parts, admin: &AdminState) -> Result<InstanceServer, ApiError> {
+    async fn from_request_parts(parts: &mut Parts, admin: &AdminState) -> Result<InstanceServer, ApiError> {
         let running = admin.running_server().map_err(ApiError::unavailable)?;
+        let connection = parts
+            .extensions
+            .get::<axum::extract::ConnectInfo<super::HttpConnection>>();
         match running.member.removal() {
             Some(removal) => Err(ApiError::unavailable(removal)),
             None => Ok(InstanceServer {
                 member: running.member.clone(),
+                api: running.api.clone(),
+                caller: super::http_access::current_caller()?,
+                client: connection
+                    .ok_or_else(|| ApiError::unavailable("the connection has ended"))?
+                    .client,
                 catalog: running.instances.clone(),
                 stopping: admin.stopping.clone(),
             }),
@@ -74,12 +84,23 @@ impl FromRequestParts<AdminState> for InstanceServer {
 }
 
 impl InstanceServer {
+    /// Records that the client has the list of this revision. `port` is 0 if it polls.
+    pub(super) fn record_read(&self, port: u16, path: &crate::instances::ServicePath, revision: i64) {
+        self.api.list_reads.record(
+            orana_access::Frontend::Http,
+            (self.client.ip(), port).into(),
+            path.names(),
+            revision,
+            Instant::now(),
+        );
+    }
+
     pub(super) async fn propose(
         &self,
         action: CommandAction,
     ) -> Result<Result<CommandEffect, RefusalReason>, ApiError> {
         self.member.wait_for_capacity().await;
-        let command = Command::of_server(action);
+        let command = orana_access::Caller::current_command(action);
         Ok(self.member.propose(command).await?.result)
     }
 
@@ -110,9 +131,20 @@ pub(super) fn random_secret() -> Result<[u8; 16], ApiError> {
     Ok(secret)
 }
 
+/// The URLs in these categories are rules.
+fn check_rule_rights(server: &InstanceServer, directory: &str) -> Result<(), ApiError> {
+    if directory.ends_with("/configurators") || directory.ends_with("/routers") {
+        server
+            .caller
+            .require(orana_access::Role::Operator, "write", directory)?;
+    }
+    Ok(())
+}
+
 /// `POST /v1/instances`
 async fn register(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
     let instance = NewInstance::new(InstanceRequest::decode(&read_body(body).await?)?)?;
+    check_rule_rights(&server, &instance.service.directory)?;
     let names = [&*instance.service_name, &instance.id].map(encode_segment);
     let location = format!("/v1/instances/{}", names.join("/"));
     let (owner, lease, ttl) = match instance.owner {
@@ -180,6 +212,7 @@ async fn deregister(
     query: Result<Query<DeregisterQuery>, QueryRejection>,
 ) -> Result<StatusCode, ApiError> {
     let key = instance_key(path)?;
+    check_rule_rights(&server, &key.directory)?;
     let Query(query) = query?;
     let action = CommandAction::Deregister {
         key: key.clone(),

@@ -11,8 +11,8 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::instance_api::InterfaceList;
 use serde::Deserialize;
 
+use super::ApiError;
 use super::instances::InstanceServer;
-use super::problem::ApiError;
 use crate::instances::ServicePath;
 
 /// The parameters of the request.
@@ -33,6 +33,7 @@ pub(super) async fn list(
 
 /// The directory of a registry. The catalog follows its children like the instances of a service.
 pub(super) fn root_path(field: &str, root: &str) -> Result<ServicePath, ApiError> {
+    orana_access::Caller::check_current(|caller| caller.check_reading(PUBLIC_NAMESPACE, root))?;
     match root.len() > 1 && path::is_valid(root) {
         true => Ok(ServicePath {
             namespace: PUBLIC_NAMESPACE.into(),

@@ -9,7 +9,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{InstanceKind, path};
 use orana_wire::instance_api::InstanceRequest;
 
-use super::problem::ApiError;
+use super::ApiError;
 use super::shared_lease::LeaseToken;
 use crate::config::parse_duration;
 use crate::instances::{InstanceRecord, ServicePath, kind_of_metadata, read_tree_node};
@@ -23,11 +23,12 @@ const MAX_NAME_CHARS: usize = 1000;
 
 /// The place of a service. `field` is the part of the request that names it.
 pub(super) fn service_path(field: &str, service: &str) -> Result<ServicePath, ApiError> {
-    if service.starts_with('/') {
-        return directory_path(field, service);
-    }
-    check_name(field, service)?;
-    Ok(ServicePath::public(service))
+    let path = match service.starts_with('/') {
+        true => directory_path(field, service)?,
+        false => check_name(field, service).map(|()| ServicePath::public(service))?,
+    };
+    path.check_access()?;
+    Ok(path)
 }
 
 /// A directory of a Dubbo registry: a category of an interface, or `/GROUP/APPLICATION`.

@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 
-use super::problem::ApiError;
+use super::ApiError;
 
 /// Maximum size of a body that describes one thing.
 const MAX_BODY_BYTES: usize = 1 << 20;

@@ -14,6 +14,7 @@ use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use orana_access::{Caller, Role};
 use orana_tls::is_trusted_process;
 
 use super::http_listener::HttpConnection;
@@ -45,10 +46,42 @@ impl RequestGuard {
         request: Request,
         next: Next,
     ) -> Response {
-        match guard.check_change(connection, request.headers()) {
-            Ok(()) => next.run(request).await,
-            Err(refusal) => refusal.into_response(),
+        // Without an account, the user of the server's process counts as an administrator.
+        let of_process = match Caller::current().is_some_and(|caller| caller.account().is_some()) {
+            true => None,
+            false => Some(guard.check_change(connection, request.headers())),
+        };
+        let checked = match of_process {
+            Some(Ok(())) => Ok(()),
+            _ => Caller::check_current(|caller| {
+                caller.require(Role::Admin, request.method().as_str(), request.uri().path())
+            }),
+        };
+        match (of_process, checked) {
+            (Some(Err(refusal)), _) => refusal.into_response(),
+            (_, Err(denial)) => super::ApiError::from(denial).into_response(),
+            _ => next.run(request).await,
         }
+    }
+
+    pub(super) fn is_loopback(&self) -> bool {
+        self.address.is_loopback()
+    }
+
+    /// Like [`RequestGuard::check`], but a link on another site may open a page of the console. That site
+    /// cannot read the page, and opening it changes nothing.
+    pub(super) fn check_request<B>(&self, request: &axum::http::Request<B>) -> Result<(), (StatusCode, String)> {
+        let headers = request.headers();
+        self.check(headers).or_else(|refusal| {
+            let is_link = request.method() == "GET"
+                && !headers.contains_key(header::ORIGIN)
+                && headers.get("sec-fetch-dest").is_some_and(|kind| kind == "document");
+            if is_link && refusal.0 == StatusCode::FORBIDDEN && orana_console::is_page(request.uri().path()) {
+                Ok(())
+            } else {
+                Err(refusal)
+            }
+        })
     }
 
     fn check_change(&self, connection: HttpConnection, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
@@ -60,7 +93,7 @@ impl RequestGuard {
             Some(Ok(true)) => return Ok(()),
             Some(Err(error)) => format!("cannot find out the user of this client: {error}\n"),
             _ => "backups and changes are accepted on the machine of the server only, from its user or root; run the \
-                  command there, for example with `sudo`\n"
+                  command there, for example with `sudo`, or send the token of an administrator\n"
                 .to_owned(),
         };
         Err((StatusCode::FORBIDDEN, refusal))
@@ -103,6 +136,9 @@ impl RequestGuard {
 
     /// DNS rebinding needs a name, so addresses are accepted.
     fn accepts_host(&self, host: &str) -> bool {
+        if host.parse::<std::net::SocketAddrV4>().is_ok() {
+            return true;
+        }
         let Ok(authority) = host.parse::<Authority>() else {
             return false;
         };

@@ -18,9 +18,9 @@ use subtle::ConstantTimeEq;
 use tokio::sync::Notify;
 
 use super::AdminState;
+use super::ApiError;
 use super::instances::{InstanceServer, decode_path, random_secret};
 use super::new_instance::parse_ttl;
-use super::problem::ApiError;
 use super::request_body::read_body;
 use crate::config::format_duration;
 

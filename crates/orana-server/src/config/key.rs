@@ -37,6 +37,8 @@ pub(super) enum SettingField {
     LogLevel(Field<LevelFilter>),
     LogFormat(Field<LogFormat>),
     HostNames(Field<Vec<String>>),
+    Frontends(Field<Option<Vec<orana_access::Frontend>>>),
+    HttpUrl(Field<Option<String>>),
     PeerAddresses(Field<Vec<String>>),
     PeerAddress(Field<Option<String>>),
     OptionalDirectory(Field<Option<PathBuf>>),
@@ -78,6 +80,8 @@ impl SettingKey {
             SettingField::ClientAuthentication(_) => "off|required",
             SettingField::PeerAddresses(_) => "HOST:PORT,…",
             SettingField::PeerAddress(_) => "HOST:PORT",
+            SettingField::Frontends(_) => "FRONTEND,…",
+            SettingField::HttpUrl(_) => "URL",
             SettingField::Flag(_) => "true|false",
             SettingField::Duration(..) => "TIME",
             SettingField::SessionBound(_) => "TIME|N ticks",
@@ -102,6 +106,11 @@ impl SettingKey {
             SettingField::Count(field, least) => *field(config) = parse_count(text, *least)?,
             SettingField::LogLevel(field) => *field(config) = parse_word(text, LOG_LEVELS)?,
             SettingField::LogFormat(field) => *field(config) = parse_word(text, LOG_FORMATS)?,
+            SettingField::Frontends(field) => *field(config) = parse_frontends(text)?,
+            SettingField::HttpUrl(_) if !text.is_empty() && !text.starts_with("http://") => {
+                return Err("a URL such as `http://prometheus:9090`".to_owned());
+            }
+            SettingField::HttpUrl(field) => *field(config) = Some(text.to_owned()).filter(|text| !text.is_empty()),
             SettingField::HostNames(field) => *field(config) = parse_host_names(text)?,
             SettingField::PeerAddresses(field) => *field(config) = parse_peer_addresses(text)?,
             SettingField::PeerAddress(field) => *field(config) = parse_peer_addresses(text)?.into_iter().next(),
@@ -131,7 +140,18 @@ impl SettingKey {
             SettingField::LogLevel(field) => format_word(field(config), LOG_LEVELS),
             SettingField::LogFormat(field) => format_word(field(config), LOG_FORMATS),
             SettingField::HostNames(field) | SettingField::PeerAddresses(field) => field(config).join(","),
-            SettingField::PeerAddress(field) => field(config).clone().unwrap_or_default(),
+            SettingField::Frontends(field) => match field(config).as_deref() {
+                None => "loopback".to_owned(),
+                Some([]) => "none".to_owned(),
+                Some(named) => named
+                    .iter()
+                    .map(|frontend| frontend.name())
+                    .collect::<Vec<_>>()
+                    .join(","),
+            },
+            SettingField::PeerAddress(field) | SettingField::HttpUrl(field) => {
+                field(config).clone().unwrap_or_default()
+            }
             SettingField::OptionalDirectory(field) => field(config)
                 .as_ref()
                 .map_or_else(String::new, |directory| directory.display().to_string()),
@@ -212,7 +232,8 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "client-address",
-        doc: "Address under which clients reach the ZooKeeper port of this member; once all members have one, clients learn of new members",
+        doc: "Address under which clients reach the ZooKeeper port of this member; once all members have one, \
+         clients learn of new members",
         field: SettingField::PeerAddress(|c| &mut c.client_address),
     },
     SettingKey {
@@ -237,7 +258,8 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "client-certificates",
-        doc: "Whether clients of ports with TLS need a certificate: off or required. If required, these ports refuse plain text",
+        doc: "Whether clients of ports with TLS need a certificate: off or required. If required, these ports \
+         refuse plain text",
         field: SettingField::ClientAuthentication(|c| &mut c.client_certificates),
     },
     SettingKey {
@@ -261,8 +283,39 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::LogFormat(|c| &mut c.log_format),
     },
     SettingKey {
+        name: "anonymous",
+        doc: "Front-ends that serve clients without a user: any of zookeeper,nacos,eureka,dubbo,http, or none, \
+         or loopback for those on a loopback address",
+        field: SettingField::Frontends(|c| &mut c.anonymous),
+    },
+    SettingKey {
+        name: "monitor",
+        doc: "Address for the statistics of Dubbo applications (Dubbo's usual port is 7070)",
+        field: SettingField::Address(|c| &mut c.monitor),
+    },
+    SettingKey {
+        name: "prometheus",
+        doc: "Prometheus server with the metrics of Dubbo 3, as the source of charts",
+        field: SettingField::HttpUrl(|c| &mut c.prometheus),
+    },
+    SettingKey {
+        name: "drain-apply-dubbo",
+        doc: "Time that a Dubbo consumer needs to use a new list; a drain is safe after it",
+        field: SettingField::Duration(|c| &mut c.drain_apply_dubbo, Duration::ZERO..=Duration::from_secs(3600)),
+    },
+    SettingKey {
+        name: "drain-apply-other",
+        doc: "Time that other consumers, such as Spring Cloud, need to use a new list",
+        field: SettingField::Duration(|c| &mut c.drain_apply_other, Duration::ZERO..=Duration::from_secs(3600)),
+    },
+    SettingKey {
+        name: "journal-bytes",
+        doc: "Disk space for the journal of instances, about 90 bytes for each entry",
+        field: SettingField::Size(|c| &mut c.journal_bytes, 0..=1 << 30),
+    },
+    SettingKey {
         name: "allow-remote",
-        doc: "Allow listening on addresses that other machines can reach; clients are not authenticated",
+        doc: "Outdated: serve anonymous clients of other machines, except those of the HTTP API",
         field: SettingField::Flag(|c| &mut c.allow_remote),
     },
     SettingKey {
@@ -353,7 +406,8 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "dubbo-session-timeout",
-        doc: "Time after which a silent dubbo:// application is disconnected; also how long its registrations are kept after a server restart",
+        doc: "Time after which a silent dubbo:// application is disconnected; also how long its registrations \
+         are kept after a server restart",
         field: SettingField::Duration(
             |c| &mut c.dubbo_session_timeout,
             MIN_DUBBO_SESSION_TIMEOUT..=MAX_DUBBO_SESSION_TIMEOUT,
@@ -376,7 +430,8 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "dubbo-directories",
-        doc: "Create missing parent directories for ephemeral nodes of Dubbo on the ZooKeeper port; false behaves like ZooKeeper",
+        doc: "Create missing parent directories for ephemeral nodes of Dubbo on the ZooKeeper port; false \
+         behaves like ZooKeeper",
         field: SettingField::Flag(|c| &mut c.dubbo_directories),
     },
     SettingKey {

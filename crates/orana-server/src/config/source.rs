@@ -57,7 +57,14 @@ pub(super) struct GivenSetting {
 }
 
 /// Variables of the client commands. The shell that starts the server may have set them.
-const OTHER_VARIABLES: &[&str] = &["ORANA_CONFIG", "ORANA_REGISTRY", "ORANA_CONFIG_CENTER"];
+const OTHER_VARIABLES: &[&str] = &[
+    "ORANA_CONFIG",
+    "ORANA_REGISTRY",
+    "ORANA_CONFIG_CENTER",
+    "ORANA_TOKEN",
+    "ORANA_USER",
+    "ORANA_PASSWORD",
+];
 
 impl ConfigSources {
     /// Returns the given settings, lowest precedence first, and an error for each unknown variable. Unknown

@@ -226,25 +226,22 @@ fn an_invalid_file_is_rejected_with_the_line() {
 }
 
 #[test]
-fn an_address_other_than_loopback_requires_allow_remote() {
+fn an_address_other_than_loopback_is_closed_to_anonymous_clients() {
     for address in ["0.0.0.0:2181", "192.0.2.7:2181", "[::]:2181"] {
-        assert!(
-            refusal(&flag("zookeeper", address)).contains("allow-remote = true"),
-            "{address}"
-        );
-        for key in ["http", "dubbo"] {
-            assert!(
-                refusal(&flag(key, address)).contains("allow-remote = true"),
-                "{key} {address}"
-            );
+        for key in ["zookeeper", "http", "dubbo"] {
+            let mut sources = flag(key, address);
+            let warnings = |sources: &ConfigSources| {
+                ServerConfig::load(sources)
+                    .expect("valid")
+                    .config
+                    .access_warnings()
+                    .concat()
+            };
+            assert!(warnings(&sources).contains(&format!("add `{key}` to `anonymous`")));
+            sources.flags.push(("allow-remote".into(), "true".into()));
+            assert!(warnings(&sources).contains("outdated"));
+            assert_eq!(warnings(&sources).contains("not authenticated"), key != "http");
         }
-        let mut sources = flag("zookeeper", address);
-        sources.flags.push(("allow-remote".into(), "true".into()));
-        let config = ServerConfig::load(&sources).expect("allowed").config;
-        assert_eq!(
-            config.remote_addresses().map(|(key, _)| key).collect::<Vec<_>>(),
-            ["zookeeper"]
-        );
     }
     for address in [
         "127.0.0.1:0",
@@ -312,10 +309,17 @@ fn tls_needs_certificates_and_required_client_certificates_need_tls() {
     // Clients with certificates are authenticated, so the address may be a remote one.
     let remote = ("zookeeper", "0.0.0.0:2181");
     let encrypted = [remote, ("certificates", "c"), ("zookeeper-tls", "optional")];
-    assert!(refusal(&sources(&encrypted)).contains("allow-remote = true"));
+    assert_eq!(
+        ServerConfig::load(&sources(&encrypted))
+            .expect("valid")
+            .config
+            .anonymous_policy()
+            .elsewhere,
+        []
+    );
     let authenticated = [&encrypted[..], &[required]].concat();
     let config = ServerConfig::load(&sources(&authenticated)).expect("valid").config;
-    assert_eq!(config.remote_addresses().count(), 0);
+    assert_eq!(config.anonymous_policy().elsewhere, [Frontend::ZooKeeper]);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use orana_access::Frontend;
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -277,4 +278,19 @@ fn check_limits<T: PartialOrd + Copy>(
         return Err(format!("at most {}", format(*limits.end())));
     }
     Ok(value)
+}
+
+/// `None` for `loopback`, which stands for the front-ends on a loopback address.
+pub(super) fn parse_frontends(text: &str) -> Result<Option<Vec<Frontend>>, String> {
+    let names = Frontend::ALL.map(|frontend| (frontend.name(), frontend));
+    match text {
+        "loopback" => Ok(None),
+        "" | "none" | "off" => Ok(Some(Vec::new())),
+        _ => text
+            .split(',')
+            .map(|name| parse_word(name.trim(), &names))
+            .collect::<Result<_, _>>()
+            .map(Some)
+            .map_err(|known| format!("a list of {known}, or `none`")),
+    }
 }

@@ -4,10 +4,13 @@
 pub mod dubbo;
 pub(crate) mod eureka;
 pub(crate) mod nacos;
+mod reports;
 pub mod zookeeper;
 
 use orana_node::ClientDescription;
 use orana_state::{ClientProtocol, RegistrationRef};
+
+pub(crate) use reports::ConnectedFrontends;
 
 use crate::instances::InstanceRecord;
 

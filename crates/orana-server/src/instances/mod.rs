@@ -6,12 +6,11 @@
 //! ```
 
 mod catalog;
-mod record;
 mod service_instances;
 mod tree_node;
 
 pub(crate) use catalog::{InstanceCatalog, ServiceSubscription};
-pub(crate) use record::{InstanceRecord, kind_of_metadata};
+pub(crate) use orana_state::{InstanceRecord, kind_of_metadata};
 pub(crate) use service_instances::{Instance, ServiceInstances};
 pub(crate) use tree_node::{copied_node_details, read_tree_node, tree_data};
 
@@ -45,6 +44,16 @@ impl ServicePath {
     /// an interface.
     pub(crate) fn service(&self) -> &str {
         self.directory.rsplit('/').next().unwrap_or_default()
+    }
+
+    /// Namespace and directory.
+    pub(crate) fn names(&self) -> [&str; 2] {
+        [&self.namespace, &self.directory]
+    }
+
+    /// Checks the patterns of the client of the current request.
+    pub(crate) fn check_access(&self) -> Result<(), orana_access::AccessDenied> {
+        orana_access::Caller::check_current(|caller| caller.check_reading(&self.namespace, &self.directory))
     }
 
     /// The registration of one instance.

@@ -9,8 +9,8 @@ use orana_state::registration::{KindSet, PUBLIC_NAMESPACE};
 use orana_state::{ClientProtocol, InstanceKind, LeaseId, Permission, State};
 use parking_lot::Mutex;
 
+use super::InstanceRecord;
 use super::ServicePath;
-use super::record::InstanceRecord;
 use super::tree_node::read_tree_node;
 
 /// One registration of an instance.
@@ -35,13 +35,7 @@ pub(crate) struct Instance {
 impl Instance {
     /// The protocol in API responses.
     pub(crate) fn registered_through(&self) -> &'static str {
-        match self.protocol {
-            None => "zookeeper",
-            Some(ClientProtocol::Http) => "http",
-            Some(ClientProtocol::Nacos) => "nacos",
-            Some(ClientProtocol::Eureka) => "eureka",
-            Some(ClientProtocol::Import) => "import",
-        }
+        self.protocol.map_or("zookeeper", ClientProtocol::name)
     }
 }
 
@@ -97,11 +91,22 @@ impl ServiceInstances {
                 });
             }
         }
+        let has_drains = state.has_drains() && orana_state::drain::applies_to(&path.directory);
         for registration in state.registrations(&path.namespace, &path.directory) {
             revision = revision.max(registration.changed.0);
             let Some(mut record) = InstanceRecord::decode(registration.record) else {
                 continue;
             };
+            if has_drains
+                && state
+                    .drain_of(&orana_state::InstanceAddress {
+                        host: record.host.as_str().into(),
+                        port: record.port,
+                    })
+                    .is_some()
+            {
+                continue;
+            }
             let silence = registration.lease.and_then(|lease| state.silence(lease));
             let is_suspect = registration.lease.is_some_and(|lease| state.is_suspect(lease));
             record.healthy &= is_suspect || silence.is_none_or(|silence| !silence.is_silent);

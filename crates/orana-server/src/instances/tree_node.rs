@@ -9,7 +9,7 @@ use orana_state::{ClientProtocol, InstanceKind, RegistrationRef};
 use orana_wire::discovery::{CuratorInstance, ServiceInstance};
 use serde_json::{Value, json};
 
-use super::record::InstanceRecord;
+use super::InstanceRecord;
 
 /// [`InstanceRecord::details`] of a copy from another ZooKeeper. Its clients see the data of the original
 /// node.

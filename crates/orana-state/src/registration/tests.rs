@@ -1,3 +1,5 @@
+//! Registrations of other protocols, and how ZooKeeper clients see them.
+
 use super::*;
 use crate::{CommandAction, LogEntry, NodeLifetime, WriteOp};
 

@@ -118,6 +118,7 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::Deregister { .. }, result) => count("Deregister", result.map(drop)),
         (CommandAction::WriteRecord(_), result) => count("WriteRecord", result.map(drop)),
         (CommandAction::UpdateRegistration { .. }, result) => count("UpdateRegistration", result.map(drop)),
+        (CommandAction::Audited(_), result) => count("Audited", result.map(drop)),
         (CommandAction::HoldBack { .. }, result) => count("HoldBack", result.map(drop)),
         (CommandAction::ReportSilence { .. }, result) => count("ReportSilence", result.map(drop)),
     }

@@ -126,6 +126,7 @@ impl Model {
             | CommandAction::WriteRecord(_)
             | CommandAction::ReportSilence { .. }
             | CommandAction::HoldBack { .. }
+            | CommandAction::Audited(_)
             | CommandAction::UpdateRegistration { .. } => {
                 unreachable!("the histories contain only commands of ZooKeeper clients")
             }

@@ -91,6 +91,13 @@ impl Configuration {
         settings
     }
 
+    /// The settings `dubbo.monitor.*`.
+    pub fn monitor(&self) -> Settings {
+        let mut settings = Settings::default();
+        self.insert_section(super::table::MONITOR_SECTION, &[], &mut settings);
+        settings
+    }
+
     /// The registries from the configuration and from code. Registries with identifiers replace the one
     /// without.
     ///

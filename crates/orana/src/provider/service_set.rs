@@ -248,7 +248,7 @@ impl ServiceSet {
             filters: own.cloned().collect(),
             context: FilterContext {
                 call_context: Arc::new(ServedCall),
-                ..self.application.filter_context.clone()
+                ..self.application.filters()
             },
             state: Default::default(),
         };
@@ -262,7 +262,11 @@ impl ServiceSet {
                 let invoker = offer.build(&url).map_err(|error| {
                     RpcError::new(RpcErrorCode::Validation, error.to_string()).with_subject(&definition.interface)
                 })?;
-                tracing::warn!(service = &*definition.interface, %error, "rules cannot be applied; the service starts without them");
+                tracing::warn!(
+                    service = &*definition.interface,
+                    %error,
+                    "rules cannot be applied; the service starts without them"
+                );
                 invoker
             }
         };

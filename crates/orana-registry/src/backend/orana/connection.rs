@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, Request, StatusCode, header};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use orana_wire::instance_api::Problem;
 use serde::de::DeserializeOwned;
@@ -29,6 +29,7 @@ const MAX_PING_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) struct ApiConnection {
     pub(super) server: ServerAddress,
     sender: http2::SendRequest<Full<Bytes>>,
+    authorization: Option<header::HeaderValue>,
 }
 
 /// Why a request failed.
@@ -65,7 +66,9 @@ impl RequestFailure {
                 StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE | StatusCode::UNPROCESSABLE_ENTITY => {
                     RegistryErrorKind::Invalid
                 }
-                StatusCode::FORBIDDEN | StatusCode::MISDIRECTED_REQUEST => RegistryErrorKind::Refused,
+                StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::MISDIRECTED_REQUEST => {
+                    RegistryErrorKind::Refused
+                }
                 StatusCode::SERVICE_UNAVAILABLE => RegistryErrorKind::Unreachable,
                 _ => RegistryErrorKind::Failed,
             },
@@ -109,6 +112,7 @@ impl ApiConnection {
         tokio::spawn(connection);
         Ok(ApiConnection {
             server: server.clone(),
+            authorization: settings.authorization.clone(),
             sender,
         })
     }
@@ -118,6 +122,10 @@ impl ApiConnection {
         let request = Request::builder()
             .method(method)
             .uri(format!("http://{}{path}", self.server));
+        let request = self
+            .authorization
+            .iter()
+            .fold(request, |request, value| request.header(header::AUTHORIZATION, value));
         let request = request.body(Full::from(body));
         let request = request.map_err(|error| RequestFailure::new(RegistryErrorKind::Invalid, error.to_string()))?;
         let response = self.sender.clone().send_request(request).await;

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use hyper::header::HeaderValue;
 use orana_core::ServiceUrl;
 use orana_core::registry::tree;
 use orana_tls::TlsClientFiles;
@@ -28,6 +31,8 @@ pub(crate) struct OranaSettings {
     pub(crate) request_timeout: Duration,
     /// The files for TLS; `None` for plain text.
     pub(super) tls: Option<TlsClientFiles>,
+    /// User and password, or a token in place of the password. `Debug` does not show it.
+    pub(super) authorization: Option<HeaderValue>,
 }
 
 impl OranaSettings {
@@ -41,7 +46,12 @@ impl OranaSettings {
         if !group.split('/').all(tree::is_node_name) {
             return Err(parameters.invalid(format!("invalid `group={group}`: expected the name of a node")));
         }
+        let (user, password) = crate::settings::credentials(url);
+        let basic = format!("Basic {}", STANDARD.encode(format!("{user}:{password}")));
+        let mut authorization = HeaderValue::try_from(basic).ok().filter(|_| !password.is_empty());
+        authorization.iter_mut().for_each(|value| value.set_sensitive(true));
         Ok(OranaSettings {
+            authorization,
             root: format!("/{group}").into(),
             session_timeout: parameters.duration("session")?,
             request_timeout: parameters.duration("timeout")?,

@@ -78,6 +78,15 @@ struct ConnectionLease {
 }
 
 impl ClientSession {
+    /// The lease and the subscriptions of the client.
+    pub(super) fn subscriptions(&self) -> (Option<LeaseId>, Vec<Arc<ClientSubscription>>) {
+        let state = self.state.lock();
+        (
+            state.lease.as_ref().map(|lease| lease.id),
+            state.subscriptions.values().cloned().collect(),
+        )
+    }
+
     pub(super) fn new(frontend: Arc<DubboFrontend>, number: u64, peer: SocketAddr) -> Arc<ClientSession> {
         Arc::new_cyclic(|me| ClientSession {
             weak_self: me.clone(),
@@ -264,7 +273,11 @@ impl ClientSession {
             }
             state.registered.values().cloned().collect()
         };
-        tracing::warn!(peer = %self.peer, count = nodes.len(), "the lease of a `dubbo://` connection was lost; registering its URLs again");
+        tracing::warn!(
+            peer = %self.peer,
+            count = nodes.len(),
+            "the lease of a `dubbo://` connection was lost; registering its URLs again"
+        );
         for node in nodes.iter().filter(|node| node.lifetime == NodeLifetime::Ephemeral) {
             // There may be thousands of registrations, and nothing else renews the lease meanwhile.
             self.renew();
@@ -381,7 +394,11 @@ impl ClientSession {
             if let Some((other, node)) = self.frontend.other_owner(path).filter(|_| !stop)
                 && let Err(error) = other.write_registration(&node).await
             {
-                tracing::warn!(peer = %other.peer, %error, "cannot transfer a registration of a closed connection to another one");
+                tracing::warn!(
+                    peer = %other.peer,
+                    %error,
+                    "cannot transfer a registration of a closed connection to another one"
+                );
             }
         }
         // The lease of a silent client expires, unless many clients have fallen silent together.
@@ -389,7 +406,12 @@ impl ClientSession {
             && let Err(error) = self.registrar.revoke(lease.id).await
         {
             // Without renewals, the lease expires.
-            tracing::warn!(peer = %self.peer, lease = %lease.id, %error, "cannot revoke the lease of a closed connection; its registrations remain until it expires");
+            tracing::warn!(
+                peer = %self.peer,
+                lease = %lease.id,
+                %error,
+                "cannot revoke the lease of a closed connection; its registrations remain until it expires"
+            );
         }
     }
 

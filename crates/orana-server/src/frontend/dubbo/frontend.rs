@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use orana_access::{AccessControl, Frontend};
+use orana_admin::ServiceSubscriber;
 use orana_core::LogThrottle;
 use orana_node::NodeHandle;
 use orana_rpc::dubbo::CallerConnection;
@@ -23,6 +25,7 @@ use crate::config::ServerConfig;
 /// The Dubbo front-end, one for each listening address.
 pub struct DubboFrontend {
     pub(super) member: NodeHandle,
+    pub(super) access: Arc<AccessControl>,
     pub(super) config: Arc<ServerConfig>,
     pub(crate) stats: DubboCounters,
     pub(crate) publisher: ListPublisher,
@@ -38,12 +41,13 @@ pub struct DubboFrontend {
 
 impl DubboFrontend {
     /// Creates the front-end of this member.
-    pub fn new(member: NodeHandle, config: Arc<ServerConfig>) -> Arc<DubboFrontend> {
+    pub fn new(member: NodeHandle, config: Arc<ServerConfig>, access: Arc<AccessControl>) -> Arc<DubboFrontend> {
         Arc::new(DubboFrontend {
             publisher: ListPublisher::new(member.clone()),
             member,
             config,
             stats: DubboCounters::default(),
+            access,
             path_owners: PathOwners::default(),
             stopping: watch::Sender::new(false),
             sessions: Mutex::default(),
@@ -126,5 +130,33 @@ impl DubboFrontend {
     /// Number of open sessions.
     pub(crate) fn session_count(&self) -> usize {
         self.sessions.lock().len()
+    }
+
+    /// A subscriber has the present list once it has answered all notifications.
+    pub(crate) fn subscribers(&self, directories: &[&str]) -> Vec<ServiceSubscriber> {
+        let interfaces: Vec<_> = directories
+            .iter()
+            .filter_map(|path| orana_core::registry::tree::interface_in_path("/dubbo", path))
+            .collect();
+        let (sessions, mut found) = (Vec::from_iter(self.sessions.lock().values().cloned()), Vec::new());
+        for session in sessions {
+            let (lease, subscriptions) = session.subscriptions();
+            let wanted = subscriptions.iter().filter(|subscription| {
+                subscription
+                    .query
+                    .categories()
+                    .iter()
+                    .any(|category| **category == *"providers")
+                    && interfaces.iter().any(|name| **name == **subscription.query.interface())
+            });
+            let revisions = wanted.map(|subscription| if subscription.is_delivering() { 0 } else { i64::MAX });
+            found.extend(revisions.map(|revision| ServiceSubscriber {
+                frontend: Frontend::Dubbo,
+                address: session.peer,
+                revision,
+                lease,
+            }));
+        }
+        found
     }
 }

@@ -75,6 +75,20 @@ impl RegistryService {
             connection.close();
             return Err(exception::serves_no_clients(&removal));
         }
+        // The protocol has no credentials.
+        let caller = self.frontend.access.anonymous(self.frontend.config.origin(
+            orana_access::Frontend::Dubbo,
+            connection.address(),
+            false,
+        ));
+        if caller
+            .require(orana_access::Role::Client, &method.name, "RegistryService")
+            .is_err()
+        {
+            return Err(exception::illegal_argument(
+                "this registry serves no anonymous clients; add `dubbo` to its setting `anonymous`",
+            ));
+        }
         let mut arguments = decode_arguments(arguments, Some(method));
         let DecodedUrl { url, .. } = arguments.next()?;
         let session = || self.frontend.session(connection);
@@ -85,7 +99,8 @@ impl RegistryService {
                 skip_listener(&mut arguments)?;
                 let callback = context.callback(LISTENER_ARGUMENT)?.ok_or_else(|| {
                     exception::illegal_argument(
-                        "the listener is not a callback; set `subscribe.1.callback=true` in the reference to the registry",
+                        "the listener is not a callback; set `subscribe.1.callback=true` in the reference to \
+                         the registry",
                     )
                 })?;
                 let id = callback.id();

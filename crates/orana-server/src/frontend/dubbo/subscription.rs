@@ -51,6 +51,10 @@ pub(super) struct DeliveryQueue {
 }
 
 impl ClientSubscription {
+    pub(super) fn is_delivering(&self) -> bool {
+        self.pending.lock().delivering
+    }
+
     /// Creates a subscription without pending lists.
     pub(super) fn new(
         number: u64,

@@ -28,7 +28,8 @@ fn frontend(member: &NodeHandle) -> Arc<DubboFrontend> {
         dubbo_session_timeout: Duration::from_secs(60),
         ..ServerConfig::default()
     };
-    DubboFrontend::new(member.clone(), Arc::new(config))
+    let access = orana_access::AccessControl::new(member.clone(), config.anonymous_policy());
+    DubboFrontend::new(member.clone(), Arc::new(config), access)
 }
 
 /// Opens a session that never closes.

@@ -156,7 +156,7 @@ impl ApplicationList {
         format: DocumentFormat,
         detail: InstanceDetail,
     ) -> String {
-        let has_name = |instance: &&InstanceInfo| {
+        let has_name = |instance: &InstanceInfo| {
             let names = match is_secure {
                 true => &instance.secure_vip_address,
                 false => &instance.vip_address,
@@ -164,10 +164,20 @@ impl ApplicationList {
             let mut names = names.iter().flat_map(|names| names.split(','));
             names.any(|vip| vip.trim().to_uppercase() == name.to_uppercase())
         };
+        self.encode_selected(&has_name, format, detail)
+    }
+
+    /// Some of the instances, as a document.
+    pub(super) fn encode_selected(
+        &self,
+        is_wanted: &dyn Fn(&InstanceInfo) -> bool,
+        format: DocumentFormat,
+        detail: InstanceDetail,
+    ) -> String {
         let mut statuses = Vec::new();
         let mut applications = Vec::new();
         for application in self.applications.values() {
-            let found: Vec<_> = application.infos().filter(has_name).collect();
+            let found: Vec<_> = application.infos().filter(|instance| is_wanted(instance)).collect();
             if !found.is_empty() {
                 statuses.extend(found.iter().map(|instance| instance.status));
                 let found = found.into_iter().map(|instance| (instance, instance.action));

@@ -21,12 +21,15 @@ pub(super) enum EurekaError {
     Unavailable(String),
     #[error("{0}")]
     Failed(String),
+    #[error(transparent)]
+    Denied(#[from] orana_access::AccessDenied),
 }
 
 impl EurekaError {
     pub(super) fn status(&self) -> StatusCode {
         match self {
             EurekaError::NotFound => StatusCode::NOT_FOUND,
+            EurekaError::Denied(_) => StatusCode::FORBIDDEN,
             EurekaError::Method => StatusCode::METHOD_NOT_ALLOWED,
             EurekaError::Invalid(_) => StatusCode::BAD_REQUEST,
             EurekaError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,

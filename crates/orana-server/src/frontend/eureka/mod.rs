@@ -29,6 +29,8 @@ use axum::extract::{Query, Request};
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use orana_access::{Caller, Frontend};
+use orana_admin::ListReads;
 use orana_node::NodeHandle;
 use orana_state::{LeaseId, Registration};
 use orana_wire::eureka::{
@@ -76,11 +78,28 @@ async fn serve(server: RunningServer, request: Request) -> Response {
     let wanted = EurekaRequest::parse(&head.method, head.uri.path());
     let parameters = Query::<Vec<(String, String)>>::try_from_uri(&head.uri).map(|Query(pairs)| pairs);
     let client = ClientOptions::new(&head.headers, parameters.unwrap_or_default());
+    // Before the list is read. A drain waits for the clients that poll it.
+    let polled = match &wanted {
+        Ok(EurekaRequest::ListApplications | EurekaRequest::ListChanges | EurekaRequest::ListVip { .. }) => {
+            Caller::current().map(|caller| ((caller.origin().address, 0).into(), server.api.revision()))
+        }
+        _ => None,
+    };
     let result = match wanted {
         Ok(wanted) => server.eureka.answer(wanted, &client, body).await,
         Err(error) => Err(error),
     };
-    result.unwrap_or_else(IntoResponse::into_response)
+    let response = result.unwrap_or_else(IntoResponse::into_response);
+    if let Some((client, revision)) = polled.filter(|_| response.status().is_success()) {
+        server.api.list_reads.record(
+            Frontend::Eureka,
+            client,
+            ListReads::ALL_APPLICATIONS,
+            revision,
+            Instant::now(),
+        );
+    }
+    response
 }
 
 /// What a client accepts and sends besides the path and the body.
@@ -179,6 +198,24 @@ impl EurekaFrontend {
     ) -> Result<Response, EurekaError> {
         let ClientOptions { accepts, detail, .. } = *client;
         let document = |text: String| ([(header::CONTENT_TYPE, accepts.content_type())], text).into_response();
+        let path =
+            |application: &str| format!("/services/{}", orana_core::percent::encode(&application.to_lowercase()));
+        let limited = Caller::current().filter(|caller| !caller.sees("public", "/services"));
+        if let Some(caller) = &limited {
+            match &request {
+                EurekaRequest::ListApplications => {
+                    let is_visible = |instance: &InstanceInfo| caller.sees("public", &path(&instance.app));
+                    return Ok(document(self.lists.current().await?.encode_selected(
+                        &is_visible,
+                        accepts,
+                        detail,
+                    )));
+                }
+                // As with Eureka's `disableDelta`, the client then asks for the whole list.
+                EurekaRequest::ListChanges => return Ok(StatusCode::FORBIDDEN.into_response()),
+                other => caller.check_path("public", &other.application().map_or("/services".to_owned(), path))?,
+            }
+        }
         Ok(match request {
             EurekaRequest::ListApplications => self.list(client, false).await?,
             EurekaRequest::ListChanges => self.list(client, true).await?,
@@ -219,8 +256,19 @@ impl EurekaFrontend {
                     let reason = format!("Mismatched appName, expecting {app} but was {found}");
                     return Err(EurekaError::Invalid(reason));
                 }
-                self.registrar.register(instance, client.is_replicated).await?;
-                // Java clients take 200 for a failure.
+                // Spring Cloud finds instances by these names.
+                for name in instance
+                    .vip_address
+                    .iter()
+                    .chain(&instance.secure_vip_address)
+                    .flat_map(|names| names.split(','))
+                    .filter(|name| !name.is_empty())
+                {
+                    limited
+                        .as_ref()
+                        .map_or(Ok(()), |caller| caller.check_path("public", &path(name)))?;
+                }
+                self.registrar.register(instance, client.is_replicated).await?; // Java clients take 200 for a failure.
                 StatusCode::NO_CONTENT.into_response()
             }
             EurekaRequest::Renew(name) => {

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use orana_node::NodeHandle;
 use orana_state::{
-    ClientProtocol, Command, CommandAction, CommandEffect, LeaseId, RecordWrite, Registration, RegistrationOwner, path,
+    ClientProtocol, CommandAction, CommandEffect, LeaseId, RecordWrite, Registration, RegistrationOwner, path,
 };
 use orana_wire::eureka::{InstanceInfo, InstanceStatus, MetadataEntries};
 
@@ -328,7 +328,7 @@ impl EurekaRegistrar {
 
     async fn propose(&self, action: CommandAction) -> Result<CommandEffect, EurekaError> {
         self.member.wait_for_capacity().await;
-        let command = Command::of_server(action);
+        let command = orana_access::Caller::current_command(action);
         Ok(self.member.propose(command).await?.result?)
     }
 }

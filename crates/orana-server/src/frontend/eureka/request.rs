@@ -37,6 +37,19 @@ pub(super) struct InstanceName {
 }
 
 impl EurekaRequest {
+    /// The application, unless the request concerns all of them.
+    pub(super) fn application(&self) -> Option<&str> {
+        use EurekaRequest::{
+            Cancel, DeleteStatus, GetApplication, GetInstance, Register, Renew, SetMetadata, SetStatus,
+        };
+        match self {
+            GetApplication(app) | Register { app } => Some(app),
+            GetInstance(name) | Renew(name) | Cancel(name) | SetStatus(name) | DeleteStatus(name)
+            | SetMetadata(name) => Some(&name.app),
+            _ => None,
+        }
+    }
+
     /// Reads the method and the path, which is still percent-encoded.
     pub(super) fn parse(method: &Method, path: &str) -> Result<EurekaRequest, EurekaError> {
         let path = path.strip_prefix("/eureka/").ok_or(EurekaError::NotFound)?;

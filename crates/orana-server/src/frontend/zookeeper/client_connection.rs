@@ -43,7 +43,9 @@ pub(super) struct ClientConnection {
     /// Set when this member has applied them.
     pub(super) is_caught_up: AtomicBool,
     /// Removed when the connection closes, which removes its watches.
-    watcher: Mutex<Option<WatchHandle>>,
+    pub(super) watcher: Mutex<Option<WatchHandle>>,
+    pub(super) rights: super::access::ConnectionRights,
+    pub(super) followed_lists: Mutex<super::subscribers::FollowedLists>,
     /// Watches on directories that the client could not list; see `missing_directory.rs`. Removed like
     /// `watcher`.
     pub(super) missing_directories: Mutex<Option<WatchHandle>>,
@@ -83,6 +85,7 @@ impl ClientConnection {
         frontend: Arc<ZooKeeperFrontend>,
         peer: SocketAddr,
         local_port: u16,
+        is_encrypted: bool,
         writer: SocketWriter,
     ) -> Arc<ClientConnection> {
         let identities = auth::address_identity(peer.ip());
@@ -98,6 +101,8 @@ impl ClientConnection {
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
             watcher: Mutex::new(None),
+            rights: super::access::ConnectionRights::new(&frontend, peer, is_encrypted),
+            followed_lists: Mutex::default(),
             missing_directories: Mutex::new(None),
             connected_at: std::time::SystemTime::now(),
             stats: ConnectionStats::default(),
@@ -207,7 +212,7 @@ impl ClientConnection {
                 Some(DeferredRequest::Ready { xid, zxid, code }) => {
                     queue.release_held_events();
                     queue.reply_code(xid, zxid, code);
-                    if code != ErrorCode::Ok {
+                    if !matches!(code, ErrorCode::Ok | ErrorCode::NoAuth) {
                         queue.close(CloseState::AfterFlush);
                     }
                 }
@@ -317,6 +322,7 @@ impl ClientConnection {
         match request {
             Ok(request) => {
                 reader.answer(xid, request, queue);
+                self.record_list_read(state, request);
                 if self.frontend.config.dubbo_directories {
                     self.track_missing_directory(state, watcher, request);
                 }
@@ -428,6 +434,7 @@ impl WatchObserver for ClientConnection {
         let mut queue = self.queue.lock();
         // Since 3.8.4 and 3.9.2, ZooKeeper sends no events about nodes that the client may not read.
         if queue.close_state != CloseState::Open
+            || !self.rights.may_see(event.path)
             || event
                 .acl
                 .is_some_and(|acl| !permits(acl, Permission::Read, &queue.identities))

@@ -107,13 +107,14 @@ pub(super) async fn serve(
     accepted: Instant,
     frontend: Arc<ZooKeeperFrontend>,
 ) {
+    let is_encrypted = matches!(stream, AcceptedStream::Encrypted(_));
     let (stream, socket) = stream.into_split();
     if let Err(error) = stream.as_ref().set_nodelay(true) {
         tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
     }
     let local_port = stream.as_ref().local_addr().map_or(0, |address| address.port());
     let writer = SocketWriter::new(socket, accepted);
-    let client = ClientConnection::new(frontend.clone(), peer, local_port, writer);
+    let client = ClientConnection::new(frontend.clone(), peer, local_port, is_encrypted, writer);
     frontend.connections.lock().insert(client.id, client.clone());
     let mut task = ConnectionTask {
         stream,
@@ -481,7 +482,8 @@ impl ConnectionTask {
             CloseReason::UnreadOutput => {
                 let limit = frontend.output_budget.limit();
                 format!(
-                    "more than {limit} bytes (`max-unread-bytes`) were queued for all clients, most of them for this one"
+                    "more than {limit} bytes (`max-unread-bytes`) were queued for all clients, most of them for \
+                     this one"
                 )
             }
             CloseReason::Disconnected | CloseReason::Finished | CloseReason::Aborted | CloseReason::Stopping => {

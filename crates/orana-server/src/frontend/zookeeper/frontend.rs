@@ -20,6 +20,7 @@ use crate::config::ServerConfig;
 /// The ZooKeeper front-end, one for each listening address.
 pub struct ZooKeeperFrontend {
     pub(super) member: NodeHandle,
+    pub(super) access: Arc<orana_access::AccessControl>,
     pub(super) config: Arc<ServerConfig>,
     pub(crate) stats: ZooKeeperCounters,
     pub(super) response_cache: ResponseCache,
@@ -37,12 +38,30 @@ pub struct ZooKeeperFrontend {
 
 impl ZooKeeperFrontend {
     /// Creates the front-end of this member.
-    pub fn new(member: NodeHandle, config: Arc<ServerConfig>) -> Arc<ZooKeeperFrontend> {
+    pub fn new(
+        member: NodeHandle,
+        mut config: Arc<ServerConfig>,
+        access: Arc<orana_access::AccessControl>,
+    ) -> Arc<ZooKeeperFrontend> {
+        // Four-letter words have no credentials, and the others show paths, addresses and sessions.
+        if config
+            .anonymous_policy()
+            .role(
+                orana_access::Frontend::ZooKeeper,
+                config.zookeeper.is_none_or(crate::config::is_loopback),
+            )
+            .is_none()
+        {
+            Arc::make_mut(&mut config)
+                .four_letter_words
+                .retain(|word| matches!(*word, "ruok" | "isro" | "srvr" | "mntr"));
+        }
         let output_budget = OutputBudget::new(config.max_unread_bytes);
         Arc::new(ZooKeeperFrontend {
             member,
             config,
             stats: ZooKeeperCounters::default(),
+            access,
             response_cache: ResponseCache::new(output_budget.clone()),
             output_budget,
             evicting: AtomicBool::new(false),

@@ -13,6 +13,7 @@
 //! (`socket_writer.rs`) has one user at a time: the connection task, or a fan-out thread that writes the
 //! same event to many clients.
 
+mod access;
 mod auth;
 mod client_connection;
 mod command;
@@ -32,6 +33,7 @@ mod response_queue;
 mod session;
 mod socket_writer;
 mod stats;
+mod subscribers;
 mod watch;
 
 pub use frontend::ZooKeeperFrontend;

@@ -8,10 +8,9 @@ use std::time::{Duration, Instant};
 use orana_state::{Command, CommandAction, LeaseId, RefusalReason};
 use orana_wire::zookeeper::frame::{FrameLengthError, next_frame};
 use orana_wire::zookeeper::record::RecordReader;
-use orana_wire::zookeeper::request::{AuthRequest, RequestDecodeError, decode_request};
+use orana_wire::zookeeper::request::{RequestDecodeError, decode_request};
 use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ErrorCode, OpCode, RequestHeader};
 
-use super::auth;
 use super::client_connection::ClientConnection;
 use super::command::{self, ReplyKind};
 use super::response_queue::{CloseState, DeferredRequest, ResponseQueue};
@@ -59,6 +58,7 @@ impl ClientConnection {
     pub(super) fn request_capacity(&self, queue: &ResponseQueue) -> usize {
         if queue.close_state != CloseState::Open
             || queue.close_when_drained
+            || self.rights.is_checking()
             || queue.is_backlogged()
             || queue.deferred_reads >= MAX_DEFERRED_READS
         {
@@ -103,7 +103,11 @@ impl ClientConnection {
             // Handled above.
             ConnectDecision::Ending => {}
             ConnectDecision::ClientAhead => {
-                tracing::info!(peer = %self.peer, zxid = request.last_zxid_seen, "client has seen a newer zxid than this server has; connection closed");
+                tracing::info!(
+                    peer = %self.peer,
+                    zxid = request.last_zxid_seen,
+                    "client has seen a newer zxid than this server has; connection closed"
+                );
                 self.queue.lock().close(CloseState::Now);
             }
             refused @ (ConnectDecision::SessionExpired | ConnectDecision::WrongPassword) => {
@@ -236,7 +240,22 @@ impl ClientConnection {
             Ok(ClientRequest::Auth(auth)) => {
                 self.answer_reads(pending_reads, now);
                 self.authenticate(xid, &auth);
-                return Ok(false);
+                return Ok(true);
+            }
+            Ok(ClientRequest::Sasl(token)) if self.offers_sasl() => {
+                self.answer_reads(pending_reads, now);
+                self.continue_sasl(xid, token.unwrap_or_default());
+                return Ok(true);
+            }
+            decoded if self.rights.check(decoded.as_ref().ok()).is_err() => {
+                self.answer_reads(pending_reads, now);
+                self.queue.lock().defer(DeferredRequest::Ready {
+                    xid,
+                    zxid: 0,
+                    code: ErrorCode::NoAuth,
+                });
+                self.advance_queue();
+                return Ok(true);
             }
             Err(RequestDecodeError::Malformed(_)) if known == Some(OpCode::Auth) => return Err(ProtocolError::Auth),
             decoded
@@ -392,26 +411,6 @@ impl ClientConnection {
             since,
             result: None,
         })
-    }
-
-    fn authenticate(&self, xid: i32, request: &AuthRequest<'_>) {
-        let mut queue = self.queue.lock();
-        let super_digest = self.frontend.config.super_digest.as_deref();
-        let more = auth::authenticate(&queue.identities, request.scheme.as_deref(), request.auth, super_digest);
-        let code = match more {
-            Some(identities) => {
-                queue.identities = identities;
-                ErrorCode::Ok
-            }
-            None => {
-                self.frontend.stats.auth_failed.fetch_add(1, Relaxed);
-                self.log_client_error(format_args!("authentication failed"));
-                ErrorCode::AuthFailed
-            }
-        };
-        queue.defer(DeferredRequest::Ready { xid, zxid: 0, code });
-        drop(queue);
-        self.advance_queue();
     }
 
     pub(super) fn log_client_error(&self, what: std::fmt::Arguments<'_>) {

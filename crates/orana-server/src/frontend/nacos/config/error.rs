@@ -25,6 +25,8 @@ pub(crate) enum ConfigError {
     /// This member cannot write now.
     #[error("the registry cannot write now: {0}; retry later")]
     Unavailable(#[from] NodeError),
+    #[error(transparent)]
+    Denied(#[from] orana_access::AccessDenied),
 }
 
 impl ConfigError {
@@ -32,7 +34,7 @@ impl ConfigError {
     pub(crate) fn status(&self) -> StatusCode {
         match self {
             ConfigError::Invalid(_) => StatusCode::BAD_REQUEST,
-            ConfigError::Protected => StatusCode::FORBIDDEN,
+            ConfigError::Protected | ConfigError::Denied(_) => StatusCode::FORBIDDEN,
             // Clients of 1.x expect 500 when the text was replaced.
             ConfigError::Replaced | ConfigError::Contested | ConfigError::Refused(_) => {
                 StatusCode::INTERNAL_SERVER_ERROR
@@ -45,7 +47,7 @@ impl ConfigError {
     pub(crate) fn code(&self) -> i64 {
         match self {
             ConfigError::Invalid(_) => 20002,
-            ConfigError::Protected => 10001,
+            ConfigError::Protected | ConfigError::Denied(_) => 10001,
             ConfigError::Replaced | ConfigError::Contested => 20005,
             ConfigError::Refused(_) | ConfigError::Unavailable(_) => 30000,
         }
@@ -55,7 +57,7 @@ impl ConfigError {
     pub(crate) fn grpc_code(&self) -> i64 {
         match self {
             ConfigError::Invalid(_) => 400,
-            ConfigError::Protected => 403,
+            ConfigError::Protected | ConfigError::Denied(_) => 403,
             _ => 500,
         }
     }

@@ -58,7 +58,8 @@ impl ConfigRequest {
             self.text(&["tenant", "namespaceId"]),
             self.text(&["group", "groupName"]),
             self.text(&["dataId"]),
-        )
+        )?
+        .readable()
     }
 
     pub(super) fn client(&self) -> ConfigClient {

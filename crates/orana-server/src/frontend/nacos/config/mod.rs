@@ -27,4 +27,4 @@ pub(crate) use http::routes;
 pub(crate) use listeners::ConfigSubscription;
 pub(crate) use place::ConfigId;
 pub(crate) use releases::{ConfigClient, ReleaseScope};
-pub(crate) use service::{ConfigAuthor, ConfigChange, ConfigService};
+pub(crate) use service::{ConfigAuthor, ConfigChange, ConfigService, beta_write};

@@ -13,6 +13,7 @@
 
 use std::sync::Arc;
 
+use orana_access::Caller;
 use orana_state::path;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::nacos::config::NacosConfigKey;
@@ -80,7 +81,28 @@ impl ConfigId {
     }
 
     pub(crate) fn from_key(key: &NacosConfigKey) -> Result<ConfigId, ConfigError> {
-        ConfigId::new(&key.tenant, key.group.trim(), key.data_id.trim())
+        ConfigId::new(&key.tenant, key.group.trim(), key.data_id.trim())?.readable()
+    }
+
+    /// The path that the patterns of accounts use, in every namespace.
+    pub(crate) fn access_path(&self) -> String {
+        let (group, key) = (to_node_name(&self.group), to_node_name(&self.data_id));
+        match *self.group == *MAPPING_GROUP {
+            true => format!("{MAPPING_ROOT}/{key}"),
+            false => definition_path(&group, &key).unwrap_or_else(|| format!("{CONFIG_ROOT}/{group}/{key}")),
+        }
+    }
+
+    /// Checks that the client of the current request may read the configuration.
+    pub(super) fn readable(self) -> Result<ConfigId, ConfigError> {
+        Caller::check_current(|caller| caller.check_reading(&self.namespace, &self.access_path()))?;
+        Ok(self)
+    }
+
+    pub(super) fn check_writable(&self) -> Result<(), ConfigError> {
+        Ok(Caller::check_current(|caller| {
+            caller.check_path(&self.namespace, &self.access_path())
+        })?)
     }
 
     pub(super) fn nodes(&self) -> ConfigNodes {

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::place::ConfigId;
 
-pub(super) const CONFIGS: &str = "nacos-configs";
+pub(super) const CONFIGS: &str = orana_state::history::CONFIG_AREA;
 pub(super) const RELEASES: &str = "nacos-config-releases";
 pub(super) const HISTORY: &str = "nacos-config-history";
 

@@ -1,5 +1,6 @@
 //! Searches configurations by name, for consoles and for SDKs that list them.
 
+use orana_access::Caller;
 use orana_state::State;
 use orana_state::registration::PUBLIC_NAMESPACE;
 
@@ -39,15 +40,15 @@ pub(crate) struct ConfigPage {
 impl ConfigService {
     /// Finds configurations. Works on an immutable copy of the state, because a search can take long.
     pub(crate) async fn search(&self, search: ConfigSearch) -> ConfigPage {
-        let state = self.member.clone_state();
-        let found = tokio::task::spawn_blocking(move || search.run(&state));
+        let (state, caller) = (self.member.clone_state(), Caller::current());
+        let found = tokio::task::spawn_blocking(move || search.run(&state, caller.as_ref()));
         // Fails only if the search panics or the server stops.
         found.await.unwrap_or_default()
     }
 }
 
 impl ConfigSearch {
-    fn run(&self, state: &State) -> ConfigPage {
+    fn run(&self, state: &State, caller: Option<&Caller>) -> ConfigPage {
         let read = |id: ConfigId| {
             let text = StoredConfig::read(state, &id).formal(&id)?;
             Some((id, text))
@@ -55,7 +56,9 @@ impl ConfigSearch {
         let mut found: Vec<(ConfigId, ConfigText)> = self
             .candidates(state)
             .into_iter()
-            .filter(|id| self.matches_name(id))
+            .filter(|id| {
+                self.matches_name(id) && caller.is_none_or(|caller| caller.sees(&id.namespace, &id.access_path()))
+            })
             .filter_map(read)
             .filter(|(_, text)| self.matches_attributes(text))
             .collect();

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use orana_node::{NodeError, NodeHandle};
-use orana_state::{
-    AclEntry, Command, CommandAction, CommandEffect, NodeLifetime, RecordWrite, RefusalReason, WriteOp, Zxid,
-};
+use orana_state::{AclEntry, CommandAction, CommandEffect, NodeLifetime, RecordWrite, RefusalReason, WriteOp, Zxid};
 use orana_wire::nacos::ConfigPublication;
 
 use super::error::ConfigError;
@@ -110,6 +108,7 @@ impl ConfigService {
 
     /// Publishes a text. The same text again changes nothing.
     pub(crate) async fn publish(&self, id: &ConfigId, change: &ConfigChange) -> Result<(), ConfigError> {
+        id.check_writable()?;
         if change.content.trim().is_empty() {
             return Err(ConfigError::Invalid("content is blank".to_owned()));
         }
@@ -160,6 +159,7 @@ impl ConfigService {
 
     /// Removes the text for all clients. An unknown configuration is no error.
     pub(crate) async fn remove(&self, id: &ConfigId, author: &ConfigAuthor) -> Result<(), ConfigError> {
+        id.check_writable()?;
         for _ in 0..MAX_ATTEMPTS {
             let stored = self.member.read(|state| StoredConfig::read(state, id));
             let Some(previous) = stored.formal(id) else {
@@ -186,6 +186,7 @@ impl ConfigService {
 
     /// Removes the text for some clients.
     pub(crate) async fn remove_release(&self, id: &ConfigId, scope: &ReleaseScope) -> Result<(), ConfigError> {
+        id.check_writable()?;
         let Some(name) = scope.record_name() else {
             return Ok(());
         };
@@ -294,7 +295,7 @@ pub(super) async fn propose(
     action: CommandAction,
 ) -> Result<Result<Zxid, RefusalReason>, NodeError> {
     member.wait_for_capacity().await;
-    let command = Command::of_server(action);
+    let command = orana_access::Caller::current_command(action);
     let outcome = member.propose(command).await?;
     Ok(match outcome.result {
         Ok(CommandEffect::Multi(parts)) => {
@@ -380,4 +381,20 @@ fn delete(path: String) -> WriteOp {
         path: path.into(),
         version: -1,
     }
+}
+
+/// The write that shows a text to the clients at some addresses, or that ends this.
+pub(crate) fn beta_write(id: &ConfigId, release: Option<(&str, Vec<String>)>) -> RecordWrite {
+    let name = ReleaseScope::Beta(Vec::new()).record_name().unwrap_or_default();
+    let encode = |(content, addresses): (&str, _)| {
+        record::encode(&ReleaseRecord {
+            content: content.to_owned(),
+            addresses,
+            ..ReleaseRecord::default()
+        })
+    };
+    RecordWrite::new(
+        &[RELEASES, &id.namespace, &id.group, &id.data_id, &name],
+        release.map(encode),
+    )
 }

@@ -32,6 +32,8 @@ pub(super) struct ClientConnection {
     pub(super) configs: Mutex<HashMap<ConfigId, ConfigSubscription, RandomState>>,
     /// Dropping an entry ends the subscription.
     pub(super) services: Mutex<HashMap<TopicId, TopicSubscription, RandomState>>,
+    /// The sender of the latest request with a token.
+    pub(super) caller: Mutex<Option<orana_access::Caller>>,
     lease: ConnectionLease,
     liveness: Mutex<Liveness>,
     /// The client registers its instances on another connection, which replaces them.
@@ -44,6 +46,12 @@ struct Liveness {
 }
 
 impl ClientConnection {
+    /// Pushes must end when the account has lost its rights.
+    pub(super) fn has_changed_account(&self) -> bool {
+        let caller = self.caller.lock().clone();
+        caller.is_some_and(|caller| !caller.is_current())
+    }
+
     pub(super) fn new(
         member: NodeHandle,
         peer: SocketAddr,
@@ -60,6 +68,7 @@ impl ClientConnection {
             setup,
             pushes,
             configs: Mutex::default(),
+            caller: Mutex::default(),
             services: Mutex::default(),
             lease: ConnectionLease::new(member),
             liveness: Mutex::new(Liveness {

@@ -73,7 +73,7 @@ impl ConnectionTable {
             let is_removed = self.member.removal().is_some();
             let now = Instant::now();
             for connection in self.all() {
-                match is_removed {
+                match is_removed || connection.has_changed_account() {
                     true => connection.send_elsewhere(),
                     false => connection.supervise(now),
                 }
@@ -87,7 +87,7 @@ impl ConnectionTable {
         self.all().iter().for_each(|connection| connection.pushes.close());
     }
 
-    fn all(&self) -> Vec<Arc<ClientConnection>> {
+    pub(super) fn all(&self) -> Vec<Arc<ClientConnection>> {
         self.connections.lock().values().cloned().collect()
     }
 }

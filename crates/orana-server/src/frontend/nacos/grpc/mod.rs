@@ -32,11 +32,14 @@ mod tests;
 
 use std::sync::Arc;
 
+use orana_access::{AccessControl, Frontend};
+use orana_admin::{ConfigListener, ServiceSubscriber};
 use orana_node::NodeHandle;
+use orana_state::ServiceDirectory;
 
-use super::config::ConfigService;
+use super::config::{ConfigId, ConfigService};
 use super::naming::NamingService;
-use crate::app::RunningServer;
+use crate::config::ServerConfig;
 use connection_table::ConnectionTable;
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
 use service_topics::ServiceTopics;
@@ -44,6 +47,8 @@ use service_topics::ServiceTopics;
 /// What all connections share.
 pub(crate) struct NacosGrpcFrontend {
     member: NodeHandle,
+    config: Arc<ServerConfig>,
+    access: Arc<AccessControl>,
     configs: Arc<ConfigService>,
     naming: Arc<NamingService>,
     connections: ConnectionTable,
@@ -51,14 +56,66 @@ pub(crate) struct NacosGrpcFrontend {
 }
 
 impl NacosGrpcFrontend {
-    pub(crate) fn new(server: &RunningServer) -> Arc<NacosGrpcFrontend> {
+    pub(crate) fn new(
+        member: NodeHandle,
+        config: Arc<ServerConfig>,
+        access: Arc<AccessControl>,
+        naming: Arc<NamingService>,
+        configs: Arc<ConfigService>,
+    ) -> Arc<NacosGrpcFrontend> {
         Arc::new(NacosGrpcFrontend {
-            member: server.member.clone(),
-            configs: server.configs.clone(),
-            naming: server.naming.clone(),
-            connections: ConnectionTable::new(server.member.clone()),
-            topics: ServiceTopics::new(server.naming.clone()),
+            connections: ConnectionTable::new(member.clone()),
+            topics: ServiceTopics::new(naming.clone()),
+            member,
+            config,
+            access,
+            configs,
+            naming,
         })
+    }
+
+    /// A subscriber has the present list once it has acknowledged all pushes of it.
+    pub(crate) fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ServiceSubscriber> {
+        let places: std::collections::BTreeSet<_> = directories
+            .iter()
+            .map(|directory| [&*directory.namespace, &*directory.path])
+            .collect();
+        let is_wanted = |topic: &service_topics::TopicId| places.contains(&topic.service.path().names());
+        let connections = self
+            .connections
+            .all()
+            .into_iter()
+            .filter(|connection| connection.services.lock().keys().any(is_wanted));
+        connections
+            .map(|connection| {
+                let is_behind = connection.pushes.has_unacknowledged(
+                    |push| matches!(push, push_queue::Push::Service(topic) if is_wanted(&topic.id)),
+                );
+                ServiceSubscriber {
+                    frontend: Frontend::Nacos,
+                    address: connection.peer,
+                    revision: if is_behind { 0 } else { i64::MAX },
+                    lease: connection.lease(),
+                }
+            })
+            .collect()
+    }
+
+    pub(crate) fn config_listeners(&self, id: &ConfigId) -> Vec<ConfigListener> {
+        let is_wanted =
+            |push: &push_queue::Push| matches!(push, push_queue::Push::Config(key) if *key.data_id == *id.data_id);
+        let connections = self
+            .connections
+            .all()
+            .into_iter()
+            .filter(|connection| connection.configs.lock().contains_key(id));
+        connections
+            .map(|connection| ConfigListener {
+                frontend: Frontend::Nacos,
+                address: connection.peer,
+                current: !connection.pushes.has_unacknowledged(is_wanted),
+            })
+            .collect()
     }
 
     /// Number of clients.

@@ -105,7 +105,7 @@ pub(super) async fn answer(context: &RequestContext<'_>, request: ClientRequest)
 }
 
 fn service_id(key: &NacosServiceKey) -> Result<ServiceId, NamingError> {
-    ServiceId::new(&key.namespace, &key.group_name, &key.service_name)
+    ServiceId::new(&key.namespace, &key.group_name, &key.service_name)?.permitted()
 }
 
 async fn change_instances(

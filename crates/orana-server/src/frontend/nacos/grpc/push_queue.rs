@@ -91,6 +91,15 @@ impl Push {
 }
 
 impl PushQueue {
+    pub(super) fn has_unacknowledged(&self, is_wanted: impl Fn(&Push) -> bool) -> bool {
+        let state = self.0.lock();
+        state
+            .waiting
+            .iter()
+            .chain(state.sent.values().map(|(push, _)| push))
+            .any(is_wanted)
+    }
+
     /// Queues a request, unless it is waiting already.
     pub(super) fn push(&self, push: Push) {
         self.0.lock().push(push);

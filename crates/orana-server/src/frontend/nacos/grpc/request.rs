@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use orana_access::{AccessDenied, Caller, Credentials, Frontend, Role};
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload};
 use serde::Serialize;
@@ -16,6 +17,8 @@ const SERVER_NOT_READY: i64 = 300;
 const UNREGISTERED: i64 = 301;
 const NO_HANDLER: i64 = 302;
 const BAD_REQUEST: i64 = 400;
+/// After this code, the client logs in again.
+const NO_RIGHT: i64 = 403;
 
 /// The result code of most failures.
 pub(super) const FAILURE: i64 = 500;
@@ -67,22 +70,65 @@ pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, 
         connection: &connection,
         client: ConfigClient {
             address: connection.address.clone(),
-            tag: client_tag(payload),
+            tag: header(payload, "Vipserver-Tag"),
         },
     };
     match request {
         Ok(ClientRequest::HealthCheck) => encode_success("HealthCheckResponse", NoFields {}),
-        Ok(request) => match config_request::answer(&context, request).await {
-            Ok(answer) => answer,
-            Err(request) => naming_request::answer(&context, *request).await,
+        Ok(request) => match admit(&context, payload, &request).await {
+            Err(denial) => error(NO_RIGHT, &denial.to_string()),
+            Ok(caller) => {
+                caller
+                    .scope(async {
+                        match config_request::answer(&context, request).await {
+                            Ok(answer) => answer,
+                            Err(request) => naming_request::answer(&context, *request).await,
+                        }
+                    })
+                    .await
+            }
         },
         Err(invalid) => error(BAD_REQUEST, &invalid.to_string()),
     }
 }
 
-/// The tag from the settings of the client, which selects a release.
-fn client_tag(payload: &Payload) -> String {
-    let headers = payload.metadata.iter().flat_map(|metadata| &metadata.headers);
-    let mut tags = headers.filter(|(name, _)| name.eq_ignore_ascii_case("Vipserver-Tag"));
-    tags.next().map(|(_, tag)| tag.clone()).unwrap_or_default()
+/// Authenticates a request and checks its role. The handlers check the patterns.
+async fn admit(
+    context: &RequestContext<'_>,
+    payload: &Payload,
+    request: &ClientRequest,
+) -> Result<Caller, AccessDenied> {
+    let NacosGrpcFrontend { access, config, .. } = &**context.frontend;
+    // Passwords travel over HTTP only. A token is accepted wherever such a login is possible.
+    let origin = config.origin(
+        Frontend::Nacos,
+        context.connection.peer,
+        config.http_tls != crate::config::TlsMode::Off,
+    );
+    let caller = match header(payload, "accessToken") {
+        token if token.is_empty() => access.anonymous(origin),
+        token => access.authenticate(origin, Credentials::Bearer(token)).await?,
+    };
+    let (role, action) = match request {
+        ClientRequest::QueryConfig { .. }
+        | ClientRequest::ListenToConfigs { .. }
+        | ClientRequest::QueryService { .. }
+        | ClientRequest::SubscribeService { .. }
+        | ClientRequest::ListServices { .. } => (Role::Viewer, "read"),
+        _ => (Role::Client, "write"),
+    };
+    caller.require(role, action, "gRPC")?;
+    if caller.account().is_some() {
+        *context.connection.caller.lock() = Some(caller.clone());
+    }
+    Ok(caller)
+}
+
+/// Empty if the request lacks it.
+fn header(payload: &Payload, wanted: &str) -> String {
+    let mut headers = payload.metadata.iter().flat_map(|metadata| &metadata.headers);
+    headers
+        .find(|(name, _)| name.eq_ignore_ascii_case(wanted))
+        .map(|(_, value)| value.clone())
+        .unwrap_or_default()
 }

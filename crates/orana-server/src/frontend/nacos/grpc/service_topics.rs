@@ -32,7 +32,7 @@ pub(super) struct TopicId {
 
 /// The latest message about a service.
 pub(super) struct ServiceTopic {
-    id: TopicId,
+    pub(super) id: TopicId,
     latest: Mutex<PushMessage>,
 }
 

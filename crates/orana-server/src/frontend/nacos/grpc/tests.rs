@@ -23,8 +23,6 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::client_stream::ClientStream;
-use super::connection_table::ConnectionTable;
-use super::service_topics::ServiceTopics;
 use super::{NacosGrpcFrontend, request};
 use crate::frontend::nacos::config::ConfigService;
 use crate::frontend::nacos::naming::NamingService;
@@ -43,13 +41,9 @@ async fn frontend(dir: &Path) -> Arc<NacosGrpcFrontend> {
         drop(stop);
     });
     let naming = NamingService::new(member.clone(), instances);
-    Arc::new(NacosGrpcFrontend {
-        connections: ConnectionTable::new(member.clone()),
-        topics: ServiceTopics::new(naming.clone()),
-        member,
-        configs,
-        naming,
-    })
+    let config = Arc::new(crate::config::ServerConfig::default());
+    let access = orana_access::AccessControl::new(member.clone(), config.anonymous_policy());
+    NacosGrpcFrontend::new(member, config, access, naming, configs)
 }
 
 /// A client with its connection.

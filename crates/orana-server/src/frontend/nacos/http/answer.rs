@@ -43,9 +43,15 @@ impl FromRequest<AdminState> for NamingRequest {
     type Rejection = Response;
 
     async fn from_request(request: Request, admin: &AdminState) -> Result<NamingRequest, Response> {
-        let server = running_server(admin).map_err(IntoResponse::into_response)?;
         let connection = request.extensions().get::<ConnectInfo<HttpConnection>>();
         let client = connection.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |ConnectInfo(ends)| ends.client.ip());
+        NamingRequest::read(request, client, admin).await
+    }
+}
+
+impl NamingRequest {
+    pub(super) async fn read(request: Request, client: IpAddr, admin: &AdminState) -> Result<NamingRequest, Response> {
+        let server = running_server(admin).map_err(IntoResponse::into_response)?;
         let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
         let parameters = parameters.map_err(|error| plain(Err(error)))?;
         Ok(NamingRequest {
@@ -63,10 +69,12 @@ pub(crate) fn running_server(admin: &AdminState) -> Result<RunningServer, (Statu
         Some(removal) => Err(removal),
         None => Ok(server),
     });
-    running.map_err(|reason| {
-        let text = format!("server is DOWNnow, detailed error message: Optional[{reason}]");
-        (StatusCode::SERVICE_UNAVAILABLE, text)
-    })
+    running.map_err(|reason| server_down(&reason))
+}
+
+pub(crate) fn server_down(reason: &str) -> (StatusCode, String) {
+    let text = format!("server is DOWNnow, detailed error message: Optional[{reason}]");
+    (StatusCode::SERVICE_UNAVAILABLE, text)
 }
 
 impl NamingRequest {
@@ -81,7 +89,7 @@ impl NamingRequest {
 
     /// A service in the namespace and group of the request.
     pub(super) fn service_named(&self, name: &str) -> Result<ServiceId, NamingError> {
-        ServiceId::new(self.namespace(), self.parameters.text("groupName"), name)
+        ServiceId::new(self.namespace(), self.parameters.text("groupName"), name)?.permitted()
     }
 
     pub(super) fn namespace(&self) -> &str {
@@ -121,7 +129,10 @@ pub(super) fn enveloped(answered: Answered) -> Response {
 
 fn encoded(json: bytes::Bytes) -> Response {
     (
-        [(header::CONTENT_TYPE, "application/json;charset=UTF-8")],
+        [(
+            header::CONTENT_TYPE,
+            const { header::HeaderValue::from_static("application/json;charset=UTF-8") },
+        )],
         Body::from(json),
     )
         .into_response()

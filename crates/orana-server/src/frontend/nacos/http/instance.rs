@@ -88,6 +88,17 @@ pub(super) async fn list(request: NamingRequest) -> Answered {
     let filter = filter(&request.parameters);
     let port = request.parameters.number("udpPort")?.unwrap_or(0);
     let agent = request.parameters.header("User-Agent");
+    // Client libraries poll their lists, unlike a script.
+    if request.parameters.find(&["udpPort", "clientIP"]).is_some() {
+        let api = &request.server.api;
+        api.list_reads.record(
+            orana_access::Frontend::Nacos,
+            (request.client, 0).into(),
+            service.path().names(),
+            api.revision(),
+            std::time::Instant::now(),
+        );
+    }
     let pushes = &request.server.udp_pushes;
     let style = match pushes.subscribe(&service, &filter, request.client, port, agent) {
         true => NameStyle::GroupedWithPushes,
@@ -250,7 +261,7 @@ async fn change_metadata(request: NamingRequest, change: impl Fn(&mut BTreeMap<S
 pub(super) async fn statuses(request: NamingRequest) -> Answered {
     let key = request.parameters.required("key")?;
     let (namespace, name) = key.split_once("##").unwrap_or((request.namespace(), key));
-    let service = ServiceId::new(namespace, "", name)?;
+    let service = ServiceId::new(namespace, "", name)?.permitted()?;
     let ips = request.naming().with_instances(&service, |instances, _| {
         let instances = instances.iter();
         instances

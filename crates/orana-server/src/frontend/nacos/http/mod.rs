@@ -14,14 +14,60 @@ mod service;
 mod udp_push;
 
 use axum::Router;
+use axum::extract::Request;
+use axum::http::Method;
+use axum::response::Response;
 use axum::routing::{any, get, post, put};
 
 use crate::admin::AdminState;
 use answer::{NamingRequest, enveloped, plain};
 
 pub(super) use answer::running_server;
+pub(crate) use answer::server_down;
 pub(super) use parameters::RequestParameters;
 pub(crate) use udp_push::UdpPushes;
+
+const LOGIN_PATHS: [&str; 3] = ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"];
+const PROBE_PATHS: [&str; 3] = ["v1/console/health", "v2/console/health", "v3/admin/core/state"];
+
+/// Whether a client without rights may use the path.
+pub(crate) fn is_public(path: &str) -> bool {
+    let path = path.strip_prefix("/nacos/").unwrap_or_default();
+    let probe = path
+        .strip_suffix("/liveness")
+        .or_else(|| path.strip_suffix("/readiness"));
+    LOGIN_PATHS.contains(&path) || probe.is_some_and(|parent| PROBE_PATHS.contains(&parent))
+}
+
+/// The requests that make up nearly all traffic. They do not pass the router, which costs as much as they do.
+pub(crate) enum FrequentRoute {
+    Register,
+    List,
+    Beat,
+}
+
+impl FrequentRoute {
+    pub(crate) fn of(method: &Method, path: &str) -> Option<FrequentRoute> {
+        match (method, path.strip_prefix("/nacos/v1/ns/instance")?) {
+            (&Method::POST, "") => Some(FrequentRoute::Register),
+            (&Method::GET, "/list") => Some(FrequentRoute::List),
+            (&Method::PUT, "/beat") => Some(FrequentRoute::Beat),
+            _ => None,
+        }
+    }
+
+    pub(crate) async fn answer(self, request: Request, client: std::net::IpAddr, admin: &AdminState) -> Response {
+        let request = match NamingRequest::read(request, client, admin).await {
+            Ok(request) => request,
+            Err(refusal) => return refusal,
+        };
+        plain(match self {
+            FrequentRoute::Register => instance::register(request).await,
+            FrequentRoute::List => instance::list(request).await,
+            FrequentRoute::Beat => instance::beat(request).await,
+        })
+    }
+}
 
 /// A handler with the answers of version 1.
 macro_rules! v1 {
@@ -126,10 +172,10 @@ fn console() -> Router<AdminState> {
         .route("/nacos/v3/admin/core/namespace/list", get(v2!(namespace::list_v3)))
         .route("/nacos/v1/console/server/state", get(v1!(operator::server_state)))
         .route("/nacos/v3/admin/core/state", get(v2!(operator::server_state)));
-    for path in ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"] {
+    for path in LOGIN_PATHS {
         router = router.route(&format!("/nacos/{path}"), post(operator::login));
     }
-    for path in ["v1/console/health", "v2/console/health", "v3/admin/core/state"] {
+    for path in PROBE_PATHS {
         for probe in ["liveness", "readiness"] {
             router = router.route(&format!("/nacos/{path}/{probe}"), get(operator::probe));
         }

@@ -3,6 +3,8 @@
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use orana_access::{Caller, Credentials, Role, SessionTicket};
+use orana_node::unix_ms;
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
@@ -103,16 +105,27 @@ pub(super) async fn probe(_request: NamingRequest) -> &'static str {
     "OK"
 }
 
-/// Until there are users, every name and password is accepted: some clients do not start if their login
-/// fails.
+/// Logs a user in. If Nacos clients may be anonymous, an unknown user gets a token without effect.
 pub(super) async fn login(request: NamingRequest) -> Response {
-    let body = json!({
-        "accessToken": TOKEN,
-        "tokenTtl": TOKEN_TTL,
-        "globalAdmin": true,
-        "username": request.parameters.text("username"),
+    let Some(origin) = Caller::current().map(|caller| caller.origin()) else {
+        return StatusCode::FORBIDDEN.into_response();
+    };
+    let [name, password] = ["username", "password"].map(|name| request.parameters.find(&[name]).unwrap_or_default());
+    let caller = match request
+        .server
+        .access
+        .authenticate(origin, Credentials::Password(name.into(), password.into()))
+        .await
+    {
+        Ok(caller) => caller,
+        Err(denial) => return (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
+    };
+    let token = caller.account().map_or(TOKEN.to_owned(), |account| {
+        SessionTicket::new(account, unix_ms()).sign(account, unix_ms())
     });
-    ([(header::AUTHORIZATION, format!("Bearer {TOKEN}"))], axum::Json(body)).into_response()
+    let is_admin = caller.account().is_none_or(|account| account.role == Role::Admin);
+    let body = json!({"accessToken": token, "tokenTtl": TOKEN_TTL, "globalAdmin": is_admin, "username": name});
+    ([(header::AUTHORIZATION, format!("Bearer {token}"))], axum::Json(body)).into_response()
 }
 
 /// A path below `/v1/ns` that does not exist.

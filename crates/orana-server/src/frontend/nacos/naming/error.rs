@@ -34,6 +34,8 @@ pub(crate) enum NamingError {
     TooManyServices,
     #[error("caused: other clients keep changing {0};")]
     Contested(String),
+    #[error(transparent)]
+    Denied(#[from] orana_access::AccessDenied),
 }
 
 impl NamingError {
@@ -55,6 +57,7 @@ impl NamingError {
             NamingError::Refused(_) | NamingError::NoRandomness(_) | NamingError::Contested(_) => {
                 StatusCode::INTERNAL_SERVER_ERROR
             }
+            NamingError::Denied(_) => StatusCode::FORBIDDEN,
             NamingError::Node(_) | NamingError::TooManyServices => StatusCode::SERVICE_UNAVAILABLE,
         }
     }
@@ -71,6 +74,7 @@ impl NamingError {
             NamingError::Contested(_) => "resource conflict",
             NamingError::NamespaceExists(_) => "namespace id illegal",
             NamingError::UnknownNamespace(_) => "namespace not exist",
+            NamingError::Denied(_) => "access denied",
             _ => "server error",
         }
     }
@@ -87,6 +91,7 @@ impl NamingError {
             NamingError::Contested(_) => 20005,
             NamingError::NamespaceExists(_) => 22000,
             NamingError::UnknownNamespace(_) => 22001,
+            NamingError::Denied(_) => 403,
             _ => 30000,
         }
     }

@@ -230,10 +230,14 @@ impl NamingService {
         let (namespace, group) = (namespace.to_owned(), group.map(str::to_owned));
         // A large tree takes time to read.
         let listing = tokio::task::spawn_blocking(move || names.list(&state, &namespace, group.as_deref()));
-        listing.await.unwrap_or_else(|error| {
+        let mut services = listing.await.unwrap_or_else(|error| {
             tracing::error!(%error, "cannot list the services of a Nacos client");
             Vec::new()
-        })
+        });
+        if let Some(caller) = orana_access::Caller::current() {
+            services.retain(|service| caller.sees(&service.path().namespace, &service.path().directory));
+        }
+        services
     }
 }
 

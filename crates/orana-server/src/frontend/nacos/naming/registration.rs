@@ -6,8 +6,8 @@ use orana_core::{ServiceUrl, UrlPool};
 use orana_node::NodeHandle;
 use orana_state::registration::Registration;
 use orana_state::{
-    ClientProtocol, Command, CommandAction, CommandEffect, InstanceKind, LeaseId, RegistrationOwner, RegistrationRef,
-    State, path,
+    ClientProtocol, CommandAction, CommandEffect, InstanceKind, LeaseId, RegistrationOwner, RegistrationRef, State,
+    path,
 };
 use orana_wire::nacos::Instance;
 use serde::{Deserialize, Serialize};
@@ -193,7 +193,7 @@ pub(super) fn find<'s>(state: &'s State, service: &ServiceId, ip: &str, port: u1
 /// Executes a command of the server itself.
 pub(crate) async fn propose(member: &NodeHandle, action: CommandAction) -> Result<CommandEffect, NamingError> {
     member.wait_for_capacity().await;
-    let command = Command::of_server(action);
+    let command = orana_access::Caller::current_command(action);
     member.propose(command).await?.result.map_err(NamingError::Refused)
 }
 

@@ -53,6 +53,31 @@ pub(super) struct ProviderFilter {
 }
 
 impl ServiceId {
+    /// Checks the patterns of the client of the current request.
+    pub(crate) fn permitted(self) -> Result<ServiceId, NamingError> {
+        // Dubbo's consumers have no place in the tree, but they belong to their interface.
+        let of_interface = |caller: &orana_access::Caller| {
+            let interface = self
+                .name
+                .strip_prefix("consumers:")
+                .and_then(|rest| rest.split(':').next());
+            interface.is_some_and(|interface| {
+                caller.sees(
+                    &self.namespace,
+                    &format!("/{}/{}", self.group, percent::encode(interface)),
+                )
+            })
+        };
+        orana_access::Caller::check_current(|caller| {
+            if of_interface(caller) {
+                Ok(())
+            } else {
+                self.path.check_access()
+            }
+        })?;
+        Ok(self)
+    }
+
     /// An empty namespace is `public`, an empty group [`DEFAULT_GROUP`]. `GROUP@@NAME` in `name` names the
     /// group.
     pub(crate) fn new(namespace: &str, group: &str, name: &str) -> Result<ServiceId, NamingError> {

@@ -38,6 +38,9 @@ public final class Dubbo26Application {
         for (int i = 1; i < args.length; i++) {
             String[] pair = args[i].split("=", 2);
             arguments.put(pair[0], pair[1]);
+            if (pair[0].startsWith("dubbo.")) {
+                System.setProperty(pair[0], pair[1]);
+            }
         }
         advertiseLoopback();
         Commanded commanded = args[0].equals("provider") ? provide(arguments) : consume(arguments);

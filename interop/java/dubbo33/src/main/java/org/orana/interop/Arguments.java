@@ -13,6 +13,9 @@ final class Arguments {
         for (int i = 1; i < args.length; i++) {
             String[] pair = args[i].split("=", 2);
             values.put(pair[0], pair[1]);
+            if (pair[0].startsWith("dubbo.")) {
+                System.setProperty(pair[0], pair[1]);
+            }
         }
     }
 

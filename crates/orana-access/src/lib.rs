@@ -1,0 +1,25 @@
+//! Users, roles and tokens of the server, and the rights of its clients. All front-ends ask the same
+//! [`AccessControl`].
+//!
+//! ```text
+//!  ClientOrigin + Credentials ─▶ AccessControl::authenticate ─▶ Caller ─▶ require(role), check_path(path)
+//! ```
+
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
+
+mod account;
+mod caller;
+mod control;
+mod digest_md5;
+mod login_limiter;
+mod patterns;
+mod setup_secret;
+mod ticket;
+
+pub use account::{Account, AccountKind, Role, random_text};
+pub use caller::{AccessDenied, Caller, ClientOrigin, Frontend};
+pub use control::{AccessControl, AnonymousPolicy, Credentials};
+pub use digest_md5::DigestChallenge;
+pub use patterns::{AccessPatterns, matches_wildcards, subject_of_key};
+pub use setup_secret::SetupSecret;
+pub use ticket::{ENDED_SESSIONS, SessionTicket};

@@ -1,0 +1,54 @@
+//! The one-time secret that creates an administrator. Access to the data directory is the proof of ownership.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::path::{Path, PathBuf};
+
+use crate::account::{is_same_secret, random_text};
+
+/// Marks a secret that is valid although an administrator exists.
+const RESET_PREFIX: &str = "reset-";
+
+/// The file with the secret.
+pub struct SetupSecret {
+    /// `setup-secret` in the data directory.
+    pub path: PathBuf,
+}
+
+impl SetupSecret {
+    /// The secret of a data directory. The file need not exist.
+    pub fn of_directory(directory: &Path) -> SetupSecret {
+        SetupSecret {
+            path: directory.join("setup-secret"),
+        }
+    }
+
+    /// Writes a new secret with mode 600, and returns it.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn draw(&self, is_reset: bool) -> io::Result<String> {
+        let secret = format!("{}{}", if is_reset { RESET_PREFIX } else { "" }, random_text()?);
+        // The next line reports a file that could not be removed.
+        let _ = fs::remove_file(&self.path);
+        let mut file = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&self.path)?;
+        if is_reset && file.metadata()?.uid() == 0 {
+            // The server must be able to read a file that root has written.
+            fchown(&file, Some(fs::metadata(self.path.with_file_name("."))?.uid()), None)?;
+        }
+        writeln!(file, "{secret}")?;
+        Ok(secret)
+    }
+
+    /// Whether `given` is the secret. Each member draws its own, so those of the first start count only while
+    /// the cluster has no administrator.
+    pub fn matches(&self, given: &str, has_administrator: bool) -> bool {
+        let is_usable = !given.is_empty() && (!has_administrator || given.starts_with(RESET_PREFIX));
+        is_usable && fs::read_to_string(&self.path).is_ok_and(|stored| is_same_secret(stored.trim(), given))
+    }
+}

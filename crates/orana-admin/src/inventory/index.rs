@@ -1,0 +1,127 @@
+//! The index of all services. A write only marks its directory. The background task, or the next request,
+//! reads the marked directories again.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use ahash::RandomState;
+use orana_core::registry::tree;
+use orana_node::NodeHandle;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{ServiceDirectory, State};
+use parking_lot::Mutex;
+
+use super::registration::{ServiceKind, name_of_directory, sibling};
+use super::summary::{MAPPINGS, ServiceSummary};
+
+/// A larger directory is read from a copy of the state, so that writes do not wait.
+const MAX_LOCKED_INSTANCES: usize = 500;
+
+#[derive(Default)]
+pub(crate) struct ServiceIndex {
+    is_complete: AtomicBool,
+    /// By a hash, so that marking a marked directory allocates nothing.
+    marked: Mutex<HashMap<u64, ServiceDirectory, RandomState>>,
+    services: Mutex<BTreeMap<IndexKey, Vec<Arc<ServiceSummary>>>>,
+}
+
+/// The name first, for the order of the list.
+type IndexKey = (String, ServiceDirectory);
+
+fn index_key(marked: ServiceDirectory) -> IndexKey {
+    let directory = match marked
+        .path
+        .strip_prefix(MAPPINGS)
+        .and_then(|rest| rest.strip_prefix('/'))
+    {
+        Some(interface) => ServiceDirectory::new(
+            PUBLIC_NAMESPACE,
+            &tree::category_path(tree::DEFAULT_ROOT, interface, "providers"),
+        ),
+        None => sibling(&marked, "providers").unwrap_or(marked),
+    };
+    (name_of_directory(&directory.path).to_owned(), directory)
+}
+
+impl ServiceIndex {
+    pub(crate) fn mark(&self, namespace: &str, path: &str) {
+        let mut marked = self.marked.lock();
+        let hash = marked.hasher().hash_one((namespace, path));
+        marked
+            .entry(hash)
+            .or_insert_with(|| ServiceDirectory::new(namespace, path));
+    }
+
+    pub(crate) fn mark_all(&self) {
+        self.is_complete.store(false, Ordering::Release);
+    }
+
+    pub(crate) fn is_stale(&self) -> bool {
+        !self.is_complete.load(Ordering::Acquire) || !self.marked.lock().is_empty()
+    }
+
+    /// Reads the directories that are marked now, but stops after `deadline`. Blocks.
+    pub(crate) fn update(&self, member: &NodeHandle, deadline: Option<Instant>) {
+        let mut services = self.services.lock();
+        if !self.is_complete.swap(true, Ordering::AcqRel) {
+            let state = member.clone_state();
+            services.clear();
+            state
+                .service_directories()
+                .iter()
+                .for_each(|directory| self.mark(&directory.namespace, &directory.path));
+            for mapping in state.node(MAPPINGS).iter().flat_map(|mappings| mappings.children()) {
+                self.mark(PUBLIC_NAMESPACE, &format!("{MAPPINGS}/{}", mapping.name()));
+            }
+        }
+        let hashes: Vec<u64> = self.marked.lock().keys().copied().collect();
+        for key in hashes
+            .iter()
+            .filter_map(|hash| self.marked.lock().remove(hash))
+            .map(index_key)
+        {
+            let previous = services.remove(&key).unwrap_or_default();
+            let read = |state: &State| ServiceSummary::read_all(state, &key.1, &previous);
+            let of_small = member.read(|state| {
+                state
+                    .instances(&key.1)
+                    .nth(MAX_LOCKED_INSTANCES)
+                    .is_none()
+                    .then(|| read(state))
+            });
+            let rows = of_small.unwrap_or_else(|| read(&member.clone_state()));
+            if !rows.is_empty() {
+                services.insert(key, rows);
+            }
+            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                return;
+            }
+        }
+    }
+
+    /// All services, sorted by name. Blocks.
+    pub(crate) fn services(&self, member: &NodeHandle) -> Vec<Arc<ServiceSummary>> {
+        self.update(member, None);
+        let services = self.services.lock();
+        let with_mapped_providers = |service: &Arc<ServiceSummary>| {
+            let mut joined = service.clone();
+            let keys = service
+                .mapped_applications
+                .iter()
+                .map(|name| index_key(ServiceDirectory::new(PUBLIC_NAMESPACE, &format!("/services/{name}"))));
+            for application in keys
+                .filter_map(|key| services.get(&key))
+                .flatten()
+                .filter(|row| row.kind == ServiceKind::Application)
+            {
+                let joined = Arc::make_mut(&mut joined);
+                joined.groups.extend_from_slice(&application.groups);
+                joined.taking_calls += application.taking_calls;
+            }
+            joined
+        };
+        services.values().flatten().map(with_mapped_providers).collect()
+    }
+}

@@ -1,0 +1,352 @@
+//! The journal: when and why instances came, changed and went.
+//!
+//! Each member writes the changes that it applies into numbered files, and deletes the oldest file at the
+//! limit. The files are not flushed, because the other members have the same entries.
+
+use std::cmp::Reverse;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Instant;
+
+use orana_core::{LogThrottle, percent};
+use orana_state::audit::describe_client;
+use orana_state::{InstanceAddress, InstanceChange, InstanceEvent};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::inventory::name_of_directory;
+use crate::members::MemberQuery;
+use crate::paging::MAX_PAGE_SIZE;
+use crate::{AdminApi, ApiRequest, ApiResult};
+
+const FILES: usize = 32;
+const FLUSH_BYTES: usize = 256 << 10;
+const FLUSH_INTERVAL_MS: i64 = 250;
+/// Further entries are dropped while the disk hangs.
+const MAX_PENDING_BYTES: usize = 16 << 20;
+
+/// One entry. Stored by position. `T` is `&str` in files and `String` between members.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct JournalEntry<T> {
+    pub(crate) revision: i64,
+    pub(crate) at: i64,
+    pub(crate) event: InstanceEvent,
+    pub(crate) namespace: T,
+    pub(crate) directory: T,
+    pub(crate) host: T,
+    pub(crate) port: u16,
+    /// User, front-end and address.
+    client: [T; 3],
+}
+
+/// Selects the newest entries.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct JournalQuery {
+    /// Addresses, hosts, or names of services. Empty for all.
+    pub(crate) subjects: Vec<String>,
+    /// Empty for all.
+    pub(crate) events: Vec<InstanceEvent>,
+    pub(crate) from: Option<i64>,
+    pub(crate) to: Option<i64>,
+    pub(crate) limit: usize,
+    /// Limits the search to the newest files.
+    pub(crate) max_files: Option<usize>,
+}
+
+pub(crate) struct InstanceJournal {
+    directory: PathBuf,
+    max_bytes: usize,
+    /// Encoded entries, and the time of the first one.
+    pending: Mutex<(Vec<u8>, i64)>,
+    writer: Mutex<JournalWriter>,
+}
+
+#[derive(Default)]
+struct JournalWriter {
+    /// The file and its size. Each start and each failure begins a new one, so nothing follows a torn entry.
+    file: Option<(PathBuf, usize)>,
+    warnings: LogThrottle,
+}
+
+impl InstanceJournal {
+    pub(crate) fn new(directory: PathBuf, max_bytes: usize) -> InstanceJournal {
+        InstanceJournal {
+            directory,
+            max_bytes,
+            pending: Mutex::default(),
+            writer: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn append(&self, change: &InstanceChange<'_>) {
+        let entry = JournalEntry {
+            revision: change.zxid.0,
+            at: change.at,
+            event: change.event,
+            namespace: change.namespace,
+            directory: change.directory,
+            host: &*change.address.host,
+            port: change.address.port,
+            client: describe_client(change.identities),
+        };
+        let (bytes, since) = &mut *self.pending.lock();
+        if bytes.is_empty() {
+            *since = change.at;
+        }
+        if bytes.len() < MAX_PENDING_BYTES.min(self.max_bytes) {
+            // Writing to memory cannot fail.
+            let _ = postcard::to_io(&entry, bytes);
+        }
+    }
+
+    pub(crate) fn is_due(&self, now: i64) -> bool {
+        let (bytes, since) = &*self.pending.lock();
+        bytes.len() > FLUSH_BYTES || (!bytes.is_empty() && (now - since).abs() > FLUSH_INTERVAL_MS)
+    }
+
+    pub(crate) fn flush(&self) {
+        let mut writer = self.writer.lock();
+        let bytes = std::mem::take(&mut self.pending.lock().0);
+        if !bytes.is_empty()
+            && let Err(error) = self.write(&mut writer, &bytes)
+            && writer.warnings.admit((), Instant::now()).is_some()
+        {
+            tracing::warn!(
+                %error,
+                directory = %self.directory.display(),
+                "cannot write the journal of instances; its latest entries are lost"
+            );
+        }
+    }
+
+    fn write(&self, writer: &mut JournalWriter, bytes: &[u8]) -> io::Result<()> {
+        let (path, size) = match writer.file.take().filter(|(_, size)| *size < self.max_bytes / FILES) {
+            Some(file) => file,
+            None => (self.next_file()?, 0),
+        };
+        OpenOptions::new()
+            .append(true)
+            .create(true)
+            .open(&path)?
+            .write_all(bytes)?;
+        writer.file = Some((path, size + bytes.len()));
+        Ok(())
+    }
+
+    fn next_file(&self) -> io::Result<PathBuf> {
+        if !self.directory.exists() {
+            fs::create_dir(&self.directory)?;
+        }
+        let (files, mut total) = (numbered_files(&self.directory), self.max_bytes / FILES);
+        for (_, path) in &files {
+            total += fs::metadata(path)?.len() as usize;
+            if total > self.max_bytes {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(self
+            .directory
+            .join(files.first().map_or(1, |(newest, _)| newest + 1).to_string()))
+    }
+
+    pub(crate) fn search(&self, query: &JournalQuery) -> Vec<JournalEntry<String>> {
+        self.flush();
+        let subjects: Vec<_> = query
+            .subjects
+            .iter()
+            .map(|text| (InstanceAddress::parse(text), [text.into(), percent::encode(text)]))
+            .collect();
+        let matches = |entry: &JournalEntry<&str>| {
+            let has_subject = || {
+                let (address, name) = (entry.address(), name_of_directory(entry.directory));
+                subjects
+                    .iter()
+                    .any(|(wanted, names)| wanted.covers(&address) || names.iter().any(|wanted| wanted == name))
+            };
+            query.from <= Some(entry.at)
+                && query.to.is_none_or(|to| entry.at <= to)
+                && (query.events.is_empty() || query.events.contains(&entry.event))
+                && (subjects.is_empty() || has_subject())
+        };
+        let mut found = Vec::new();
+        for (_, path) in numbered_files(&self.directory)
+            .into_iter()
+            .take(query.max_files.unwrap_or(usize::MAX))
+        {
+            // The writer may have deleted the file in the meantime.
+            let bytes = fs::read(path).unwrap_or_default();
+            let mut entries = std::iter::successors(postcard::take_from_bytes(&bytes).ok(), |(_, rest)| {
+                postcard::take_from_bytes::<JournalEntry<&str>>(rest).ok()
+            })
+            .map(|(entry, _)| entry)
+            .peekable();
+            let is_last = entries.peek().is_some_and(|first| Some(first.at) < query.from);
+            let matching: Vec<_> = entries.filter(matches).collect();
+            found.extend(
+                matching
+                    .iter()
+                    .rev()
+                    .take(query.limit - found.len())
+                    .map(JournalEntry::to_owned),
+            );
+            if is_last || found.len() == query.limit {
+                break;
+            }
+        }
+        found
+    }
+}
+
+/// The files whose names are numbers, the highest one first.
+pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut files: Vec<_> = entries
+        .filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
+        .collect();
+    files.sort_unstable_by_key(|(number, _)| Reverse(*number));
+    files
+}
+
+impl<T: AsRef<str>> JournalEntry<T> {
+    fn address(&self) -> InstanceAddress<'_> {
+        InstanceAddress {
+            host: self.host.as_ref().into(),
+            port: self.port,
+        }
+    }
+
+    fn to_owned(&self) -> JournalEntry<String> {
+        let own = |text: &T| text.as_ref().to_owned();
+        let JournalEntry {
+            revision,
+            at,
+            event,
+            port,
+            ..
+        } = *self;
+        JournalEntry {
+            revision,
+            at,
+            event,
+            port,
+            namespace: own(&self.namespace),
+            directory: own(&self.directory),
+            host: own(&self.host),
+            client: self.client.each_ref().map(own),
+        }
+    }
+
+    pub(crate) fn is_consumer(&self) -> bool {
+        !orana_state::drain::applies_to(self.directory.as_ref())
+    }
+
+    pub(crate) fn to_json(&self) -> Value {
+        let name = name_of_directory(self.directory.as_ref());
+        let [user, frontend, client] = self
+            .client
+            .each_ref()
+            .map(|text| Some(text.as_ref()).filter(|text| !text.is_empty()));
+        json!({
+            "revision": self.revision,
+            "at": self.at,
+            "event": self.event,
+            "address": self.address().to_string(),
+            "service": percent::decode(name).unwrap_or(name.into()),
+            "side": if self.is_consumer() { "consumer" } else { "provider" },
+            "user": user,
+            "frontend": frontend,
+            "client": client,
+        })
+    }
+}
+
+impl AdminApi {
+    /// The entries of all members that the client may see, the newest one first.
+    pub(crate) async fn journal(&self, request: &ApiRequest, query: JournalQuery) -> Vec<JournalEntry<String>> {
+        let limit = query.limit;
+        let (mut entries, _) = self
+            .ask_members::<JournalEntry<String>>(&MemberQuery::Journal(query))
+            .await;
+        entries.retain(|entry| request.caller.sees(&entry.namespace, &entry.directory));
+        entries.sort_unstable_by(|one, other| other.cmp(one));
+        entries.dedup();
+        entries.truncate(limit);
+        entries
+    }
+}
+
+pub(crate) async fn list(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
+    let mut subjects = request.list("subject")?;
+    // The journal knows directories, so the id of a Dubbo service stands for its interface.
+    let interfaces = subjects
+        .iter()
+        .filter(|id| id.matches(':').count() == 2)
+        .filter_map(|id| id.split(':').next().map(str::to_owned));
+    subjects.extend(interfaces.collect::<Vec<_>>());
+    let limit = request.number("size", 1..=MAX_PAGE_SIZE)?.unwrap_or(50) as usize;
+    let query = JournalQuery {
+        subjects,
+        from: request.time("from")?,
+        to: request.time("to")?,
+        limit,
+        ..JournalQuery::default()
+    };
+    let entries: Vec<_> = api
+        .journal(request, query)
+        .await
+        .iter()
+        .map(JournalEntry::to_json)
+        .collect();
+    api.page_of(request, "entries", &entries)
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::Zxid;
+
+    use super::*;
+
+    #[test]
+    fn the_oldest_entries_give_way_and_the_others_survive_a_restart() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || InstanceJournal::new(directory.path().join("journal"), 32_000);
+        let journal = open();
+        for number in 1..=5_000 {
+            let address = InstanceAddress {
+                host: "h".into(),
+                port: number,
+            };
+            let (zxid, at, event) = (Zxid(number.into()), number.into(), InstanceEvent::Expired);
+            journal.append(&InstanceChange {
+                zxid,
+                at,
+                namespace: "public",
+                directory: "/services/shop",
+                address,
+                event,
+                identities: &[],
+            });
+            journal.flush();
+        }
+        let size: u64 = numbered_files(&journal.directory)
+            .iter()
+            .map(|(_, path)| path.metadata().unwrap().len())
+            .sum();
+        assert!((28_000..=32_100).contains(&size), "{size}");
+        let ports = |subject: &str| -> Vec<u16> {
+            let query = JournalQuery {
+                subjects: vec![subject.into()],
+                limit: 2,
+                ..JournalQuery::default()
+            };
+            open().search(&query).iter().map(|entry| entry.port).collect()
+        };
+        assert_eq!(
+            [ports("shop"), ports("h:4500"), ports("h:1")],
+            [vec![5_000, 4_999], vec![4_500], vec![]]
+        );
+    }
+}

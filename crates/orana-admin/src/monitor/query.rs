@@ -1,0 +1,89 @@
+//! A question about statistics, and the numbers of its answer. Times are minutes since 1970.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+pub(super) fn minute_of(millis: i64) -> u32 {
+    u32::try_from(millis / 60_000).unwrap_or_default()
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum GroupBy {
+    Service,
+    /// Names are `SERVICE METHOD`.
+    Method,
+    Application,
+    Host,
+    /// Names are `APPLICATION SERVICE`.
+    CallerAndService,
+    #[default]
+    Nothing,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct SeriesQuery {
+    pub(super) by: GroupBy,
+    /// The side that has reported the calls.
+    pub(super) is_consumer: Option<bool>,
+    pub(super) service: Option<String>,
+    pub(super) method: Option<String>,
+    /// The application that has reported the calls.
+    pub(super) application: Option<String>,
+    /// Host or address of the provider.
+    pub(super) host: Option<String>,
+    pub(super) from: u32,
+    /// Exclusive.
+    pub(super) to: u32,
+    pub(super) step: u32,
+}
+
+/// The name of a group, the first minute of a step, and its calls.
+pub(super) type SeriesPoint = (String, u32, CallTotals);
+
+impl GroupBy {
+    pub(super) fn name(self, [service, method, application, host]: [&str; 4]) -> String {
+        match self {
+            GroupBy::Service => service.to_owned(),
+            GroupBy::Method => format!("{service} {method}"),
+            GroupBy::Application => application.to_owned(),
+            GroupBy::Host => host.to_owned(),
+            GroupBy::CallerAndService => format!("{application} {service}"),
+            GroupBy::Nothing => String::new(),
+        }
+    }
+}
+
+/// Dubbo reports only sums and maxima, so there are no percentiles. Stored by position.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct CallTotals {
+    pub(crate) calls: u64,
+    pub(super) elapsed_ms: u64,
+    pub(super) errors: u32,
+    pub(super) slowest_ms: u32,
+    pub(super) most_concurrent: u32,
+}
+
+impl CallTotals {
+    pub(crate) fn add(&mut self, other: &CallTotals) {
+        self.calls = self.calls.saturating_add(other.calls);
+        self.elapsed_ms = self.elapsed_ms.saturating_add(other.elapsed_ms);
+        self.errors = self.errors.saturating_add(other.errors);
+        self.slowest_ms = self.slowest_ms.max(other.slowest_ms);
+        self.most_concurrent = self.most_concurrent.max(other.most_concurrent);
+    }
+
+    /// Each field is `null` if there are no statistics.
+    pub(crate) fn to_json(totals: Option<&CallTotals>, minutes: u32) -> Value {
+        let ratio = |part: u64, whole: u64| (part as f64 / whole.max(1) as f64 * 1e5).round() / 1e5;
+        json!({
+            "calls": totals.map(|totals| totals.calls),
+            "calls_per_minute": totals.map(|totals| ratio(totals.calls, minutes.into())),
+            "errors": totals.map(|totals| totals.errors),
+            "error_share": totals.map(|totals| ratio(totals.errors.into(), totals.calls)),
+            "average_ms": totals.map(|totals| ratio(totals.elapsed_ms, totals.calls)),
+            "slowest_ms": totals.map(|totals| totals.slowest_ms),
+            "most_concurrent": totals.map(|totals| totals.most_concurrent),
+        })
+    }
+}

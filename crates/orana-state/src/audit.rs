@@ -1,0 +1,212 @@
+//! The audit log: which client has changed rules, configurations, drains and users, and which requests were
+//! refused. The command that makes a change also writes its entry, so no change can lack one.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::acl::ClientIdentity;
+use crate::change::TreeChange;
+use crate::command::{Command, CommandAction, WriteOp};
+use crate::drain;
+use crate::id::{LeaseId, Zxid};
+use crate::node::NodeOwner;
+use crate::outcome::{CommandEffect, RefusalReason};
+use crate::state::State;
+use crate::system::{RecordRef, RecordWrite};
+
+/// The scheme of the identity that names an authenticated user or token.
+pub const USER_SCHEME: &str = "user";
+
+/// Areas with their maximum number of entries. Refusals and the writes of applications have their own,
+/// so that they cannot displace the changes of operators.
+const CHANGES: (&str, u32) = ("audit", 100_000);
+const CLIENT_WRITES: (&str, u32) = ("client-writes", 100_000);
+const REFUSALS: (&str, u32) = ("refusals", 10_000);
+const RETENTION_MS: i64 = 365 * 86_400_000;
+
+/// Writes that are applied completely or not at all. A part of the log format.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AuditedChange {
+    /// The description for the audit log.
+    pub note: AuditNote,
+    /// The change is refused unless these nodes were last changed by these commands; 0 for a missing node.
+    pub expected: Vec<(Arc<str>, Zxid)>,
+    /// Writes to the tree.
+    pub writes: Vec<WriteOp>,
+    /// Writes to different records of the system part.
+    pub records: Vec<RecordWrite>,
+}
+
+/// Describes a change or a refused request. A part of the log format.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AuditNote {
+    /// A verb such as `drain`.
+    pub action: String,
+    /// The address, service, key or user.
+    pub subject: String,
+    /// The reason that the operator has given, or the reason of the refusal.
+    pub reason: String,
+    /// Whether the request was refused.
+    pub is_refusal: bool,
+}
+
+/// An entry of the audit log. Stored by position.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AuditEntry {
+    /// The command.
+    pub zxid: Zxid,
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// The authenticated user or token; empty for an anonymous client.
+    pub user: String,
+    /// The front-end of the client; empty for the server itself.
+    pub frontend: String,
+    /// The IP address of the client.
+    pub address: String,
+    /// The session of a ZooKeeper client.
+    pub session: Option<LeaseId>,
+    /// The description.
+    pub note: AuditNote,
+    /// The paths of the texts of which the command has written a version.
+    pub texts: Vec<Arc<str>>,
+}
+
+/// User, front-end and IP address of a client; empty if unknown. The first identity has the address.
+pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
+    let user = identities.iter().rfind(|identity| *identity.scheme == *USER_SCHEME);
+    let (frontend, address) = identities.first().map_or(("", ""), |first| (&first.scheme, &first.id));
+    [
+        user.map_or("", |user| &user.id),
+        if frontend == "ip" { "zookeeper" } else { frontend },
+        address,
+    ]
+}
+
+impl AuditedChange {
+    pub(crate) fn data_len(&self) -> usize {
+        let records = self.records.iter().flat_map(|write| &write.data).map(Vec::len);
+        self.writes.iter().map(WriteOp::data_len).chain(records).sum()
+    }
+}
+
+fn decode(record: RecordRef<'_>) -> Option<AuditEntry> {
+    postcard::from_bytes(record.data).ok()
+}
+
+impl State {
+    /// Changes and refusals, the newest one first.
+    pub fn audit_log(&self) -> impl Iterator<Item = AuditEntry> + '_ {
+        let mut areas = [CHANGES, CLIENT_WRITES, REFUSALS].map(|(area, _)| self.newest_records(&[area]).peekable());
+        let newest = std::iter::from_fn(move || {
+            let heads = areas.iter_mut().filter_map(|area| Some((area.peek()?.created, area)));
+            heads.max_by_key(|(created, _)| *created)?.1.next()
+        });
+        newest.filter_map(decode)
+    }
+
+    /// The entry of a change.
+    pub fn audit_entry(&self, zxid: Zxid) -> Option<AuditEntry> {
+        [CHANGES, CLIENT_WRITES]
+            .iter()
+            .find_map(|(area, _)| decode(self.record(&[area, &zxid.0.to_string()])?))
+    }
+
+    pub(crate) fn apply_audited(
+        &mut self,
+        by: &Command,
+        change: &AuditedChange,
+        changes: &mut Vec<TreeChange>,
+    ) -> Result<CommandEffect, RefusalReason> {
+        let changed = |path| self.tree.find(path).map_or(Zxid(0), |slot| self.tree.node(slot).mzxid);
+        if change
+            .expected
+            .iter()
+            .any(|(path, expected)| changed(path) != *expected)
+        {
+            return Err(RefusalReason::BadVersion);
+        }
+        change
+            .records
+            .iter()
+            .try_for_each(|write| self.check_record(write).map(drop))?;
+        let mut refusals = self
+            .multi(by, &change.writes, changes)
+            .into_iter()
+            .filter_map(Result::err);
+        if let Some(refusal) = refusals.find(|refusal| *refusal != RefusalReason::RolledBack) {
+            return Err(refusal);
+        }
+        for write in &change.records {
+            let drained = drain::target(write);
+            if let Some(target) = drained.filter(|_| write.data.is_some()) {
+                self.touch_listed(target, changes);
+            }
+            self.write_record(write, changes)?;
+            if let Some(target) = drained.filter(|_| write.data.is_none()) {
+                self.touch_listed(target, changes);
+            }
+        }
+        Ok(CommandEffect::RecordWritten)
+    }
+
+    /// Writes the entry of a command that has succeeded, if it needs one.
+    pub(crate) fn audit_command(&mut self, command: &Command, changes: &[TreeChange]) {
+        let texts: Vec<_> = changes
+            .iter()
+            .filter(|change| self.record_version(change))
+            .map(|change| change.path.clone())
+            .collect();
+        let note = match (&command.action, texts.first()) {
+            (CommandAction::Audited(change), _) => change.note.clone(),
+            (_, None) => return,
+            (_, Some(path)) => AuditNote {
+                action: if self.stored_text(path).is_empty() {
+                    "delete"
+                } else {
+                    "write"
+                }
+                .to_owned(),
+                subject: path.rsplit('/').next().unwrap_or_default().to_owned(),
+                ..AuditNote::default()
+            },
+        };
+        let (area, limit) = match &command.action {
+            _ if note.is_refusal => REFUSALS,
+            CommandAction::Audited(_) => CHANGES,
+            _ => CLIENT_WRITES,
+        };
+        let [user, frontend, address] = describe_client(&command.identities).map(str::to_owned);
+        let entry = AuditEntry {
+            zxid: self.zxid,
+            at: self.at,
+            user,
+            frontend,
+            address,
+            session: command.issuer,
+            note,
+            texts,
+        };
+        let area = self.create_system_node(&[area]);
+        // Writing to memory cannot fail.
+        let data = postcard::to_allocvec(&entry).unwrap_or_default();
+        self.insert_system_node(
+            area,
+            &self.zxid.0.to_string(),
+            &data,
+            NodeOwner::Persistent,
+            &mut Vec::new(),
+        );
+        while let Some(oldest) = self.tree.node(area).first_child.some()
+            && (self.tree.node(area).children > limit || self.at - self.tree.node(oldest).ctime > RETENTION_MS)
+        {
+            if let Some(entry) = self.record_ref(oldest).and_then(decode) {
+                entry
+                    .texts
+                    .iter()
+                    .for_each(|path| self.forget_versions(path, entry.zxid));
+            }
+            self.forget_system_node(oldest);
+        }
+    }
+}

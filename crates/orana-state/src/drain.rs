@@ -1,0 +1,114 @@
+//! Drains: addresses that all lists leave out while their registrations stay. Deleting the node instead would
+//! not work, because Dubbo does not notice it and never registers again.
+//!
+//! A drain is a record below [`AREA`], named `HOST` or `HOST:PORT` and written by an
+//! [`AuditedChange`](crate::audit::AuditedChange). It also hides instances that register later.
+
+use crate::change::{ChangeKind, TreeChange};
+use crate::command::{Command, CommandAction};
+use crate::instance::{InstanceAddress, has_two_levels};
+use crate::node::NodeSlot;
+use crate::path;
+use crate::query::NodeRef;
+use crate::state::State;
+use crate::system::{RecordRef, RecordWrite};
+
+/// The area of the system part that contains the drains.
+pub const AREA: &str = "drains";
+
+/// Whether drains hide entries of this directory. Consumers are never hidden.
+pub fn applies_to(directory: &str) -> bool {
+    // Consumers that use Nacos register as the service `consumers:INTERFACE:VERSION:GROUP`.
+    directory.ends_with("/providers")
+        || (has_two_levels(directory)
+            && !["/consumers:", "/consumers%3A"]
+                .iter()
+                .any(|name| directory.contains(name)))
+}
+
+/// The address of the drain that a write starts or ends.
+pub(crate) fn target(write: &RecordWrite) -> Option<&str> {
+    match &write.names[..] {
+        [area, target] if **area == *AREA => Some(target),
+        _ => None,
+    }
+}
+
+/// How clients see the instances of a command that starts or ends a drain.
+pub(crate) fn change_for_clients(command: &Command) -> Option<ChangeKind> {
+    let CommandAction::Audited(change) = &command.action else {
+        return None;
+    };
+    let write = change.records.iter().find(|write| target(write).is_some())?;
+    Some(if write.data.is_some() {
+        ChangeKind::Deleted
+    } else {
+        ChangeKind::Created
+    })
+}
+
+impl State {
+    /// Whether any address is drained.
+    pub fn has_drains(&self) -> bool {
+        self.system_node(&[AREA])
+            .is_some_and(|area| self.tree.node(area).children > 0)
+    }
+
+    /// The drain of an address or of its host.
+    pub fn drain_of(&self, address: &InstanceAddress<'_>) -> Option<RecordRef<'_>> {
+        let area = self
+            .system_node(&[AREA])
+            .filter(|area| self.tree.node(*area).children > 0)?;
+        let find = |name: &str| self.tree.child(area, name.as_bytes());
+        self.record_ref(find(&address.host).or_else(|| find(&address.to_string()))?)
+    }
+
+    pub(crate) fn is_node_drained(&self, directory: &str, node: &NodeRef<'_>) -> bool {
+        let address = match node.registration() {
+            Some(registration) => InstanceAddress::of_record(registration.record),
+            None => InstanceAddress::of_node(directory, node.name(), node.data().unwrap_or_default()),
+        };
+        address.is_some_and(|address| self.drain_of(&address).is_some())
+    }
+
+    /// Reports a change of the listed instances at `target`: called before a drain starts, and after its end.
+    pub(crate) fn touch_listed(&mut self, target: &str, changes: &mut Vec<TreeChange>) {
+        let target = InstanceAddress::parse(target);
+        for directory in self
+            .service_directories()
+            .into_iter()
+            .filter(|directory| applies_to(&directory.path))
+        {
+            let is_affected =
+                |address: InstanceAddress<'_>| target.covers(&address) && self.drain_of(&address).is_none();
+            let instances = self
+                .instances(&directory)
+                .filter(|instance| instance.address(&directory.path).is_some_and(is_affected));
+            for slot in instances.map(|instance| instance.slot).collect::<Vec<NodeSlot>>() {
+                let parent = self.tree.node_mut(self.tree.node(slot).parent);
+                // Curator's caches read a list again only if its `cversion` has changed.
+                (parent.pzxid, parent.created) = (self.zxid, parent.created.wrapping_add(1));
+                changes.push(self.change_of(slot, ChangeKind::DataSet));
+            }
+        }
+    }
+
+    /// Replaces the changes of a command, from `start` on, by those that clients may see.
+    pub(crate) fn hide_drained(&self, command: &Command, changes: &mut Vec<TreeChange>, start: usize) {
+        if let Some(kind) = change_for_clients(command) {
+            let of_tree = changes[start..]
+                .iter_mut()
+                .filter(|change| change.path.starts_with('/'));
+            of_tree.for_each(|change| change.kind = kind);
+        } else if self.has_drains() {
+            let is_hidden = |change: &mut TreeChange| {
+                let directory = path::parent(&change.path);
+                applies_to(directory)
+                    && self
+                        .node(&change.path)
+                        .is_some_and(|node| self.is_node_drained(directory, &node))
+            };
+            changes.extract_if(start.., is_hidden).for_each(drop);
+        }
+    }
+}

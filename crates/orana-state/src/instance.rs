@@ -1,0 +1,253 @@
+//! Finds the instances in the state and their addresses, whichever protocol has registered them.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use orana_core::registry::tree;
+use orana_core::{Category, percent};
+use serde::Deserialize;
+
+use crate::id::LeaseId;
+use crate::instance_record::InstanceRecord;
+use crate::node::{NodeOwner, NodeSlot};
+use crate::registration::{ClientProtocol, PUBLIC_NAMESPACE};
+use crate::state::State;
+use crate::suspect::ServiceDirectory;
+
+/// The address of an instance, or all addresses of a host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InstanceAddress<'a> {
+    /// Name or IP address, without brackets.
+    pub host: Cow<'a, str>,
+    /// 0 for a whole host, and for a consumer.
+    pub port: u16,
+}
+
+/// Read access to a registered provider, consumer or instance of an application.
+#[derive(Clone, Copy)]
+pub struct InstanceRef<'s> {
+    /// The name of the node: an encoded URL, or the id of the instance.
+    pub name: &'s str,
+    /// The data of the node, or an [`InstanceRecord`] if there is a `protocol`.
+    pub data: &'s [u8],
+    /// `None` for ZooKeeper and `dubbo://`.
+    pub protocol: Option<ClientProtocol>,
+    /// `None` if the registration is persistent.
+    pub lease: Option<LeaseId>,
+    /// Milliseconds since 1970.
+    pub registered_at: i64,
+    pub(crate) slot: NodeSlot,
+}
+
+impl<'a> InstanceAddress<'a> {
+    /// Reads `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
+    pub fn parse(text: &'a str) -> InstanceAddress<'a> {
+        let parts = text
+            .rsplit_once(':')
+            .filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
+        let (host, port) = parts
+            .and_then(|(host, port)| Some((host, port.parse().ok()?)))
+            .unwrap_or((text, 0));
+        InstanceAddress {
+            host: host.trim_matches(['[', ']']).into(),
+            port,
+        }
+    }
+
+    /// Copies the host.
+    pub fn into_owned(self) -> InstanceAddress<'static> {
+        InstanceAddress {
+            host: self.host.into_owned().into(),
+            port: self.port,
+        }
+    }
+
+    /// Whether `other` is this address, or an address of this host.
+    pub fn covers(&self, other: &InstanceAddress<'_>) -> bool {
+        self.host == other.host && (self.port == 0 || self.port == other.port)
+    }
+
+    /// The address in a node of the tree; `None` if the node is no instance.
+    pub(crate) fn of_node(directory: &str, name: &'a str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
+        match tree::category_of_directory(directory) {
+            Some(Category::Providers | Category::Consumers) => InstanceAddress::of_url(name),
+            None if data.starts_with(b"{") && has_two_levels(directory) => {
+                InstanceAddress::of_curator_data(directory, data)
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) fn of_record(record: &'a [u8]) -> Option<InstanceAddress<'a>> {
+        InstanceRecord::decode_address(record).map(|(host, port)| InstanceAddress {
+            host: host.into(),
+            port,
+        })
+    }
+
+    /// Reads only the beginning of an encoded URL, because this runs for each write.
+    fn of_url(name: &'a str) -> Option<InstanceAddress<'a>> {
+        let rest = name.split_once('%')?.1.strip_prefix("3A%2F%2F")?;
+        let (mut start, mut colon, mut end) = (0, None, rest.len());
+        for (at, escape) in rest.as_bytes().windows(3).enumerate() {
+            match escape {
+                b"%2F" | b"%3F" => {
+                    end = at;
+                    break;
+                }
+                b"%40" => (start, colon) = (at + 3, None),
+                b"%3A" => colon = Some(at),
+                _ => {}
+            }
+        }
+        let port = colon.and_then(|colon| Some((colon, rest.get(colon + 3..end)?.parse().ok()?)));
+        let (end, port) = port.unwrap_or((end, 0));
+        let host = rest.get(start..end)?;
+        let host = host
+            .strip_prefix("%5B")
+            .and_then(|host| host.strip_suffix("%5D"))
+            .unwrap_or(host);
+        Some(InstanceAddress {
+            host: percent::decode(host).ok()?,
+            port,
+        })
+    }
+
+    fn of_curator_data(directory: &str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct CuratorAddress<'a> {
+            #[serde(borrow)]
+            address: Cow<'a, str>,
+            port: Option<u16>,
+            ssl_port: Option<u16>,
+        }
+        let text = std::str::from_utf8(data).ok()?;
+        if !tree::is_application_directory(directory) && !text.contains("\"registrationTimeUTC\"") {
+            return None;
+        }
+        let fields: CuratorAddress<'a> = serde_json::from_str(text).ok()?;
+        Some(InstanceAddress {
+            host: fields.address,
+            port: fields.port.or(fields.ssl_port).unwrap_or(0),
+        })
+    }
+}
+
+impl fmt::Display for InstanceAddress<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.host, self.port) {
+            (host, 0) => f.write_str(host),
+            (host, port) if host.contains(':') => write!(f, "[{host}]:{port}"),
+            (host, port) => write!(f, "{host}:{port}"),
+        }
+    }
+}
+
+/// Whether the path has the form `/GROUP/APPLICATION`.
+pub(crate) fn has_two_levels(directory: &str) -> bool {
+    directory.bytes().filter(|byte| *byte == b'/').count() == 2
+}
+
+impl<'s> InstanceRef<'s> {
+    /// The address; `None` for another node in the `directory` of a service, such as a lock.
+    pub fn address(&self, directory: &str) -> Option<InstanceAddress<'s>> {
+        match self.protocol {
+            Some(_) => InstanceAddress::of_record(self.data),
+            None => InstanceAddress::of_node(directory, self.name, self.data),
+        }
+    }
+}
+
+impl State {
+    /// All entries of a directory: those of all protocols, and drained ones, too.
+    pub fn instances<'s>(&'s self, directory: &ServiceDirectory) -> impl Iterator<Item = InstanceRef<'s>> + use<'s> {
+        let in_tree = self
+            .tree
+            .find(&directory.path)
+            .filter(|_| *directory.namespace == *PUBLIC_NAMESPACE);
+        let registered = self.registration_directory(&directory.namespace, &directory.path);
+        let slots = in_tree
+            .into_iter()
+            .chain(registered)
+            .flat_map(|parent| self.tree.children(parent));
+        slots.map(move |slot| {
+            let node = self.tree.node(slot);
+            let registration = registered
+                .filter(|parent| *parent == node.parent)
+                .and_then(|_| self.registration_ref(slot));
+            InstanceRef {
+                name: registration.map_or_else(|| node.name_str(), |registration| registration.name),
+                data: node.data().unwrap_or_default(),
+                protocol: registration.map(|registration| registration.protocol),
+                lease: match node.owner {
+                    NodeOwner::Lease(lease) => Some(lease),
+                    _ => None,
+                },
+                registered_at: node.ctime,
+                slot,
+            }
+        })
+    }
+
+    /// The directories of providers, consumers and applications in all namespaces, sorted. Visits all nodes
+    /// outside of them.
+    pub fn service_directories(&self) -> Vec<ServiceDirectory> {
+        let (mut found, mut unvisited) = (Vec::new(), vec![(NodeSlot::ROOT, String::new())]);
+        while let Some((parent, path)) = unvisited.pop() {
+            let mut children = self
+                .tree
+                .children(parent)
+                .map(|slot| (slot, self.tree.node(slot)))
+                .peekable();
+            let has_instance = children.peek().is_some_and(|(_, node)| {
+                InstanceAddress::of_node(&path, "", node.data().unwrap_or_default()).is_some()
+            });
+            if has_instance || is_service_directory(&path) {
+                found.push(ServiceDirectory::new(PUBLIC_NAMESPACE, &path));
+                continue;
+            }
+            let directories = children.filter(|(_, node)| {
+                node.children > 0 || path == "/services" || matches!(node.name(), b"providers" | b"consumers")
+            });
+            unvisited.extend(directories.map(|(slot, node)| (slot, format!("{path}/{}", node.name_str()))));
+        }
+        for namespace in self.registration_namespaces() {
+            let paths = self.registration_directories(namespace);
+            found.extend(paths.map(|path| ServiceDirectory::new(namespace, &path)));
+        }
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+}
+
+/// Whether the path alone says that the directory lists providers, consumers or instances.
+pub(crate) fn is_service_directory(path: &str) -> bool {
+    (path.ends_with("/providers") || path.ends_with("/consumers")) && tree::category_of_directory(path).is_some()
+        || tree::is_application_directory(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_address_is_read_from_the_beginning_of_a_url() {
+        for (url, address) in [
+            ("dubbo://10.0.0.1:20880/a.B?x=h:1", "10.0.0.1:20880"),
+            ("consumer://web/a.B", "web"),
+            ("tri://ann:secret@[::1]:50051?x=1", "[::1]:50051"),
+            ("consumer://[::1]/a.B", "::1"),
+        ] {
+            let name = percent::encode(url);
+            assert_eq!(
+                InstanceAddress::of_url(&name),
+                Some(InstanceAddress::parse(address)),
+                "{url}"
+            );
+            assert_eq!(InstanceAddress::parse(address).to_string(), address);
+        }
+        assert_eq!(InstanceAddress::of_url("lock-0000000001"), None);
+    }
+}

@@ -1,0 +1,190 @@
+//! Decides which registrations of other protocols ZooKeeper clients see, and turns their changes into changes
+//! of the tree.
+
+use super::{DirectorySummary, InstanceKind, KINDS, KindSet, PROTOCOLS, PUBLIC_NAMESPACE, node_name, parse_node_name};
+use crate::acl::AclTable;
+use crate::change::{ChangeKind, TreeChange};
+use crate::node::NodeSlot;
+use crate::path;
+use crate::state::State;
+use crate::system::SYSTEM_PREFIX;
+
+impl State {
+    /// The registrations that ZooKeeper clients see in a directory. `directory` is its node in the system
+    /// part, `tree` the one in the tree.
+    pub(crate) fn visible_registrations(
+        &self,
+        directory: NodeSlot,
+        tree: NodeSlot,
+    ) -> impl Iterator<Item = NodeSlot> + '_ {
+        let kinds = DirectorySummary::decode(self.tree.node(directory).data()).visible();
+        self.tree.children(directory).filter(move |slot| {
+            let Some((_, _, name)) = parse_node_name(self.tree.node(*slot).name_str()) else {
+                return false;
+            };
+            self.tree.child(tree, name.as_bytes()).is_none()
+                && self.first_visible(directory, kinds, name, None) == Some(*slot)
+        })
+    }
+
+    /// The registration that ZooKeeper clients see at `path`, if there is one.
+    pub(crate) fn visible_registration(&self, path: &str) -> Option<NodeSlot> {
+        let (directory, name) = path::split(path)?;
+        let directory = self.registration_directory(PUBLIC_NAMESPACE, directory)?;
+        let kinds = DirectorySummary::decode(self.tree.node(directory).data()).visible();
+        self.first_visible(directory, kinds, name, None)
+    }
+
+    /// The first registration with this name and one of these kinds. `except` does not count.
+    fn first_visible(&self, directory: NodeSlot, kinds: KindSet, name: &str, except: Option<&str>) -> Option<NodeSlot> {
+        for (protocol, _) in PROTOCOLS {
+            for (kind, _) in KINDS.iter().filter(|(kind, _)| kinds.contains(*kind)) {
+                let name = node_name(protocol, *kind, name);
+                if except != Some(&*name)
+                    && let Some(slot) = self.tree.child(directory, name.as_bytes())
+                {
+                    return Some(slot);
+                }
+            }
+        }
+        None
+    }
+
+    /// Called after each command, if there are registrations. Replaces each of its changes by those that
+    /// ZooKeeper clients see.
+    pub(crate) fn publish_registrations(&mut self, changes: &mut Vec<TreeChange>, start: usize) {
+        for change in changes.split_off(start) {
+            match change.path.strip_prefix(SYSTEM_PREFIX) {
+                Some(system) => {
+                    let registration = system.strip_prefix("/registrations/public/").and_then(path::split);
+                    let registration =
+                        registration.map(|(directory, node)| (["/", directory].concat(), node.to_owned()));
+                    let kind = change.kind;
+                    changes.push(change);
+                    if let Some((directory, node)) = registration {
+                        self.publish_registration(&directory, &node, kind, changes);
+                    }
+                }
+                None => self.publish_tree_change(change, changes),
+            }
+        }
+    }
+
+    /// A registration in the namespace `public` has changed.
+    fn publish_registration(&mut self, directory: &str, node: &str, kind: ChangeKind, changes: &mut Vec<TreeChange>) {
+        let Some(slot) = self.registration_directory(PUBLIC_NAMESPACE, directory) else {
+            return;
+        };
+        let Some((_, instance, name)) = parse_node_name(node) else {
+            return;
+        };
+        let mut summary = DirectorySummary::decode(self.tree.node(slot).data());
+        let before = summary.visible();
+        if instance == InstanceKind::DubboApplication {
+            match kind {
+                ChangeKind::Created => summary.dubbo_applications += 1,
+                ChangeKind::Deleted => summary.dubbo_applications = summary.dubbo_applications.saturating_sub(1),
+                ChangeKind::DataSet => {}
+            }
+            self.set_summary(slot, summary);
+        }
+        let after = summary.visible();
+        if self.tree_child(directory, name).is_none() {
+            let other = |kinds| self.first_visible(slot, kinds, name, Some(node)).is_some();
+            let was_visible = (kind != ChangeKind::Created && before.contains(instance)) || other(before);
+            let is_visible = (kind != ChangeKind::Deleted && after.contains(instance)) || other(after);
+            self.publish_visibility(directory, name, was_visible, is_visible, changes);
+        }
+        self.publish_kinds(directory, slot, before, after, name, changes);
+    }
+
+    /// A ZooKeeper client has changed a node, which may have registrations of other protocols.
+    fn publish_tree_change(&mut self, change: TreeChange, changes: &mut Vec<TreeChange>) {
+        let path = change.path.clone();
+        let parts = path::split(&path);
+        let directory = parts.and_then(|(directory, _)| self.registration_directory(PUBLIC_NAMESPACE, directory));
+        if change.kind == ChangeKind::Deleted
+            && let Some(own) = self.registration_directory(PUBLIC_NAMESPACE, &path)
+        {
+            // It has no children, because a ZooKeeper client cannot delete a directory with registrations.
+            self.forget_system_node(own);
+        }
+        let (Some(slot), Some((directory, name))) = (directory, parts) else {
+            return changes.push(change);
+        };
+        let mut summary = DirectorySummary::decode(self.tree.node(slot).data());
+        let before = summary.visible();
+        summary.tree_kinds = self.tree_kinds(directory);
+        self.set_summary(slot, summary);
+        let after = summary.visible();
+        // One instance that is registered twice does not appear or disappear.
+        let is_registered = match change.kind {
+            ChangeKind::Created => self.first_visible(slot, before, name, None).is_some(),
+            ChangeKind::Deleted => self.first_visible(slot, after, name, None).is_some(),
+            ChangeKind::DataSet => false,
+        };
+        let kind = if is_registered {
+            ChangeKind::DataSet
+        } else {
+            change.kind
+        };
+        let is_created = change.kind == ChangeKind::Created;
+        changes.push(TreeChange { kind, ..change });
+        self.publish_kinds(directory, slot, before, after, name, changes);
+        if is_created {
+            let start = changes.len();
+            self.remove_copy(slot, name, changes);
+            self.publish_registrations(changes, start);
+        }
+    }
+
+    /// Other kinds of instances are visible than before. `except` was reported already.
+    fn publish_kinds(
+        &mut self,
+        directory: &str,
+        slot: NodeSlot,
+        before: KindSet,
+        after: KindSet,
+        except: &str,
+        changes: &mut Vec<TreeChange>,
+    ) {
+        if before == after {
+            return;
+        }
+        let nodes = self.tree.children(slot).map(|slot| self.tree.node(slot).name_str());
+        let mut names: Vec<String> = nodes
+            .filter_map(parse_node_name)
+            .map(|(_, _, name)| name.to_owned())
+            .filter(|name| name != except)
+            .collect();
+        names.sort_unstable();
+        names.dedup();
+        for name in names {
+            if self.tree_child(directory, &name).is_none() {
+                let [was_visible, is_visible] =
+                    [before, after].map(|kinds| self.first_visible(slot, kinds, &name, None).is_some());
+                if was_visible != is_visible {
+                    self.publish_visibility(directory, &name, was_visible, is_visible, changes);
+                }
+            }
+        }
+    }
+
+    fn publish_visibility(
+        &self,
+        directory: &str,
+        name: &str,
+        was_visible: bool,
+        is_visible: bool,
+        changes: &mut Vec<TreeChange>,
+    ) {
+        let kind = match (was_visible, is_visible) {
+            (false, false) => return,
+            (false, true) => ChangeKind::Created,
+            (true, false) => ChangeKind::Deleted,
+            (true, true) => ChangeKind::DataSet,
+        };
+        let parent = self.tree.find(directory).unwrap_or(NodeSlot::ROOT);
+        changes.push(self.change(kind, [directory, name].join("/").into(), AclTable::OPEN, parent));
+    }
+}

@@ -1,0 +1,120 @@
+//! Drains, versions of texts and the audit log.
+
+use orana_state::audit::AuditedChange;
+use orana_state::{
+    AclEntry, ChangeKind, Command, CommandAction, NodeLifetime, RecordWrite, RefusalReason, State, WriteOp, Zxid, drain,
+};
+
+const PROVIDERS: &str = "/dubbo/a.B/providers";
+const RULE: &str = "/dubbo/config/dubbo/shop.configurators";
+
+fn create(path: &str, data: &str) -> WriteOp {
+    WriteOp::CreateWithParents {
+        path: path.into(),
+        data: Some(data.into()),
+        acl: vec![AclEntry::open()],
+        lifetime: NodeLifetime::Persistent,
+        siblings: Vec::new(),
+    }
+}
+
+/// Returns the changes that clients see.
+fn apply(state: &mut State, action: CommandAction) -> Result<Vec<(ChangeKind, String)>, RefusalReason> {
+    let mut changes = Vec::new();
+    state.apply_command(&Command::of_server(action), &mut changes).result?;
+    let visible = changes.iter().filter(|change| change.path.starts_with('/'));
+    Ok(visible.map(|change| (change.kind, change.path.to_string())).collect())
+}
+
+fn set_drain(target: &str, is_on: bool) -> CommandAction {
+    let records = vec![RecordWrite::new(&[drain::AREA, target], is_on.then(Vec::new))];
+    CommandAction::Audited(Box::new(AuditedChange {
+        records,
+        ..AuditedChange::default()
+    }))
+}
+
+#[test]
+fn an_instance_is_listed_again_when_its_last_drain_ends() -> Result<(), RefusalReason> {
+    let provider = |port: u16| format!("{PROVIDERS}/dubbo%3A%2F%2Fh%3A{port}%2Fa.B");
+    let listed = |state: &State| {
+        state
+            .node(PROVIDERS)
+            .map(|node| (node.children().count(), node.stat().num_children))
+    };
+    let state = &mut State::new();
+    for port in [1, 2] {
+        apply(state, CommandAction::Write(create(&provider(port), "")))?;
+    }
+    assert_eq!(
+        apply(state, set_drain("h:1", true))?,
+        [(ChangeKind::Deleted, provider(1))]
+    );
+    assert_eq!(listed(state), Some((1, 1)));
+    assert!(state.node(&provider(1)).is_some());
+    assert_eq!(
+        apply(state, set_drain("h", true))?,
+        [(ChangeKind::Deleted, provider(2))]
+    );
+    assert_eq!(apply(state, CommandAction::Write(create(&provider(3), "")))?, []);
+    assert_eq!(apply(state, set_drain("h:1", false))?, []);
+    assert_eq!(listed(state), Some((0, 0)));
+    assert_eq!(
+        apply(state, set_drain("h", false))?,
+        [1, 2, 3].map(|port| (ChangeKind::Created, provider(port)))
+    );
+    Ok(())
+}
+
+#[test]
+fn a_text_keeps_its_last_hundred_versions() -> Result<(), RefusalReason> {
+    let state = &mut State::new();
+    apply(state, CommandAction::Write(create(RULE, "1")))?;
+    for text in (2..=150).chain([150]) {
+        let data = Some(text.to_string().into());
+        apply(
+            state,
+            CommandAction::Write(WriteOp::SetData {
+                path: RULE.into(),
+                data,
+                version: -1,
+            }),
+        )?;
+    }
+    assert!(state.versions(RULE).map(|version| version.number).eq((51..=150).rev()));
+    assert!(
+        state
+            .versions(RULE)
+            .all(|version| version.data == version.number.to_string().as_bytes())
+    );
+    assert_eq!(state.audit_log().count(), 150);
+
+    // After a year, the next change removes the entries with their versions.
+    state.start_entry(1, 366 * 86_400_000);
+    apply(state, set_drain("h", true))?;
+    assert_eq!((state.audit_log().count(), state.versions(RULE).count()), (1, 0));
+    apply(
+        state,
+        CommandAction::Write(WriteOp::Delete {
+            path: RULE.into(),
+            version: -1,
+        }),
+    )?;
+    assert!(state.versions(RULE).map(|version| version.data).eq([&b""[..], b"150"]));
+    Ok(())
+}
+
+#[test]
+fn a_change_with_a_failed_condition_leaves_nothing() {
+    let state = &mut State::new();
+    let change = AuditedChange {
+        writes: vec![create(RULE, "1")],
+        records: vec![RecordWrite::new(&["a", "b"], Some(Vec::new())).expecting(Zxid(7))],
+        ..AuditedChange::default()
+    };
+    assert_eq!(
+        apply(state, CommandAction::Audited(change.into())),
+        Err(RefusalReason::BadVersion)
+    );
+    assert_eq!(state.stats().nodes, State::new().stats().nodes);
+}
