@@ -104,8 +104,11 @@ fn nacos_and_eureka_clients_log_in() {
         for (name, program) in clients {
             let mut client = NacosSdk::start(scenario, program, name, &address, Some(("ann", PASSWORD)))?;
             client.register(name, 80, &[])?;
-            client.subscribe(name)?;
-            client.wait_for_ports(name, &[80])?;
+            eventually(TIMEOUT, || {
+                (client.selected_ports(name)? == [80])
+                    .then_some(())
+                    .context("not listed")
+            })?;
             drop(client);
             let anonymous = NacosSdk::start(scenario, program, &format!("{name}-anonymous"), &address, None);
             ensure!(

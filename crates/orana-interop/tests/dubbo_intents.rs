@@ -9,11 +9,11 @@ use anyhow::{Context, Result, ensure};
 use orana_interop::admin_client::{AdminClient, ensure_fields};
 use orana_interop::dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
 use orana_interop::frontends::FrontendCluster;
-use orana_interop::run_scenario;
+use orana_interop::{network, paths, run_scenario};
 use serde_json::{Value, json};
 
-/// The tag rules of Dubbo Java cannot match 127.0.0.1.
-const HOST: &str = "127.0.0.2";
+/// The tag rules of Dubbo Java cannot match loopback addresses, so the test has a private network.
+const HOST: &str = "10.0.0.2";
 const RELEASES: [DubboRelease; 2] = [DubboRelease::Java27, DubboRelease::Java33];
 
 struct RunningSystem {
@@ -24,7 +24,18 @@ struct RunningSystem {
 }
 
 #[test]
-fn both_lines_obey_intents_and_drains() {
+fn both_lines_obey_intents_and_drains() -> Result<()> {
+    if !network::is_isolated() {
+        // Their builds need the network of the machine.
+        for release in RELEASES {
+            release.program().command(&paths::target())?;
+        }
+        return network::run_test_inside(
+            "both_lines_obey_intents_and_drains",
+            &format!("ip addr add {HOST}/32 dev lo"),
+        );
+    }
+
     run_scenario("dubbo-intents", 4, |scenario| {
         let members = std::env::var("MEMBERS").map_or(Ok(1), |text| text.parse())?;
         let cluster = FrontendCluster::start(scenario, members, &[])?;
@@ -81,6 +92,7 @@ fn both_lines_obey_intents_and_drains() {
         }
         Ok(())
     });
+    Ok(())
 }
 
 /// The percentage of all calls that this provider has answered. `None` if there were few calls or failures.
@@ -149,12 +161,12 @@ impl RunningSystem {
                 share(calls, port).is_some_and(|share| percent.contains(&share))
             })?;
         }
-        // All calls have the same arguments.
+        // All calls have the same arguments. Dubbo 2.7.23 limits a provider to 1.5 times its share.
         self.check(json!({"intent": "balance", "balance": "consistenthash"}), |calls| {
-            matches!(share(calls, port), Some(0 | 100))
+            matches!(share(calls, port), Some(..30 | 70..))
         })?;
         self.check(json!({"intent": "access", "deny": ["127.0.0.1"]}), all_fail)?;
-        self.check(json!({"intent": "access", "allow": ["10.0.*"]}), all_fail)?;
+        self.check(json!({"intent": "access", "allow": ["10.9.*"]}), all_fail)?;
 
         self.consumers
             .iter_mut()

@@ -108,8 +108,8 @@ fn prometheus_finds_dubbo_3_and_answers_for_the_charts() {
             .argument("dubbo.application.qos-host=127.0.0.1")
             .argument(format!("dubbo.application.qos-port={qos}"))
             .argument("dubbo.metrics.protocol=prometheus")
-            // Otherwise the counters of a service without a version stay at zero.
-            .argument("dubbo.metrics.enable-metrics-init=false")
+            // Otherwise the counters stay at zero.
+            .argument("dubbo.metrics.enable-rpc=true")
             .start_provider("shop")?
             .ready()?;
         let _consumer = DubboApplication::new(scenario, DubboRelease::Java27, registry).start_consumer("web")?;

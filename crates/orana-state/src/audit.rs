@@ -171,7 +171,7 @@ impl State {
                 ..AuditNote::default()
             },
         };
-        let (area, limit) = match &command.action {
+        let (area, _) = match &command.action {
             _ if note.is_refusal => REFUSALS,
             CommandAction::Audited(_) => CHANGES,
             _ => CLIENT_WRITES,
@@ -197,6 +197,13 @@ impl State {
             NodeOwner::Persistent,
             &mut Vec::new(),
         );
+        for (area, limit) in [CHANGES, CLIENT_WRITES, REFUSALS] {
+            self.forget_old_entries(area, limit);
+        }
+    }
+
+    fn forget_old_entries(&mut self, area: &str, limit: u32) {
+        let Some(area) = self.system_node(&[area]) else { return };
         while let Some(oldest) = self.tree.node(area).first_child.some()
             && (self.tree.node(area).children > limit || self.at - self.tree.node(oldest).ctime > RETENTION_MS)
         {

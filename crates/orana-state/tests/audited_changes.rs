@@ -89,10 +89,10 @@ fn a_text_keeps_its_last_hundred_versions() -> Result<(), RefusalReason> {
     );
     assert_eq!(state.audit_log().count(), 150);
 
-    // After a year, the next change removes the entries with their versions.
+    // After a year, the next change removes the entries and all but two versions.
     state.start_entry(1, 366 * 86_400_000);
     apply(state, set_drain("h", true))?;
-    assert_eq!((state.audit_log().count(), state.versions(RULE).count()), (1, 0));
+    assert_eq!((state.audit_log().count(), state.versions(RULE).count()), (1, 2));
     apply(
         state,
         CommandAction::Write(WriteOp::Delete {

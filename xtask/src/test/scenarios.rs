@@ -39,10 +39,7 @@ const SCENARIOS: &[Scenario] = &[
     file("console")
         .orana_only()
         .with(&[("SUITE", "short", "long"), ("MEMBERS", "1", "3")]),
-    file("dubbo_intents")
-        .alone()
-        .orana_only()
-        .with(&[("MEMBERS", "1", "3")]),
+    file("dubbo_intents").orana_only().with(&[("MEMBERS", "1", "3")]),
     file("dubbo_monitor").orana_only().long_only(),
     file("differential")
         .alone()

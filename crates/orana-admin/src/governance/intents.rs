@@ -380,10 +380,10 @@ impl IntentPlan<'_> {
         } else {
             self.selected(false)?
         };
-        // `NetUtils.matchIpRange` takes this address for IPv6.
-        if selected.iter().any(|address| address.starts_with("127.0.0.1:")) {
+        // `NetUtils.matchIpRange` takes such an address for IPv6.
+        if selected.iter().any(|address| address.starts_with("127.")) {
             self.warnings
-                .push("Dubbo Java cannot match `127.0.0.1` in a tag rule; register another address".to_owned());
+                .push("Dubbo Java cannot match loopback addresses in a tag rule".to_owned());
         }
         let mut by_application: BTreeMap<String, BTreeSet<&String>> = BTreeMap::new();
         for provider in self.providers() {

@@ -268,7 +268,8 @@ impl EurekaFrontend {
                         .as_ref()
                         .map_or(Ok(()), |caller| caller.check_path("public", &path(name)))?;
                 }
-                self.registrar.register(instance, client.is_replicated).await?; // Java clients take 200 for a failure.
+                self.registrar.register(instance, client.is_replicated).await?;
+                // Java clients take 200 for a failure.
                 StatusCode::NO_CONTENT.into_response()
             }
             EurekaRequest::Renew(name) => {
