@@ -35,6 +35,8 @@ const MAX_BATCH_COMMANDS: usize = 2048;
 const MAX_BATCH_BYTES: usize = 1 << 20;
 /// One batch is being written, one is being applied, and one is between the two.
 const MAX_UNAPPLIED_BATCHES: usize = 3;
+/// In a cluster each entry costs messages and a flush at every member, so fewer and larger ones are faster.
+const MAX_UNCOMMITTED_PROPOSALS: usize = 2;
 /// Maximum number of batches of other members that wait for the next entry.
 const MAX_FORWARDED_BATCHES: usize = 64;
 /// Delay before a refused batch is sent again.
@@ -267,6 +269,10 @@ impl Proposer {
                 return;
             }
             let current = *leadership.borrow_and_update();
+            if current != leader {
+                // A frozen leader never answers.
+                outcomes.clear();
+            }
             if current != leader || progress.skipped != skipped {
                 (leader, skipped) = (current, progress.skipped);
                 proposed = None;
@@ -293,7 +299,8 @@ impl Proposer {
                 && leader.is_known()
                 && retry_at.is_none()
                 && is_written
-                && unapplied.len() < MAX_UNAPPLIED_BATCHES;
+                && unapplied.len() < MAX_UNAPPLIED_BATCHES
+                && (outcomes.len() < MAX_UNCOMMITTED_PROPOSALS || !raft.has_other_members());
             tokio::select! {
                 biased;
                 Ok(()) = applied.changed() => {}

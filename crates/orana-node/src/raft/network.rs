@@ -58,6 +58,7 @@ const ENTRIES_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_PIPELINED_REQUESTS: usize = 8;
 /// Maximum time for one block of a snapshot.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(30);
+const MAX_BLOCK_PAUSE: Duration = Duration::from_millis(10);
 /// Maximum time for reading a received snapshot.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -229,6 +230,7 @@ impl PeerClient {
         let body = with_transfer(transfer, encode(&meta).map_err(failed)?);
         connection.call(method::START_SNAPSHOT, body, BLOCK_TIMEOUT).await?;
         loop {
+            let start = std::time::Instant::now();
             let (block, rest) = crate::blocking::spawn_blocking(move || (blocks.next(), blocks))
                 .await
                 .map_err(|error| PeerError::Failed(error.to_string()))?;
@@ -236,6 +238,8 @@ impl PeerClient {
             let Some(block) = block else { break };
             let block = with_transfer(transfer, block.map_err(|error| PeerError::Failed(error.to_string()))?);
             connection.call(method::SNAPSHOT_BLOCK, block, BLOCK_TIMEOUT).await?;
+            // Leaves disk and network to the writes of clients most of the time.
+            tokio::time::sleep((3 * start.elapsed()).min(MAX_BLOCK_PAUSE)).await;
         }
         let body = with_transfer(transfer, encode(&vote).map_err(failed)?);
         let answer = connection.call(method::INSTALL_SNAPSHOT, body, INSTALL_TIMEOUT).await?;
