@@ -70,6 +70,7 @@ pub(crate) async fn run(node: Weak<LocalNode>, config: NodeConfig) {
             submit(&node, CommandAction::UseLogFormat(format), Arc::new(IgnoreOutcome));
         }
         node.replica.watches.prune(now);
+        node.replica.watches.sweep(now + interval / 2).await;
         if leader.is_own() && now.duration_since(reaped) >= config.reap_interval {
             reaped = now;
             reap_nodes(&node);

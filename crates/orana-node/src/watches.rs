@@ -140,6 +140,13 @@ impl WatchRegistry {
         self.windows.lock().prune(now);
     }
 
+    /// Removes the watches of observers that have gone, in short steps until `deadline`.
+    pub(crate) async fn sweep(&self, deadline: Instant) {
+        while self.table.lock().sweep() && Instant::now() < deadline {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    }
+
     /// Counts watches, watched paths and observers.
     pub(crate) fn stats(&self) -> WatchStats {
         self.table.lock().stats()

@@ -1,12 +1,22 @@
 //! Decides how long child events of a busy directory are delayed so that they can be coalesced. The event
 //! of a single change is delivered at once. If the directory changes again within the window, the event
 //! is delayed until the end of the window.
+//!
+//! In a storm, the reads that follow the events slow the writes down, so the changes of a directory are more
+//! than a window apart. Then longer times apply.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
+
+/// The share of the time of the server that each event may cost, with the read that follows it.
+const TIME_PER_EVENT: Duration = Duration::from_micros(100);
+/// The window in a storm. A storm begins when the events are this far ahead of their time.
+const STORM_WINDOW: Duration = Duration::from_secs(1);
+/// In a storm, a directory is busy for this time after a change.
+const STORM_MEMORY: Duration = Duration::from_secs(4);
 
 pub(super) struct EventCoalescer {
     /// Length of a window. Zero disables coalescing.
@@ -15,6 +25,9 @@ pub(super) struct EventCoalescer {
     last_changes: HashMap<Arc<str>, Instant, RandomState>,
     /// Start of the first window. All later windows are aligned to it.
     windows_start: Option<Instant>,
+    /// The time up to which the events so far have used their shares.
+    used_until: Option<Instant>,
+    storm_window_end: Option<Instant>,
 }
 
 impl EventCoalescer {
@@ -23,6 +36,8 @@ impl EventCoalescer {
             window: length,
             last_changes: HashMap::default(),
             windows_start: None,
+            used_until: None,
+            storm_window_end: None,
         }
     }
 
@@ -32,12 +47,16 @@ impl EventCoalescer {
         if self.window.is_zero() {
             return None;
         }
+        let is_storm = self.used_until > Some(now + STORM_WINDOW);
         let end = self.window_end(now);
         match self.last_changes.get_mut(directory) {
             Some(changed) => {
-                let single = now.saturating_duration_since(*changed) > self.window;
-                *changed = now;
-                (!single).then_some(end)
+                let pause = now.saturating_duration_since(std::mem::replace(changed, now));
+                if is_storm && pause <= STORM_MEMORY {
+                    self.storm_window_end.take_if(|end| *end <= now);
+                    return Some(*self.storm_window_end.get_or_insert(now + STORM_WINDOW));
+                }
+                (pause <= self.window).then_some(end)
             }
             None => {
                 // Without child watches there is no event to coalesce.
@@ -47,10 +66,18 @@ impl EventCoalescer {
         }
     }
 
-    /// Forgets directories without changes during the last window.
+    /// Records that one-shot child watches have fired.
+    pub(super) fn count_events(&mut self, events: usize, now: Instant) {
+        if events > 0 {
+            let used = self.used_until.map_or(now, |until| until.max(now)) + TIME_PER_EVENT * events as u32;
+            self.used_until = Some(used.min(now + STORM_MEMORY));
+        }
+    }
+
+    /// Forgets directories without recent changes.
     pub(super) fn prune(&mut self, now: Instant) {
         self.last_changes
-            .retain(|_, changed| now.saturating_duration_since(*changed) <= self.window);
+            .retain(|_, changed| now.saturating_duration_since(*changed) <= self.window.max(STORM_MEMORY));
         if self.last_changes.is_empty() {
             self.last_changes.shrink_to_fit();
         }
@@ -63,5 +90,22 @@ impl EventCoalescer {
         let first = *self.windows_start.get_or_insert(now);
         let into = now.saturating_duration_since(first).as_nanos() % self.window.as_nanos();
         now + self.window - Duration::from_nanos(into as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_storm_delays_only_busy_directories_and_ends() {
+        let (mut coalescer, start) = (EventCoalescer::new(Duration::from_millis(50)), Instant::now());
+        let at = |millis| start + Duration::from_millis(millis);
+        coalescer.count_events(20_000, start);
+        let mut change = |path: &str, millis| coalescer.hold_until(path, Some(&path.into()), at(millis));
+        assert_eq!(change("/busy", 0), None);
+        assert_eq!([change("/busy", 500), change("/busy", 700)], [Some(at(1_500)); 2]);
+        assert_eq!(change("/quiet", 700), None);
+        assert_eq!(change("/busy", 2_000), None);
     }
 }

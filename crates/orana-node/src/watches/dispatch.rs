@@ -73,6 +73,7 @@ pub(super) fn dispatch(
     table.notify(&receivers, &event, wakeups);
     if structural && path != "/" {
         let one_shot = table.take_one_shot(parent, WatchKind::Child);
+        windows.count_events(one_shot.len(), now);
         let mut persistent = Vec::new();
         table.collect(&mut persistent, parent, WatchKind::Persistent);
         let kind = WatchEventKind::ChildrenChanged;

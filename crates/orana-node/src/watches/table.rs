@@ -16,11 +16,20 @@ pub(super) const KINDS: [WatchKind; 4] = [
     WatchKind::Recursive,
 ];
 
+/// Thousands of clients can leave together, and all requests wait for this table.
+const MAX_REMOVED_AT_ONCE: usize = 20_000;
+
+type RemainingWatches = std::collections::hash_map::IntoIter<Arc<str>, [bool; 4]>;
+
 #[derive(Default)]
 pub(super) struct WatchTable {
     paths: HashMap<Arc<str>, PathWatches, RandomState>,
     observers: Vec<Option<ObserverEntry>>,
     free_ids: Vec<u32>,
+    /// Observers that have gone, with the watches that `paths` still contains. Their ids are not free yet.
+    departed: Vec<(u32, RemainingWatches)>,
+    /// Watches that were removed together with their observers since the last sweep.
+    removed_at_once: usize,
     watches: usize,
     recursive: usize,
 }
@@ -53,15 +62,42 @@ impl WatchTable {
         }
     }
 
-    /// Removes an observer with all its watches. Its id may be reused.
+    /// Removes an observer. If many go together, their watches stay without effect until [`Self::sweep`].
     pub(super) fn remove_observer(&mut self, number: u32) {
-        let entry = self.observers[number as usize].take();
-        for (path, kinds) in entry.map(|entry| entry.watches).unwrap_or_default() {
+        let watches = self.observers[number as usize]
+            .take()
+            .map(|entry| entry.watches)
+            .unwrap_or_default();
+        let count = watches.len().min(MAX_REMOVED_AT_ONCE - self.removed_at_once);
+        self.removed_at_once += count;
+        self.departed.push((number, watches.into_iter()));
+        self.remove_departed(count + 1);
+    }
+
+    /// Removes some watches of observers that have gone. Returns whether more are left.
+    pub(super) fn sweep(&mut self) -> bool {
+        self.remove_departed(1_000);
+        if self.departed.is_empty() {
+            self.removed_at_once = 0;
+        }
+        !self.departed.is_empty()
+    }
+
+    /// One step removes a path of an observer, or frees its id.
+    fn remove_departed(&mut self, steps: usize) {
+        for _ in 0..steps {
+            let Some(&mut (number, ref mut watches)) = self.departed.last_mut() else {
+                return;
+            };
+            let Some((path, kinds)) = watches.next() else {
+                self.departed.pop();
+                self.free_ids.push(number);
+                continue;
+            };
             for kind in KINDS.into_iter().filter(|kind| kinds[*kind as usize]) {
                 self.remove_from_path(number, &path, kind);
             }
         }
-        self.free_ids.push(number);
     }
 
     pub(super) fn stats(&self) -> WatchStats {
@@ -100,6 +136,8 @@ impl WatchTable {
     }
 
     pub(super) fn add(&mut self, number: u32, path: &str, kind: WatchKind) {
+        // So clients that come and go cannot be faster than the sweeps.
+        self.remove_departed(2);
         let Some(entry) = &mut self.observers[number as usize] else {
             return;
         };

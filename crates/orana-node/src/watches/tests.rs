@@ -210,3 +210,19 @@ fn a_replaced_state_is_reported_to_persistent_watches_only() {
         [event(WatchEventKind::ChildrenChanged, "/persistent")]
     );
 }
+
+#[test]
+fn the_watches_of_a_mass_departure_go_in_steps_and_reach_no_successor() {
+    let fixture = Fixture::new(0);
+    let (departed, watches) = fixture.add_observer();
+    (0..30_000).for_each(|number| watches.add(&format!("/{number}"), WatchKind::Persistent));
+    drop(watches);
+    assert!(fixture.watches.stats().watches > 0);
+    let (successor, _watches) = fixture.add_observer();
+    for number in 0..100 {
+        fixture.change(ChangeKind::DataSet, &format!("/{number}"));
+    }
+    assert!(departed.take_events().is_empty() && successor.take_events().is_empty());
+    while fixture.watches.table.lock().sweep() {}
+    assert_eq!(fixture.watches.stats(), WatchStats::default());
+}
