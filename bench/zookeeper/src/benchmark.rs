@@ -4,7 +4,7 @@ pub mod creates;
 pub mod memory;
 pub mod reads;
 mod start;
-mod storm;
+pub mod storm;
 pub mod watch;
 
 use std::time::Duration;
@@ -183,7 +183,7 @@ pub const BENCHMARKS: &[Benchmark] = &[
             figure("server CPU", "ms", BestValue::Lowest, Goal::None),
             figure("loader CPU", "ms", BestValue::Lowest, Goal::None),
         ],
-        run: storm::run,
+        run: storm::run::<20, 20>,
     },
     Benchmark {
         name: "memory",

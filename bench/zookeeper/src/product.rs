@@ -49,6 +49,8 @@ pub enum Product {
 /// deletes their data.
 #[derive(Debug)]
 pub struct MeasuredProduct {
+    /// The limit of ZooKeeper's heap; by default that of its start script.
+    pub heap_megabytes: u32,
     product: Product,
     is_quick: bool,
     members: Vec<Member>,
@@ -132,6 +134,7 @@ impl MeasuredProduct {
     /// If there are no free ports, or the target directory is not writable.
     pub fn new(product: Product, members: usize, is_quick: bool) -> Result<MeasuredProduct> {
         Ok(MeasuredProduct {
+            heap_megabytes: 1000,
             product,
             is_quick,
             members: (0..members).map(|_| Member::new()).collect::<Result<_>>()?,
@@ -300,8 +303,11 @@ impl MeasuredProduct {
         }
         fs::write(&config, text)?;
         let mut command = Command::new("java");
-        // The heap size of ZooKeeper's start script. Java chooses garbage collector and compiler.
-        command.args(["-Xmx1000m", "-Dzookeeper.jmx.log4j.disable=true"]);
+        // Java chooses garbage collector and compiler.
+        command.args([
+            &format!("-Xmx{}m", self.heap_megabytes),
+            "-Dzookeeper.jmx.log4j.disable=true",
+        ]);
         command.args(["-cp", "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar"]);
         command
             .arg("org.apache.zookeeper.server.quorum.QuorumPeerMain")

@@ -3,6 +3,7 @@
 mod accounts;
 mod backup;
 mod call;
+mod capacity;
 mod certificates;
 mod change;
 mod clean;
@@ -57,6 +58,8 @@ pub(crate) enum CliCommand {
     Consumers(consumers::ConsumersCommand),
     /// Register, renew, list and watch instances of any service on a server
     Instance(instance::InstanceCommand),
+    /// Estimate the size of the machines for a number of applications
+    Capacity(capacity::CapacityCommand),
     /// List the supported registries and their URL parameters
     Registries(registries::RegistriesCommand),
     /// Print changes of the providers of a service until interrupted
@@ -101,6 +104,7 @@ impl CliCommand {
             CliCommand::Providers(command) => command.run(),
             CliCommand::Consumers(command) => command.run(),
             CliCommand::Instance(command) => command.run(),
+            CliCommand::Capacity(command) => command.run(),
             CliCommand::Registries(command) => command.run(),
             CliCommand::Watch(command) => command.run(),
             CliCommand::Call(command) => command.run(),

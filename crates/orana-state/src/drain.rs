@@ -64,9 +64,10 @@ impl State {
     }
 
     pub(crate) fn is_node_drained(&self, directory: &str, node: &NodeRef<'_>) -> bool {
+        let name = node.name();
         let address = match node.registration() {
             Some(registration) => InstanceAddress::of_record(registration.record),
-            None => InstanceAddress::of_node(directory, node.name(), node.data().unwrap_or_default()),
+            None => InstanceAddress::of_node(directory, &name, node.data().unwrap_or_default()),
         };
         address.is_some_and(|address| self.drain_of(&address).is_some())
     }

@@ -110,8 +110,8 @@ impl State {
         true
     }
 
-    /// Removes the versions that were written up to the command `through`. The last change of a text that exists
-    /// can still be undone.
+    /// Removes the versions that were written up to the command `through`. The last change of a text that
+    /// exists can still be undone.
     pub(crate) fn forget_versions(&mut self, path: &str, through: Zxid) {
         let Some(versions) = self.system_node(&[AREA, path]) else {
             return;

@@ -24,10 +24,10 @@ pub struct InstanceAddress<'a> {
 }
 
 /// Read access to a registered provider, consumer or instance of an application.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub struct InstanceRef<'s> {
     /// The name of the node: an encoded URL, or the id of the instance.
-    pub name: &'s str,
+    pub name: Cow<'s, str>,
     /// The data of the node, or an [`InstanceRecord`] if there is a `protocol`.
     pub data: &'s [u8],
     /// `None` for ZooKeeper and `dubbo://`.
@@ -149,12 +149,12 @@ pub(crate) fn has_two_levels(directory: &str) -> bool {
     directory.bytes().filter(|byte| *byte == b'/').count() == 2
 }
 
-impl<'s> InstanceRef<'s> {
+impl InstanceRef<'_> {
     /// The address; `None` for another node in the `directory` of a service, such as a lock.
-    pub fn address(&self, directory: &str) -> Option<InstanceAddress<'s>> {
+    pub fn address(&self, directory: &str) -> Option<InstanceAddress<'_>> {
         match self.protocol {
             Some(_) => InstanceAddress::of_record(self.data),
-            None => InstanceAddress::of_node(directory, self.name, self.data),
+            None => InstanceAddress::of_node(directory, &self.name, self.data),
         }
     }
 }
@@ -177,7 +177,7 @@ impl State {
                 .filter(|parent| *parent == node.parent)
                 .and_then(|_| self.registration_ref(slot));
             InstanceRef {
-                name: registration.map_or_else(|| node.name_str(), |registration| registration.name),
+                name: registration.map_or_else(|| self.tree.name(slot), |registration| registration.name.into()),
                 data: node.data().unwrap_or_default(),
                 protocol: registration.map(|registration| registration.protocol),
                 lease: match node.owner {
@@ -208,9 +208,9 @@ impl State {
                 continue;
             }
             let directories = children.filter(|(_, node)| {
-                node.children > 0 || path == "/services" || matches!(node.name(), b"providers" | b"consumers")
+                node.children > 0 || path == "/services" || matches!(node.stored_name(), b"providers" | b"consumers")
             });
-            unvisited.extend(directories.map(|(slot, node)| (slot, format!("{path}/{}", node.name_str()))));
+            unvisited.extend(directories.map(|(slot, _)| (slot, format!("{path}/{}", self.tree.name(slot)))));
         }
         for namespace in self.registration_namespaces() {
             let paths = self.registration_directories(namespace);

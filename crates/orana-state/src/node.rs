@@ -79,6 +79,7 @@ impl NodeOwner {
 /// A node. Snapshots contain the fields by position, so any change of them needs a new snapshot format.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct TreeNode {
+    /// The whole name, or its difference from a template; see `tree/templates.rs`.
     pub(crate) name: ArcBytes,
     pub(crate) data: Option<ArcBytes>,
     pub(crate) owner: NodeOwner,
@@ -132,13 +133,15 @@ impl TreeNode {
         }
     }
 
-    pub(crate) fn name(&self) -> &[u8] {
+    /// Equal to a short name exactly if the node has that name.
+    pub(crate) fn stored_name(&self) -> &[u8] {
         &self.name
     }
 
-    pub(crate) fn name_str(&self) -> &str {
+    /// The name of a node of the system part. Other nodes need `NodeTree::name`.
+    pub(crate) fn system_name(&self) -> &str {
         // Always valid: names come from `&str` paths or from snapshots, whose names are checked.
-        std::str::from_utf8(self.name()).unwrap_or_default()
+        std::str::from_utf8(&self.name).unwrap_or_default()
     }
 
     pub(crate) fn data(&self) -> Option<&[u8]> {

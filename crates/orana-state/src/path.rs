@@ -10,9 +10,7 @@ pub fn is_valid(path: &str) -> bool {
     if rest.is_empty() {
         return true;
     }
-    // Fast path: almost all paths are printable ASCII.
-    let plain = path.bytes().all(|b| (0x20..0x7f).contains(&b));
-    if !plain && path.chars().any(is_forbidden) {
+    if has_forbidden(path) {
         return false;
     }
     rest.split('/').all(is_component)
@@ -20,7 +18,15 @@ pub fn is_valid(path: &str) -> bool {
 
 /// Returns true if `name` is a valid last component of a path.
 pub(crate) fn is_valid_name(name: &str) -> bool {
-    is_component(name) && !name.chars().any(|c| c == '/' || is_forbidden(c))
+    is_component(name) && !name.contains('/') && !has_forbidden(name)
+}
+
+fn has_forbidden(text: &str) -> bool {
+    // Almost all paths are printable ASCII. Without an early exit, the compiler checks many bytes at once.
+    let is_plain = text
+        .bytes()
+        .fold(true, |is_plain, byte| is_plain & (0x20..0x7f).contains(&byte));
+    !is_plain && text.chars().any(is_forbidden)
 }
 
 fn is_component(part: &str) -> bool {

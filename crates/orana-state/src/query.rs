@@ -1,6 +1,8 @@
 //! Read access to the state. Results borrow from the state, so nothing is copied before a front-end
 //! encodes it.
 
+use std::borrow::Cow;
+
 use crate::acl::{self, AclEntry, ClientIdentity, Permission, SharedAcl};
 use crate::id::Zxid;
 use crate::node::{NodeOwner, NodeSlot};
@@ -141,10 +143,18 @@ impl<'s> NodeRef<'s> {
     }
 
     /// The last component of the path; empty for the root.
-    pub fn name(&self) -> &'s str {
+    pub fn name(&self) -> Cow<'s, str> {
         match self.registration() {
-            Some(registration) => registration.name,
-            None => self.state.tree.node(self.slot).name_str(),
+            Some(registration) => registration.name.into(),
+            None => self.state.tree.name(self.slot),
+        }
+    }
+
+    /// The name for a response.
+    pub fn name_bytes(&self) -> Cow<'s, [u8]> {
+        match self.name() {
+            Cow::Borrowed(name) => name.as_bytes().into(),
+            Cow::Owned(name) => name.into_bytes().into(),
         }
     }
 

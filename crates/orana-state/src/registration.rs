@@ -304,19 +304,19 @@ impl State {
     pub fn registration_directories(&self, namespace: &str) -> impl Iterator<Item = String> {
         let namespace = self.system_node(&[AREA, namespace]);
         let directories = namespace.into_iter().flat_map(|slot| self.tree.children(slot));
-        directories.map(|slot| format!("/{}", self.tree.node(slot).name_str()))
+        directories.map(|slot| format!("/{}", self.tree.node(slot).system_name()))
     }
 
     /// The namespaces that have or had registrations.
     pub fn registration_namespaces(&self) -> impl Iterator<Item = &str> {
         let area = self.system_node(&[AREA]);
         let namespaces = area.into_iter().flat_map(|slot| self.tree.children(slot));
-        namespaces.map(|slot| self.tree.node(slot).name_str())
+        namespaces.map(|slot| self.tree.node(slot).system_name())
     }
 
     pub(crate) fn registration_ref(&self, slot: NodeSlot) -> Option<RegistrationRef<'_>> {
         let node = self.tree.node(slot);
-        let (protocol, kind, name) = parse_node_name(node.name_str())?;
+        let (protocol, kind, name) = parse_node_name(node.system_name())?;
         Some(RegistrationRef {
             protocol,
             kind,
@@ -401,7 +401,7 @@ impl State {
             }
         };
         let name = node_name(key.protocol, *kind, &key.name);
-        let same_kind = found.filter(|slot| self.tree.node(*slot).name() == name.as_bytes());
+        let same_kind = found.filter(|slot| self.tree.node(*slot).stored_name() == name.as_bytes());
         match (found, same_kind) {
             (_, Some(slot)) => {
                 self.change_owner(slot, owner);
@@ -513,7 +513,7 @@ impl State {
         };
         let children = self.tree.children(directory);
         // Providers of an interface are the only kind in their directory, and there may be many.
-        if matches!(self.tree.node(directory).name(), b"providers" | b"consumers") {
+        if matches!(self.tree.node(directory).stored_name(), b"providers" | b"consumers") {
             return KindSet::default();
         }
         children

@@ -3,7 +3,7 @@
 //! format version. The last one ends with the number of records and a hash of all bytes.
 //!
 //! ```text
-//!  "OranaSt\n" format · header · leases* · members* · lists* · slab entries* · end
+//!  "OranaSt\n" format · header · leases* · members* · lists* · templates* · slab entries* · end
 //! ```
 //!
 //! Slab entries are written in their order in memory. So a restored state assigns the same slots, has the
@@ -24,8 +24,8 @@ mod record;
 use record::{HeaderRecord, SnapshotRecord};
 
 /// Increment this when older versions cannot read the new format. Format 1 has no members, format 2 no system
-/// part.
-const FORMAT: u32 = 3;
+/// part, format 3 no templates of names.
+const FORMAT: u32 = 4;
 
 /// The first bytes of a snapshot. The format version follows (4 bytes, little-endian).
 const MAGIC: [u8; 8] = *b"OranaSt\n";
@@ -74,7 +74,8 @@ impl State {
     /// original and is not affected by later writes.
     pub fn encode(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let format = match (self.system_root.some(), self.members.batches.is_empty()) {
-            (Some(_), _) => FORMAT,
+            _ if self.tree.templates.texts().next().is_some() => FORMAT,
+            (Some(_), _) => 3,
             (None, false) => 2,
             (None, true) => 1,
         };
@@ -116,6 +117,7 @@ impl State {
             .chain(self.suspects().map(SnapshotRecord::Suspect))
             .chain(members)
             .chain(lists)
+            .chain(self.tree.templates.texts().cloned().map(SnapshotRecord::NameTemplate))
             .chain(places)
     }
 

@@ -136,7 +136,7 @@ impl State {
     fn namespace_of(&self, slot: NodeSlot) -> Option<&str> {
         let mut above = std::iter::successors(Some(slot), |slot| self.tree.node(*slot).parent.some());
         let (namespace, root) = (above.nth(2)?, above.nth(1)?);
-        (root == self.system_root).then(|| self.tree.node(namespace).name_str())
+        (root == self.system_root).then(|| self.tree.node(namespace).system_name())
     }
 
     /// The service of an ephemeral node, if the node is a registration.
@@ -145,14 +145,14 @@ impl State {
         if let Some(namespace) = self.namespace_of(slot) {
             return (self.registration_ref(slot)?.protocol != ClientProtocol::Import).then(|| ServiceDirectory {
                 namespace: namespace.into(),
-                path: format!("/{}", self.tree.node(node.parent).name_str()).into(),
+                path: format!("/{}", self.tree.node(node.parent).system_name()).into(),
             });
         }
         let path = PathBuilder::new().of(&self.tree, slot);
         let directory = crate::path::parent(&path);
         let data = std::str::from_utf8(node.data().unwrap_or_default()).unwrap_or_default();
         // Applications also put locks into such directories, so the place alone does not decide.
-        let is_url = tree::category_of_directory(directory).is_some() && node.name_str().contains("%3A%2F%2F");
+        let is_url = tree::category_of_directory(directory).is_some() && path.contains("%3A%2F%2F");
         let is_instance = data.contains("\"registrationTimeUTC\"")
             || (tree::is_application_directory(directory) && data.contains("\"address\""));
         (is_url || is_instance).then(|| ServiceDirectory {

@@ -93,13 +93,13 @@ impl State {
     pub fn record_names(&self, names: &[&str]) -> impl Iterator<Item = &str> {
         let parent = self.system_node(names);
         let slots = parent.into_iter().flat_map(|slot| self.tree.children(slot));
-        slots.map(|slot| self.tree.node(slot).name_str())
+        slots.map(|slot| self.tree.node(slot).system_name())
     }
 
     pub(crate) fn record_ref(&self, slot: NodeSlot) -> Option<RecordRef<'_>> {
         let node = self.tree.node(slot);
         Some(RecordRef {
-            name: node.name_str(),
+            name: node.system_name(),
             data: node.data()?,
             created: node.czxid,
             changed: node.mzxid,

@@ -15,11 +15,14 @@ use triomphe::Arc;
 
 use crate::node::{NodeSlot, TreeNode};
 
+mod name_delta;
 mod path;
 mod restore;
+mod templates;
 
 pub(crate) use path::PathBuilder;
 pub(crate) use restore::{Inconsistency, TreeBuilder};
+use templates::NameTemplates;
 
 const CHUNK_NODES: usize = 64;
 const INDEX_SHARDS: usize = 256;
@@ -41,6 +44,7 @@ pub(crate) struct NodeTree {
     free_head: NodeSlot,
     nodes: usize,
     index: Vec<Arc<HashTable<NodeSlot>>>,
+    pub(crate) templates: NameTemplates,
     // Randomly seeded against crafted hash collisions. This has no visible effect, because the index is
     // never iterated.
     hasher: ahash::RandomState,
@@ -67,6 +71,7 @@ impl NodeTree {
             free_head: NodeSlot::NONE,
             nodes: 0,
             index: (0..INDEX_SHARDS).map(|_| Arc::new(HashTable::new())).collect(),
+            templates: NameTemplates::default(),
             hasher: ahash::RandomState::new(),
         }
     }
@@ -128,7 +133,7 @@ impl NodeTree {
     pub(crate) fn find_in_index(&self, key: IndexKey, name: &[u8]) -> Option<NodeSlot> {
         let same = |slot: &NodeSlot| {
             let node = self.node(*slot);
-            node.parent == key.parent && node.name() == name
+            node.parent == key.parent && self.templates.expand(&node.name) == name
         };
         self.index[shard(key.hash)].find(key.hash, same).copied()
     }
@@ -158,9 +163,10 @@ impl NodeTree {
 
     /// Removes a node without children. The node keeps its links for [`NodeTree::reinstate`].
     pub(crate) fn remove(&mut self, slot: NodeSlot) -> TreeNode {
-        let node = self.free(slot);
+        let mut node = self.free(slot);
+        self.templates.release(&mut node.name);
         debug_assert_eq!(node.children, 0, "only leaves are removed");
-        let hash = hash(&self.hasher, node.parent, node.name());
+        let hash = hash(&self.hasher, node.parent, &node.name);
         if let Ok(entry) = Arc::make_mut(&mut self.index[shard(hash)]).find_entry(hash, |other| *other == slot) {
             entry.remove();
         }
@@ -183,8 +189,9 @@ impl NodeTree {
 
     /// Undoes the latest [`NodeTree::remove`] that has not been undone: the node gets the same slot and
     /// the same position among its siblings.
-    pub(crate) fn reinstate(&mut self, node: TreeNode) -> NodeSlot {
-        let hash = hash(&self.hasher, node.parent, node.name());
+    pub(crate) fn reinstate(&mut self, mut node: TreeNode) -> NodeSlot {
+        let hash = hash(&self.hasher, node.parent, &node.name);
+        node.name = (*self.share_name(node.parent, &node.name)).into();
         let slot = self.allocate(node);
         self.link_node(slot, hash);
         slot
@@ -209,9 +216,13 @@ impl NodeTree {
         }
         up.children += 1;
         let NodeTree {
-            chunks, index, hasher, ..
+            chunks,
+            index,
+            hasher,
+            templates,
+            ..
         } = self;
-        Arc::make_mut(&mut index[shard(hash)]).insert_unique(hash, slot, rehash(chunks, hasher));
+        Arc::make_mut(&mut index[shard(hash)]).insert_unique(hash, slot, rehash(chunks, templates, hasher));
     }
 
     fn allocate(&mut self, node: TreeNode) -> NodeSlot {
@@ -300,10 +311,14 @@ fn hash(hasher: &ahash::RandomState, parent: NodeSlot, name: &[u8]) -> u64 {
 }
 
 /// Computes the hash of a slot when an index table grows.
-fn rehash(chunks: &[Arc<SlabChunk>], hasher: &ahash::RandomState) -> impl Fn(&NodeSlot) -> u64 {
+fn rehash(
+    chunks: &[Arc<SlabChunk>],
+    templates: &NameTemplates,
+    hasher: &ahash::RandomState,
+) -> impl Fn(&NodeSlot) -> u64 {
     move |slot| {
         let node = node(chunks, *slot);
-        hash(hasher, node.parent, node.name())
+        hash(hasher, node.parent, &templates.expand(&node.name))
     }
 }
 

@@ -231,7 +231,8 @@ impl State {
         }
         let acl = acl.map_or(AclTable::OPEN, |acl| self.acls.acquire(acl));
         let owner = NodeOwner::of(lifetime, by.issuer);
-        let node = TreeNode::new(name.as_bytes(), data, owner, acl, self.zxid, self.at);
+        let stored = self.tree.share_name(parent, name.as_bytes());
+        let node = TreeNode::new(&stored, data, owner, acl, self.zxid, self.at);
         let slot = self.tree.insert(key, node);
         let parent_node = self.tree.node_mut(parent);
         let before = SavedParent {

@@ -148,6 +148,14 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
         &["run", "--locked", "--quiet", "-p", "xtask", "--", "bench", "clients"],
     ),
     bench(
+        "bench fleet",
+        &["run", "--locked", "--quiet", "-p", "xtask", "--", "bench", "fleet"],
+    ),
+    bench(
+        "bench storm",
+        &["run", "--locked", "--quiet", "-p", "xtask", "--", "bench", "storm"],
+    ),
+    bench(
         "bench rpc",
         &["run", "--locked", "--quiet", "-p", "xtask", "--", "bench", "rpc"],
     ),

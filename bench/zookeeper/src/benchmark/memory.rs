@@ -83,7 +83,10 @@ pub fn fill(ports: &[u16], nodes: usize, name_bytes: usize) -> Result<()> {
 }
 
 /// Waits until the resident memory is stable. Returns it in bytes, with the waiting time.
-fn settled(processes: &[u32]) -> Result<(u64, Duration)> {
+///
+/// # Errors
+/// If a process has ended.
+pub fn settled(processes: &[u32]) -> Result<(u64, Duration)> {
     let started_at = Instant::now();
     let mut level = resident(processes)?;
     let mut since = Instant::now();

@@ -1,5 +1,5 @@
-//! A rolling restart of all providers. The 50 providers of each of 20 services stop and start one after
-//! the other. 20 consumers use all services and read a directory again after each event.
+//! A rolling restart of all providers. The 50 providers of each service stop and start one after
+//! the other. The consumers use all services and read a directory again after each event.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -23,9 +23,7 @@ use crate::{
     usage::UsageMeter,
 };
 
-const SERVICES: usize = 20;
 const PROVIDERS: usize = 50;
-const CONSUMERS: usize = 20;
 const NAME_BYTES: usize = 2_000;
 const EPHEMERAL: i32 = 1;
 
@@ -33,10 +31,8 @@ const EPHEMERAL: i32 = 1;
 const BEFORE: u64 = 1;
 const AFTER: u64 = 2;
 
-/// Number of connections: first the consumers, then one session for the providers of each service.
-const CONNECTIONS: usize = CONSUMERS + SERVICES;
-
-struct RestartWorkload {
+/// The connections are first the consumers, then one session for the providers of each service.
+struct RestartWorkload<const SERVICES: usize, const CONSUMERS: usize> {
     consumers: Vec<StormConsumer>,
     services: Vec<StormService>,
     /// False while the providers register and the consumers read their first lists.
@@ -65,16 +61,20 @@ struct StormConsumer {
     settled: BTreeSet<usize>,
 }
 
-pub(super) fn run(product: &mut MeasuredProduct) -> Result<RoundResult> {
+/// The figures are milliseconds, lists read, megabytes, and the processor time of server and loader.
+///
+/// # Errors
+/// If a server refuses a request, does not answer, or sends a wrong list.
+pub fn run<const SERVICES: usize, const CONSUMERS: usize>(product: &mut MeasuredProduct) -> Result<RoundResult> {
     let server = product.running()?;
-    let mut storm = RestartWorkload::new();
+    let mut storm = RestartWorkload::<SERVICES, CONSUMERS>::new();
     let directories: Vec<String> = storm.services.iter().map(|service| service.directory.clone()).collect();
     setup::create_nodes(&server.ports, &directories, b"")?;
-    let mut load = LoadGenerator::open(&server.ports, CONNECTIONS)?;
+    let mut load = LoadGenerator::open(&server.ports, CONSUMERS + SERVICES)?;
 
-    load.queue_requests(CONSUMERS..CONNECTIONS, |connection, requests, now| {
+    load.queue_requests(CONSUMERS..CONSUMERS + SERVICES, |connection, requests, now| {
         for provider in 0..PROVIDERS {
-            let path = RestartWorkload::path(connection - CONSUMERS, provider, BEFORE);
+            let path = RestartWorkload::<SERVICES, CONSUMERS>::path(connection - CONSUMERS, provider, BEFORE);
             requests.queue(&setup::create_request(&path, b"", EPHEMERAL), now);
         }
     })?;
@@ -89,8 +89,8 @@ pub(super) fn run(product: &mut MeasuredProduct) -> Result<RoundResult> {
     storm.begin();
     let received = load.received(0..CONSUMERS);
     let watch = UsageMeter::start(&server.processes)?;
-    load.queue_requests(CONSUMERS..CONNECTIONS, |connection, requests, now| {
-        RestartWorkload::step(connection - CONSUMERS, 0, requests, now);
+    load.queue_requests(CONSUMERS..CONSUMERS + SERVICES, |connection, requests, now| {
+        RestartWorkload::<SERVICES, CONSUMERS>::step(connection - CONSUMERS, 0, requests, now);
     })?;
     load.run(&mut storm)?;
     let usage = watch.stop()?;
@@ -108,8 +108,8 @@ pub(super) fn run(product: &mut MeasuredProduct) -> Result<RoundResult> {
     })
 }
 
-impl RestartWorkload {
-    fn new() -> RestartWorkload {
+impl<const SERVICES: usize, const CONSUMERS: usize> RestartWorkload<SERVICES, CONSUMERS> {
+    fn new() -> Self {
         let service = |service| {
             let mut names: Vec<String> = (0..PROVIDERS)
                 .map(|provider| node_name::provider(NAME_BYTES, service, provider, AFTER))
@@ -206,7 +206,7 @@ impl RestartWorkload {
     }
 }
 
-impl Workload for RestartWorkload {
+impl<const SERVICES: usize, const CONSUMERS: usize> Workload for RestartWorkload<SERVICES, CONSUMERS> {
     fn reply(&mut self, reply: &Reply<'_>, requests: &mut RequestQueue) -> Result<()> {
         let Some(service) = reply.connection.checked_sub(CONSUMERS) else {
             return self.list(reply.connection, reply.body);
@@ -214,7 +214,7 @@ impl Workload for RestartWorkload {
         self.services[service].completed += 1;
         let completed = self.services[service].completed;
         if self.restarting && completed < 2 * PROVIDERS {
-            RestartWorkload::step(service, completed, requests, reply.now);
+            RestartWorkload::<SERVICES, CONSUMERS>::step(service, completed, requests, reply.now);
         }
         Ok(())
     }

@@ -43,7 +43,7 @@ fn snapshot<'a>(state: &State, service: &ServiceSummary, document: &'a DocumentS
             .map(|provider| provider.url)
             .collect(),
         rule_urls: entries
-            .filter_map(|entry| ServiceUrl::from_node_name(entry.name).ok())
+            .filter_map(|entry| ServiceUrl::from_node_name(&entry.name).ok())
             .filter(|url| service.contains(url))
             .collect(),
         document,

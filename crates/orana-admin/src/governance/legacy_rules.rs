@@ -126,7 +126,7 @@ pub(super) fn update_copies(state: &State, write: &TextWrite) -> Vec<WriteOp> {
     };
     let present: BTreeSet<_> = state
         .instances(&directory)
-        .map(|entry| entry.name.to_owned())
+        .map(|entry| entry.name.into_owned())
         .filter(is_copy)
         .collect();
     let document = parse_to_json(&write.after);

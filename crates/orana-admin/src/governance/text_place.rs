@@ -136,7 +136,7 @@ impl TextPlace {
             let texts = group
                 .children()
                 .filter(|node| node.data().is_some_and(|data| !data.is_empty()));
-            places.extend(texts.map(|node| TextPlace::new(PUBLIC_NAMESPACE, group.name(), node.name())));
+            places.extend(texts.map(|node| TextPlace::new(PUBLIC_NAMESPACE, &group.name(), &node.name())));
         }
         for namespace in state
             .record_names(&[CONFIG_AREA])

@@ -91,7 +91,7 @@ pub(crate) fn rule_rows(api: &AdminApi, request: &ApiRequest, services: &[Arc<Se
         .node(CONFIG_ROOT)
         .into_iter()
         .flat_map(|root| root.children())
-        .map(|node| TextPlace::of_rule(node.name()));
+        .map(|node| TextPlace::of_rule(&node.name()));
     rows.extend(
         misplaced
             .filter(|place| place.is_rule() && place.is_visible(&request.caller, services))

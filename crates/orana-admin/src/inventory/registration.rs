@@ -134,7 +134,7 @@ impl RegisteredProcess {
     pub(super) fn read(state: &State, directory: &str, instance: &InstanceRef<'_>) -> Option<RegisteredProcess> {
         let (address, is_consumer) = (instance.address(directory)?, !drain::applies_to(directory));
         let (kind, url) = match tree::category_of_directory(directory) {
-            Some(_) => (ServiceKind::Interface, ServiceUrl::from_node_name(instance.name).ok()?),
+            Some(_) => (ServiceKind::Interface, ServiceUrl::from_node_name(&instance.name).ok()?),
             None => application_url(name_of_directory(directory), instance)?,
         };
         Some(RegisteredProcess {

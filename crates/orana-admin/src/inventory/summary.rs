@@ -37,6 +37,8 @@ pub(crate) struct ServiceSummary {
     /// Id and applications, in lower case.
     pub(super) search_text: String,
     entries: Vec<IndexEntry>,
+    /// One bit for each host, so that a search skips the entries of most services.
+    host_filter: [u64; 16],
 }
 
 /// The processes of one application and Dubbo version on one side of a service.
@@ -85,14 +87,14 @@ fn classify(
         ));
     }
     // A node whose name is no valid URL is counted as well.
-    let key = ServiceUrl::service_key_of_node(instance.name).ok().flatten();
+    let key = ServiceUrl::service_key_of_node(&instance.name).ok().flatten();
     let key = ServiceKey::new(
         name,
         key.as_ref().and_then(ServiceKey::group),
         key.as_ref().and_then(ServiceKey::version),
     );
     let [application, release, protocol] =
-        ["application%3D", "release%3D", "dubbo%3D"].map(|key| encoded_parameter(instance.name, key));
+        ["application%3D", "release%3D", "dubbo%3D"].map(|key| encoded_parameter(&instance.name, key));
     let [application, release] = [application.unwrap_or_default(), release_of(release, protocol)]
         .map(|text| percent::decode(text).unwrap_or_default());
     Some((key, ServiceKind::Interface, group(&application, &release)))
@@ -123,6 +125,7 @@ impl ServiceSummary {
             mapped_applications: Vec::new(),
             search_text: String::new(),
             entries: Vec::new(),
+            host_filter: [0; 16],
         }
     }
 
@@ -235,9 +238,11 @@ impl ServiceSummary {
             self.groups.len() - 1
         });
         self.groups[position].count += 1;
+        let host_hash = HASHER.hash_one(&address.host) as u32;
+        self.host_filter[host_hash as usize / 64 % 16] |= 1 << (host_hash % 64);
         self.entries.push(IndexEntry {
             hash,
-            host_hash: HASHER.hash_one(&address.host) as u32,
+            host_hash,
             port: address.port,
             group: position as u16,
         });
@@ -284,9 +289,11 @@ impl ServiceSummary {
     /// Can be true for another host, once in billions of comparisons.
     pub(crate) fn may_have(&self, address: &InstanceAddress<'_>) -> bool {
         let host_hash = HASHER.hash_one(&address.host) as u32;
-        self.entries
-            .iter()
-            .any(|entry| entry.host_hash == host_hash && (address.port == 0 || entry.port == address.port))
+        self.host_filter[host_hash as usize / 64 % 16] & (1 << (host_hash % 64)) != 0
+            && self
+                .entries
+                .iter()
+                .any(|entry| entry.host_hash == host_hash && (address.port == 0 || entry.port == address.port))
     }
 
     /// Adds the addresses of the service to `seen`, and returns whether one of them is new.

@@ -49,7 +49,7 @@ pub(super) fn read(member: &NodeHandle, root: &ServicePath) -> InterfaceList {
         let root = state.node(&root.directory);
         let children = root.iter().flat_map(|root| root.children());
         children
-            .filter_map(|child| tree::interface_of_node(child.name()))
+            .filter_map(|child| tree::interface_of_node(&child.name()))
             .collect()
     });
     interfaces.sort_unstable();

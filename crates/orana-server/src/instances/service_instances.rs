@@ -76,7 +76,7 @@ impl ServiceInstances {
                 let stat = node.stat();
                 revision = revision.max(stat.mzxid.0);
                 let data = node.data().filter(|_| node.permits(Permission::Read, &[]));
-                let Some((kind, record)) = read_tree_node(&path.directory, node.name(), data) else {
+                let Some((kind, record)) = read_tree_node(&path.directory, &node.name(), data) else {
                     continue;
                 };
                 instances.push(Instance {
@@ -146,7 +146,7 @@ impl ServiceInstances {
             .filter(|_| *path.namespace == *PUBLIC_NAMESPACE);
         let mut nodes = directory.iter().flat_map(|directory| directory.children());
         state.registrations(&path.namespace, &path.directory).next().is_some()
-            || nodes.any(|node| read_tree_node(&path.directory, node.name(), node.data()).is_some())
+            || nodes.any(|node| read_tree_node(&path.directory, &node.name(), node.data()).is_some())
     }
 
     /// The instances that clients of a protocol see: all that were registered through it, and those of the

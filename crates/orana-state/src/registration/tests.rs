@@ -71,7 +71,7 @@ impl Registry {
     /// The instances that ZooKeeper clients see.
     fn names(&self) -> Vec<String> {
         let directory = self.state.node("/services/shop").expect("the directory");
-        let names: Vec<String> = directory.children().map(|node| node.name().to_owned()).collect();
+        let names: Vec<String> = directory.children().map(|node| node.name().into_owned()).collect();
         assert_eq!(directory.stat().num_children as usize, names.len());
         names
     }

@@ -19,7 +19,7 @@ impl State {
     ) -> impl Iterator<Item = NodeSlot> + '_ {
         let kinds = DirectorySummary::decode(self.tree.node(directory).data()).visible();
         self.tree.children(directory).filter(move |slot| {
-            let Some((_, _, name)) = parse_node_name(self.tree.node(*slot).name_str()) else {
+            let Some((_, _, name)) = parse_node_name(self.tree.node(*slot).system_name()) else {
                 return false;
             };
             self.tree.child(tree, name.as_bytes()).is_none()
@@ -151,7 +151,7 @@ impl State {
         if before == after {
             return;
         }
-        let nodes = self.tree.children(slot).map(|slot| self.tree.node(slot).name_str());
+        let nodes = self.tree.children(slot).map(|slot| self.tree.node(slot).system_name());
         let mut names: Vec<String> = nodes
             .filter_map(parse_node_name)
             .map(|(_, _, name)| name.to_owned())

@@ -135,7 +135,7 @@ impl State {
                 // The prefix of the paths.
                 lengths[slot.0 as usize] = 1;
             } else if slot != NodeSlot::ROOT {
-                let length = lengths[node.parent.0 as usize] + 1 + node.name().len() as u64;
+                let length = lengths[node.parent.0 as usize] + 1 + self.tree.name_len(slot) as u64;
                 lengths[slot.0 as usize] = length;
                 bytes += length + node.data().map_or(0, <[u8]>::len) as u64;
             }

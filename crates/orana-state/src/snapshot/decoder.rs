@@ -89,6 +89,7 @@ impl SnapshotDecoder {
             SnapshotRecord::LogFormat(format) => self.log_format = Some(format),
             SnapshotRecord::SystemRoot(slot) => self.system_root = Some(slot),
             SnapshotRecord::Acl(id, list) => self.lists.push((id, list)),
+            SnapshotRecord::NameTemplate(text) => self.places.templates.add(text),
             SnapshotRecord::Vacant(next) => self.places.push(SlabEntry::Vacant(next)),
             SnapshotRecord::Node(node) => self.places.push(SlabEntry::Node(node.into_owned())),
             SnapshotRecord::End { .. } => {}

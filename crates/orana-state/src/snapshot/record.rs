@@ -9,7 +9,7 @@ use crate::acl::{AclId, InternedAcl};
 use crate::id::{LeaseId, Zxid};
 use crate::lease::Lease;
 use crate::members::{LeaseAttachment, MemberBatch};
-use crate::node::{NodeSlot, TreeNode};
+use crate::node::{ArcBytes, NodeSlot, TreeNode};
 use crate::owner_list::OwnerList;
 use crate::silence::LeaseSilence;
 
@@ -33,6 +33,7 @@ pub(super) enum SnapshotRecord<'a> {
     SystemRoot(NodeSlot),
     Silence(LeaseId, LeaseSilence),
     Suspect(LeaseId),
+    NameTemplate(ArcBytes),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -54,7 +55,7 @@ impl SnapshotRecord<'_> {
             SnapshotRecord::Lease(..) | SnapshotRecord::Batch(..) | SnapshotRecord::Attachment(..) => 1,
             SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) => 1,
             SnapshotRecord::Silence(..) | SnapshotRecord::Suspect(_) => 1,
-            SnapshotRecord::Acl(..) => 2,
+            SnapshotRecord::Acl(..) | SnapshotRecord::NameTemplate(_) => 2,
             SnapshotRecord::Vacant(_) | SnapshotRecord::Node(_) => 3,
             SnapshotRecord::End { .. } => 4,
         }

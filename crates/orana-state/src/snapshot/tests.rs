@@ -174,6 +174,7 @@ fn number() -> impl Strategy<Value = u32> {
 fn corrupt(record: &mut SnapshotRecord<'_>, field: usize, number: u32) {
     let (wide, slot) = (i64::from(number), NodeSlot(number));
     match record {
+        SnapshotRecord::NameTemplate(text) => *text = number.to_le_bytes()[..].into(),
         SnapshotRecord::Header(header) => match field % 7 {
             0 => header.free_head = slot,
             1 => header.ephemerals = number as usize,
@@ -340,7 +341,7 @@ fn a_cycle_of_siblings_is_refused() {
     let of = |records: &[SnapshotRecord<'_>], wanted: &str| {
         let mut places = records.iter().filter(|record| record.rank() == 3);
         let is_wanted =
-            |record: &SnapshotRecord<'_>| matches!(record, SnapshotRecord::Node(node) if node.name_str() == wanted);
+            |record: &SnapshotRecord<'_>| matches!(record, SnapshotRecord::Node(node) if node.system_name() == wanted);
         NodeSlot(places.position(is_wanted).expect(wanted) as u32)
     };
     let (before, one, other) = (of(&records, "t1"), of(&records, "t2"), of(&records, "t3"));

@@ -36,7 +36,7 @@ impl PathBuilder {
             let mut names = Vec::new();
             let mut at = node.parent;
             while let Some(parent) = tree.node(at).parent.some() {
-                names.push(tree.node(at).name_str());
+                names.push(tree.name(at));
                 at = parent;
             }
             if at != NodeSlot::ROOT {
@@ -50,7 +50,7 @@ impl PathBuilder {
         }
         self.text.truncate(self.parent_len);
         self.text.push('/');
-        self.text.push_str(node.name_str());
+        self.text.push_str(&tree.name(slot));
         self.text.as_str().into()
     }
 }
@@ -61,7 +61,7 @@ impl NodeTree {
         let mut length = 0;
         let mut at = slot;
         while let Some(parent) = self.node(at).parent.some() {
-            length += 1 + self.node(at).name().len();
+            length += 1 + self.name_len(at);
             at = parent;
         }
         length + usize::from(at != NodeSlot::ROOT)

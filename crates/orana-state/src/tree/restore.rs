@@ -2,13 +2,17 @@
 //! every node is reachable from the root, and every name is in the index. Owners, access control lists
 //! and counters are checked in `snapshot/audit.rs`.
 
+use std::borrow::Cow;
+
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use triomphe::Arc;
 
 use crate::node::{NodeSlot, TreeNode};
 use crate::path;
-use crate::tree::{CHUNK_NODES, INDEX_SHARDS, NodeTree, SlabChunk, SlabEntry, hash, node, rehash, shard};
+use crate::tree::{
+    CHUNK_NODES, INDEX_SHARDS, NameTemplates, NodeTree, SlabChunk, SlabEntry, hash, node, rehash, shard,
+};
 
 /// A description of the problem, and the slot where it was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,12 +23,17 @@ pub(crate) struct Inconsistency(pub(crate) &'static str, pub(crate) NodeSlot);
 pub(crate) struct TreeBuilder {
     chunks: Vec<Arc<SlabChunk>>,
     chunk: Vec<SlabEntry>,
+    /// They come before the nodes.
+    pub(crate) templates: NameTemplates,
     nodes: usize,
 }
 
 impl TreeBuilder {
     pub(crate) fn push(&mut self, place: SlabEntry) {
-        self.nodes += usize::from(matches!(place, SlabEntry::Node(_)));
+        if let SlabEntry::Node(node) = &place {
+            self.nodes += 1;
+            self.templates.acquire(&node.name);
+        }
         if self.chunk.capacity() == 0 {
             self.chunk.reserve_exact(CHUNK_NODES);
         }
@@ -50,6 +59,7 @@ impl TreeBuilder {
             chunks: self.chunks,
             free_head: vacant,
             nodes: self.nodes,
+            templates: self.templates,
             ..NodeTree::empty()
         };
         let roots = [Some(NodeSlot::ROOT), system_root.some()];
@@ -78,7 +88,7 @@ impl NodeTree {
 
     fn check_root(&self, root: NodeSlot) -> Result<(), Inconsistency> {
         let alone =
-            |node: &TreeNode| [node.parent, node.previous, node.next] == [NodeSlot::NONE; 3] && node.name().is_empty();
+            |node: &TreeNode| [node.parent, node.previous, node.next] == [NodeSlot::NONE; 3] && node.name.is_empty();
         match self.occupied(root) {
             Some(node) if alone(node) => Ok(()),
             _ => Err(Inconsistency("invalid root node", root)),
@@ -128,7 +138,8 @@ impl NodeTree {
         let mut found = vec![0u32; self.chunks.len() * CHUNK_NODES];
         let mut reached = 1 + usize::from(system_root != NodeSlot::NONE);
         for slot in self.descendants(NodeSlot::ROOT) {
-            if !path::is_valid_name(self.node(slot).name_str()) {
+            // `build_index` checks the shared names, so that each is expanded once.
+            if super::templates::split(&self.node(slot).name).is_none() && !path::is_valid_name(&self.name(slot)) {
                 return Err(Inconsistency("the name is invalid", slot));
             }
         }
@@ -180,12 +191,16 @@ impl NodeTree {
             let Some(found) = self.occupied(slot).filter(|node| node.parent != NodeSlot::NONE) else {
                 continue;
             };
-            let hash = hash(&self.hasher, found.parent, found.name());
+            let name = self.templates.expand(&found.name);
+            if matches!(name, Cow::Owned(_)) && !str::from_utf8(&name).is_ok_and(path::is_valid_name) {
+                return Err(Inconsistency("the name is invalid", slot));
+            }
+            let hash = hash(&self.hasher, found.parent, &name);
             let same = |other: &NodeSlot| {
                 let other = node(&self.chunks, *other);
-                other.parent == found.parent && other.name() == found.name()
+                other.parent == found.parent && self.templates.expand(&other.name) == name
             };
-            match index[shard(hash)].entry(hash, same, rehash(&self.chunks, &self.hasher)) {
+            match index[shard(hash)].entry(hash, same, rehash(&self.chunks, &self.templates, &self.hasher)) {
                 Entry::Occupied(_) => return Err(Inconsistency("two siblings have the same name", slot)),
                 Entry::Vacant(vacant) => vacant.insert(slot),
             };

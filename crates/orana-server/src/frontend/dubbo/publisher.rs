@@ -306,7 +306,7 @@ impl ListPublisher {
         self.member.read(|state| {
             let root = state.node(layout::ROOT);
             let children = root.into_iter().flat_map(|root| root.children());
-            children.filter_map(|child| named(child.name())).collect()
+            children.filter_map(|child| named(&child.name())).collect()
         })
     }
 }

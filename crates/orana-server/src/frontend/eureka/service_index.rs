@@ -182,7 +182,7 @@ fn service_names(state: &State) -> BTreeSet<String> {
         let name = path.strip_prefix(SERVICES_ROOT)?.strip_prefix('/')?;
         (!name.contains('/')).then(|| name.to_owned())
     });
-    in_tree.map(|node| node.name().to_owned()).chain(registered).collect()
+    in_tree.map(|node| node.name().into_owned()).chain(registered).collect()
 }
 
 #[cfg(test)]

@@ -164,7 +164,7 @@ impl ReadContext<'_> {
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
         let encode = |body: &mut BytesMut| {
             let stat = (kind == ResponseKind::ChildrenWithStat).then(|| wire_stat(&node.stat()));
-            children_body(body, node.children().map(|child| child.name()), stat.as_ref());
+            children_body(body, node.children().map(|child| child.name_bytes()), stat.as_ref());
         };
         if node.child_count() < MIN_SHARED_CHILDREN {
             return queue.reply(xid, zxid, encode);
@@ -241,7 +241,7 @@ impl ReadContext<'_> {
                 }
                 MultiOp::GetChildren(request) => self
                     .read_part(request, WatchKind::Child)
-                    .map(|node| MultiResult::GetChildren(node.children().map(|child| child.name().into()).collect())),
+                    .map(|node| MultiResult::GetChildren(node.children().map(|child| child.name()).collect())),
                 _ => Err(ErrorCode::MarshallingError),
             };
             let result = result.unwrap_or_else(|code| MultiResult::Error(code.as_i32()));

@@ -100,7 +100,7 @@ impl ConfigSearch {
         let names = |path: &str| -> Vec<String> {
             let node = state.node(path);
             let children = node.into_iter().flat_map(|node| node.children());
-            children.map(|child| child.name().to_owned()).collect()
+            children.map(|child| child.name().into_owned()).collect()
         };
         for key in names(MAPPING_ROOT) {
             ids.extend(ConfigId::of_node(MAPPING_ROOT, &[&key]));

@@ -104,8 +104,8 @@ impl ServiceNames {
         }
         let nodes = directory.iter().flat_map(NodeRef::children).map(|node| node.name());
         let registered = state.registrations(&path.namespace, &path.directory);
-        let names = nodes.chain(registered.map(|registration| registration.name));
-        let keys = names.filter_map(|name| ServiceUrl::from_node_name(name).ok());
+        let names = nodes.chain(registered.map(|registration| registration.name.into()));
+        let keys = names.filter_map(|name| ServiceUrl::from_node_name(&name).ok());
         let keys = keys.map(|url| ["version", "group"].map(|key| Box::from(url.parameter(key).unwrap_or_default())));
         let versions = Arc::new(keys.map(|[version, group]| (version, group)).collect());
         let known = ProviderVersions {

@@ -1,0 +1,134 @@
+//! `orana capacity`: estimates the size of the machines for a fleet. `docs/capacity.md` names the benchmark
+//! behind each constant.
+
+use clap::Args;
+
+use crate::failure::CommandError;
+use crate::print;
+
+const IDLE_BYTES: f64 = 25e6;
+/// Without its template, with its entry in the index of services.
+const NODE_BYTES: f64 = 300.0;
+const SNAPSHOT_NODE_BYTES: f64 = 140.0;
+const WATCH_BYTES: f64 = 60.0;
+const CONNECTION_BYTES: f64 = 5_300.0;
+/// For the log of a burst, unsent responses and cached lists.
+const RESERVE_BYTES: f64 = 1e9;
+const HEARTBEAT_SECONDS: f64 = 32e-6;
+const HEARTBEAT_INTERVAL_SECONDS: f64 = 5.0;
+const WRITE_SECONDS: f64 = 25e-6;
+const SECONDS_PER_SENT_BYTE: f64 = 0.36e-9;
+
+/// The arguments of `orana capacity`.
+#[derive(Args)]
+pub(crate) struct CapacityCommand {
+    /// Number of applications
+    #[arg(long, value_name = "N")]
+    applications: u32,
+    /// Interfaces that each application registers
+    #[arg(long, value_name = "N")]
+    interfaces: u32,
+    /// Instances of each application
+    #[arg(long, value_name = "N")]
+    instances: u32,
+    /// Processes that call each interface
+    #[arg(long, value_name = "N")]
+    consumers: u32,
+    /// Average length of an encoded URL
+    #[arg(long, value_name = "BYTES", default_value_t = 2_000)]
+    url_bytes: u32,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl CapacityCommand {
+    /// Rows of a name for JSON, a description and a value.
+    fn estimate(&self) -> [(&'static str, &'static str, f64); 10] {
+        let [applications, interfaces, instances, consumers, url] = [
+            self.applications,
+            self.interfaces,
+            self.instances,
+            self.consumers,
+            self.url_bytes,
+        ]
+        .map(f64::from);
+        let (services, connections) = (applications * interfaces, applications * instances + consumers);
+        // Each consumer registers a node, and watches providers, configurators and routers.
+        let (nodes, watches) = (services * (instances + consumers), services * consumers * 3.0);
+        let templates = services * url * (1.0 + consumers.min(1.0));
+        let state = nodes * NODE_BYTES + templates;
+        let resident = IDLE_BYTES + state + watches * WATCH_BYTES + connections * CONNECTION_BYTES;
+        let snapshot = nodes * SNAPSHOT_NODE_BYTES + templates;
+        let round = interfaces * consumers * instances * url;
+        let heartbeats = connections / HEARTBEAT_INTERVAL_SECONDS * HEARTBEAT_SECONDS;
+        let restart = 2.0 * (round * SECONDS_PER_SENT_BYTE + interfaces * instances * WRITE_SECONDS);
+        [
+            ("nodes", "registrations", nodes),
+            ("connections", "connections", connections),
+            ("resident_gb", "resident memory, GB", resident / 1e9),
+            ("heartbeat_cores", "cores for heartbeats", heartbeats),
+            (
+                "change_mb",
+                "traffic when one instance starts or stops, MB",
+                round / 1e6,
+            ),
+            (
+                "restart_mb",
+                "traffic when an application restarts at once, MB",
+                2.0 * round / 1e6,
+            ),
+            ("restart_seconds", "processor time for that restart, s", restart),
+            // Writes during a snapshot can copy the state.
+            (
+                "machine_memory_gb",
+                "each machine: memory, GB",
+                ((resident + state + RESERVE_BYTES) / 1e9).ceil(),
+            ),
+            (
+                "machine_cores",
+                "each machine: cores",
+                2.0 + (heartbeats + restart / 10.0).round(),
+            ),
+            // Two snapshots are kept while a third is written.
+            (
+                "machine_disk_gb",
+                "each machine: disk, GB",
+                (5.0 + 4.0 * snapshot / 1e9).ceil(),
+            ),
+        ]
+    }
+
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let rows = self
+            .estimate()
+            .map(|(name, label, value)| (name, label, (value * 100.0).round() / 100.0));
+        if self.json {
+            return print::json(&serde_json::Value::from_iter(
+                rows.map(|(name, _, value)| (name, value)),
+            ));
+        }
+        print::note("Estimates for one member that serves all clients over ZooKeeper's protocol. Run three.");
+        print::rows(&rows.map(|(_, label, value)| [label.to_owned(), value.to_string()]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_estimate_covers_the_measured_fleet() {
+        let fleet = CapacityCommand {
+            applications: 1_000,
+            interfaces: 100,
+            instances: 50,
+            consumers: 0,
+            url_bytes: 2_000,
+            json: false,
+        };
+        let [(.., nodes), _, (.., resident), ..] = fleet.estimate();
+        // `bench fleet`: 1.58 GB for the nodes, and 0.26 GB for 50,000 connections.
+        assert!(nodes == 5e6 && (1.84..2.1).contains(&resident), "{resident}");
+    }
+}
