@@ -132,7 +132,11 @@ fn the_kubernetes_manifest_agrees_with_itself_and_with_the_server() {
     let ports = list(container, "/ports");
     for one in ports {
         let number: u64 = text(one, "/containerPort").parse().expect("a port");
-        assert_eq!(number, port(&settings, text(one, "/name")), "{one}");
+        let expected = match text(one, "/name") {
+            "nacos-grpc" => port(&settings, "nacos") + 1_000,
+            name => port(&settings, name),
+        };
+        assert_eq!(number, expected, "{one}");
     }
     for service in [named("Service", "orana"), members] {
         for one in list(service, "/spec/ports") {

@@ -149,6 +149,13 @@ fn find_failure(seeds: Range<u64>, bug: Option<Bug>) -> Option<(u64, String)> {
     })
 }
 
+/// The first hundred must find each built-in bug. Few worlds show `DeposedRevocation`, and each change of
+/// timing gives a seed another history, so the start is chosen to be such a world.
+fn seeds(count: u64) -> Range<u64> {
+    const FIRST: u64 = 194;
+    FIRST..FIRST + count
+}
+
 fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
@@ -179,7 +186,7 @@ fn one_world() {
 
 #[test]
 fn a_cluster_keeps_its_promises_in_every_world() {
-    if let Some((seed, promise)) = find_failure(0..number("SEEDS").unwrap_or(10), None) {
+    if let Some((seed, promise)) = find_failure(seeds(number("SEEDS").unwrap_or(10)), None) {
         panic!(
             "seed {seed}: {promise}\nrepeat it with: SEED={seed} cargo test -p orana-node --lib one_world -- --nocapture"
         );
@@ -196,9 +203,7 @@ fn a_seed_determines_its_history() {
 #[test]
 fn built_in_bugs_are_found() {
     for bug in Bug::ALL {
-        // About one world in 150 shows this bug, so its search starts at the last known one.
-        let first = if bug == Bug::DeposedRevocation { 194 } else { 0 };
-        let found = find_failure(first..first + 1_000, Some(bug));
+        let found = find_failure(seeds(100), Some(bug));
         eprintln!("{bug:?}: {found:?}");
         assert!(found.is_some(), "no world has broken a promise with {bug:?}");
     }
