@@ -458,12 +458,12 @@ impl LeaseRenewals {
         self.sent.clear();
     }
 
-    /// Whether the lease may have ended between `seen` and now.
-    fn allow_end(&self, period: Duration, seen: Option<Instant>) -> bool {
+    /// Whether the lease may end now.
+    fn allow_end(&self, period: Duration) -> bool {
         let (Some(known), Some(steady)) = (self.known, self.steady_since) else {
             return true;
         };
-        known.elapsed() >= period || seen < Some(steady + MAX_REVOCATION_TIME)
+        known.elapsed() >= period || steady.elapsed() < MAX_REVOCATION_TIME
     }
 }
 
@@ -499,7 +499,7 @@ async fn renew(access: &ClientAccess, member: &mut usize, lease: LeaseId, period
                     "lease {lease} of {period:?} has ended too early after a change of leader"
                 ));
             }
-            if !renewals.allow_end(period, seen) {
+            if !renewals.allow_end(period) {
                 history.fail(format!(
                     "lease {lease} of {period:?} has ended, but its client is alive"
                 ));
