@@ -265,6 +265,11 @@ fn patterns_limit_reads_and_writes_on_all_members() {
         limited.expect(403, "GET /v1/instances/bank", "")?;
         limited.expect(403, "GET /v1/configs/public/DEFAULT_GROUP/bank", "")?;
         limited.expect(403, "POST /v1/drains", json!({"address": "10.0.0.1", "force": true}))?;
+        ensure!(
+            root.get("services/bank.Vault::/instances")?
+                .to_string()
+                .contains("hidden")
+        );
         let instances = token(&root, "viewer", &[])?.get("services/bank.Vault::/instances")?;
         ensure!(
             !instances.to_string().contains("hidden"),
