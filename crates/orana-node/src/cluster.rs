@@ -238,6 +238,25 @@ impl ClusterMember {
     /// majority, a member that has had the data before continues with those on its disk.
     pub(crate) async fn catch_up(&self, progress: &watch::Sender<StartProgress>) -> Result<(), StartError> {
         let started = Instant::now();
+        loop {
+            // A new leader names its first entry before that is committed. The next one can have a shorter log.
+            tokio::select! {
+                result = self.catch_up_with_leader(started, progress) => return result,
+                () = self.wait_for_other_leader(self.raft.leader()) => {}
+            }
+        }
+    }
+
+    async fn wait_for_other_leader(&self, known: Leadership) {
+        // The engine owns the sender, so there is no error.
+        let _ = self.raft.leadership().wait_for(|leader| *leader != known).await;
+    }
+
+    async fn catch_up_with_leader(
+        &self,
+        started: Instant,
+        progress: &watch::Sender<StartProgress>,
+    ) -> Result<(), StartError> {
         let asking = async {
             loop {
                 if let Ok(Ok(index)) = tokio::time::timeout(ANSWER_TIMEOUT, self.read_index()).await {

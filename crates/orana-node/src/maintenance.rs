@@ -119,6 +119,8 @@ fn revoke_expired_leases(node: &Arc<LocalNode>, detector: &mut MassExpiryDetecto
             false => CommandAction::Expire { lease, term },
         };
         #[cfg(test)]
+        crate::simulation::record_expiry(lease, now);
+        #[cfg(test)]
         let action = match crate::simulation::has_bug(crate::simulation::Bug::DeposedRevocation) {
             true => CommandAction::Revoke(lease),
             false => action,

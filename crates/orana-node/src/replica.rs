@@ -199,10 +199,11 @@ impl Replica {
     }
 
     /// Prepares to apply an entry. The first call of [`EntryApplier::apply_slice`] changes the state.
-    pub(crate) fn apply<'r>(&'r self, index: u64, term: u64, entry: &'r CommandEntry) -> EntryApplier<'r> {
+    pub(crate) fn apply<'r>(&'r self, index: u64, leader: EntryLeader, entry: &'r CommandEntry) -> EntryApplier<'r> {
         EntryApplier {
             replica: self,
-            unopened: Some((index, term, entry.at)),
+            leader,
+            unopened: Some((index, entry.at)),
             batches: Some(&entry.first).into_iter().chain(&entry.others),
             own_batch: None,
             commands: [].iter(),
@@ -260,11 +261,19 @@ impl Replica {
     }
 }
 
+/// The leader that has written an entry.
+#[derive(Clone, Copy)]
+pub(crate) struct EntryLeader {
+    pub(crate) member: u64,
+    pub(crate) term: u64,
+}
+
 /// An entry that is applied slice by slice.
 pub(crate) struct EntryApplier<'r> {
     replica: &'r Replica,
-    /// Index, term and timestamp of the entry, until they have been passed to the state.
-    unopened: Option<(u64, u64, i64)>,
+    leader: EntryLeader,
+    /// Index and timestamp of the entry, until they have been passed to the state.
+    unopened: Option<(u64, i64)>,
     batches: std::iter::Chain<std::option::IntoIter<&'r CommandBatch>, std::slice::Iter<'r, CommandBatch>>,
     /// Number of the current batch, if this node has sent it.
     own_batch: Option<u64>,
@@ -279,8 +288,7 @@ impl EntryApplier<'_> {
         let replica = self.replica;
         let (mut changes, mut wakeups) = (Vec::new(), PendingWakeups::new(replica.fan_out.clone()));
         let mut state = replica.state.write();
-        if let Some((index, term, at)) = self.unopened.take() {
-            state.set_term(term);
+        if let Some((index, at)) = self.unopened.take() {
             state.start_entry(index, at);
         }
         let mut is_complete = false;
@@ -362,6 +370,12 @@ impl EntryApplier<'_> {
                 let waiters = self.replica.pending_batches.lock().remove(&origin.number);
                 self.waiters = waiters.map(|batch| batch.waiters).unwrap_or_default().into_iter();
             }
+            // Two members can lead one after the other in one term. No leader has the term 0.
+            state.set_term(if origin.node_id == self.leader.member {
+                self.leader.term
+            } else {
+                0
+            });
             self.commands = batch.commands.iter();
             return true;
         }

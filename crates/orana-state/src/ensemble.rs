@@ -92,6 +92,15 @@ impl State {
         changes.push(self.change(ChangeKind::DataSet, CONFIG_PATH.into(), acl, parent));
     }
 
+    /// Whether clients are told that this member votes, or are told no members at all.
+    pub fn has_published_vote(&self, member: u64) -> bool {
+        let (text, start) = (self.published_lines(), format!("server.{}=", server_id(member)));
+        text.is_empty()
+            || text
+                .lines()
+                .any(|line| line.starts_with(&start) && !line.ends_with("observer"))
+    }
+
     /// The text without its version.
     fn published_lines(&self) -> &str {
         let slot = self.tree.find(CONFIG_PATH);

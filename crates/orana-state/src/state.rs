@@ -119,7 +119,7 @@ impl State {
         self.at = self.at.max(at);
     }
 
-    /// Sets the term of the leader that has written the following entries.
+    /// Sets the term in which the sender of the following commands leads, or 0 if it does not lead.
     pub fn set_term(&mut self, term: u64) {
         self.term = term;
     }

@@ -40,16 +40,20 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
         let now = Instant::now();
         let has_majority = match member.raft.leader() {
             Leadership::Own { .. } => member.raft.has_majority(),
-            Leadership::Other { leader, .. } => {
-                let has_majority = member.report_to(leader, reported).await;
+            known @ Leadership::Other { leader, .. } => {
+                // A leader that does not answer must not delay the reports to its successor.
+                let has_majority = tokio::select! {
+                    has_majority = member.report_to(leader, reported) => has_majority,
+                    () = member.wait_for_other_leader(known) => continue,
+                };
                 member.is_leader_isolated.store(!has_majority, Ordering::Relaxed);
                 has_majority
             }
             Leadership::Unknown => false,
         };
-        // The next report to the same leader contains the leases of a failed one again. Another leader gives
-        // all leases their full period.
-        if has_majority || !matches!(member.raft.leader(), Leadership::Other { .. }) {
+        // The next report contains the leases of a failed one again. The same leader can return after a time
+        // in which this member knew none.
+        if has_majority {
             reported = now;
         }
         if has_majority || !member.can_others_lead() {

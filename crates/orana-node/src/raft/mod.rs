@@ -29,3 +29,10 @@ type LogId = openraft::alias::LogIdOf<TypeConfig>;
 type RaftEntry = openraft::alias::EntryOf<TypeConfig>;
 type Vote = openraft::alias::VoteOf<TypeConfig>;
 type Membership = openraft::alias::StoredMembershipOf<TypeConfig>;
+
+fn leader_of(entry: &LogId) -> crate::replica::EntryLeader {
+    crate::replica::EntryLeader {
+        member: entry.leader_id.node_id,
+        term: entry.leader_id.term,
+    }
+}

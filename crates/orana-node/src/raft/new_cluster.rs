@@ -45,7 +45,7 @@ impl LogEnd {
                 match entry.payload {
                     EntryPayload::Blank => {}
                     EntryPayload::Normal(commands) => {
-                        let mut applying = replica.apply(next, entry.log_id.leader_id.term, &commands);
+                        let mut applying = replica.apply(next, super::leader_of(&entry.log_id), &commands);
                         while !applying.apply_slice(Instant::now()) {}
                     }
                     EntryPayload::Membership(members) => {

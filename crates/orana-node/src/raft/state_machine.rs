@@ -49,8 +49,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             match entry.payload {
                 EntryPayload::Blank => {}
                 EntryPayload::Normal(commands) => {
-                    let (index, term) = (entry.log_id.index, entry.log_id.leader_id.term);
-                    let mut applying = self.replica.apply(index, term, &commands);
+                    let mut applying =
+                        self.replica
+                            .apply(entry.log_id.index, super::leader_of(&entry.log_id), &commands);
                     while !applying.apply_slice(Instant::now()) {
                         tokio::task::yield_now().await;
                     }

@@ -22,8 +22,6 @@ use crate::{Completion, LeaseHolder, NodeError, NodeHandle, PendingWakeups};
 
 /// Time in which a member tells the leader about a renewal, if it answers reads.
 const MAX_REPORT_TIME: Duration = Duration::from_millis(300);
-/// Time in which a revocation takes effect if the leader stays the same.
-const MAX_REVOCATION_TIME: Duration = Duration::from_secs(1);
 
 /// A request to a member, with the place for its response.
 enum ClientRequest {
@@ -425,10 +423,10 @@ struct LeaseRenewals {
     latest: Option<Instant>,
     /// Renewals of which the leader may not know yet.
     sent: Vec<Instant>,
-    /// The latest renewal of which the leader knows.
-    known: Option<Instant>,
-    /// The leader has known a renewal within each period since then.
-    steady_since: Option<Instant>,
+    /// Renewals of which the leader has known in time.
+    known: Vec<Instant>,
+    /// The start of the latest leader under which the lease has existed.
+    leading_since: Option<Instant>,
 }
 
 impl LeaseRenewals {
@@ -438,18 +436,9 @@ impl LeaseRenewals {
     }
 
     /// The member has answered a read that it got at `asked`, as all others since the renewals.
-    fn confirm(&mut self, asked: Instant, period: Duration) {
-        while let Some(renewal) = self.sent.first().copied()
-            && renewal + MAX_REPORT_TIME < asked
-        {
-            self.sent.remove(0);
-            // The leader learns of some renewals sooner than of others.
-            let is_late = |known: Instant| renewal + MAX_REPORT_TIME / 2 > known + period;
-            if self.known.is_none_or(is_late) {
-                self.steady_since = Some(renewal);
-            }
-            self.known = Some(renewal);
-        }
+    fn confirm(&mut self, asked: Instant) {
+        self.known
+            .extend(self.sent.extract_if(.., |renewal| *renewal + MAX_REPORT_TIME < asked));
     }
 
     /// The client has moved. The leader may not know the latest renewals.
@@ -458,12 +447,23 @@ impl LeaseRenewals {
         self.sent.clear();
     }
 
-    /// Whether the lease may end now.
-    fn allow_end(&self, period: Duration) -> bool {
-        let (Some(known), Some(steady)) = (self.known, self.steady_since) else {
-            return true;
+    /// Checks that one of these decisions of leaders to end the lease was right.
+    fn check_end(&self, mut expiries: Vec<Instant>, period: Duration) -> Result<(), &'static str> {
+        // Deadlines have whole milliseconds.
+        let period = period - Duration::from_millis(1);
+        expiries.retain(|at| self.leading_since.is_none_or(|since| *at >= since + period));
+        let is_renewed = |at| {
+            self.known
+                .iter()
+                .any(|&renewal| (renewal + MAX_REPORT_TIME..renewal + period).contains(at))
         };
-        known.elapsed() >= period || steady.elapsed() < MAX_REVOCATION_TIME
+        if expiries.is_empty() {
+            Err("the leader has not given it a full period")
+        } else if expiries.iter().all(is_renewed) {
+            Err("its client is alive")
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -474,8 +474,6 @@ async fn renew(access: &ClientAccess, member: &mut usize, lease: LeaseId, period
     let mut renewals = LeaseRenewals::default();
     let mut connection: Option<Arc<LeaseConnection>> = None;
     let is_lazy = random(0..2) == 0;
-    // The latest request whose response contained the lease.
-    let mut seen = None;
     while access.is_ending() || Instant::now() < end {
         let now = Instant::now();
         let interval = if is_lazy && !access.is_ending() { 3 } else { 2 } * period / 5;
@@ -486,35 +484,26 @@ async fn renew(access: &ClientAccess, member: &mut usize, lease: LeaseId, period
                 super::log(format_args!("lease {lease} is renewed at member {member}"));
             }
         }
-        let asked = Instant::now();
+        let (asked, leading_since) = (Instant::now(), access.leading_since());
         let state = access.synchronize(*member, period / 8).await;
         if state.as_ref().is_some_and(|state| state.lease(lease).is_none()) {
             super::log(format_args!("the client of lease {lease} learns that it has ended"));
-            // An earlier leader would have ended it before.
-            let leading_since = access.leading_since().filter(|since| seen > Some(*since));
             let mut history = access.history.lock();
             history.observe(lease);
-            if leading_since.is_some_and(|since| since.elapsed() < period) {
-                history.fail(format!(
-                    "lease {lease} of {period:?} has ended too early after a change of leader"
-                ));
-            }
-            if !renewals.allow_end(period) {
-                history.fail(format!(
-                    "lease {lease} of {period:?} has ended, but its client is alive"
-                ));
+            if let Err(reason) = renewals.check_end(super::expiries(lease), period) {
+                history.fail(format!("lease {lease} of {period:?} has ended, but {reason}"));
             }
             history.held.remove(&lease);
             return;
         }
         if state.is_some() {
-            seen = Some(asked);
+            renewals.leading_since = renewals.leading_since.max(leading_since);
         }
         let is_closed = connection
             .as_ref()
             .is_some_and(|one| one.is_closed.load(Ordering::Relaxed));
         if state.is_some() && !is_closed {
-            renewals.confirm(asked, period);
+            renewals.confirm(asked);
         } else {
             renewals.forget_sent();
             *member = access.next_member(*member);

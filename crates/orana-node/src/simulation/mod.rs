@@ -22,12 +22,13 @@ mod network;
 mod system;
 mod world;
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use orana_state::LeaseId;
 pub(crate) use system::is_active;
 use system::random;
 use tracing_subscriber::Layer;
@@ -60,6 +61,7 @@ const BROKEN: &str = "broken promise: ";
 thread_local! {
     static RUNNING_MEMBER: Cell<usize> = const { Cell::new(0) };
     static BUG: Cell<Option<Bug>> = const { Cell::new(None) };
+    static EXPIRIES: RefCell<Vec<(LeaseId, Instant)>> = const { RefCell::new(Vec::new()) };
     /// The longest time that the disk of the running member takes for a write, in microseconds.
     static MAX_DISK_DELAY: Cell<u64> = const { Cell::new(1) };
 }
@@ -67,6 +69,16 @@ thread_local! {
 /// Whether the members of this world have this fault.
 pub(crate) fn has_bug(bug: Bug) -> bool {
     BUG.get() == Some(bug)
+}
+
+/// A leader has decided to end a lease. Faults can delay the effect for any time, so clients judge the decision.
+pub(crate) fn record_expiry(lease: LeaseId, at: Instant) {
+    EXPIRIES.with_borrow_mut(|expiries| expiries.push((lease, at)));
+}
+
+/// The times at which leaders have decided to end a lease.
+fn expiries(lease: LeaseId) -> Vec<Instant> {
+    EXPIRIES.with_borrow(|all| all.iter().filter(|(one, _)| *one == lease).map(|(_, at)| *at).collect())
 }
 
 /// Waits as long as the disk of the running member takes for a write.
@@ -149,13 +161,6 @@ fn find_failure(seeds: Range<u64>, bug: Option<Bug>) -> Option<(u64, String)> {
     })
 }
 
-/// The first hundred must find each built-in bug. Few worlds show `DeposedRevocation`, and each change of
-/// timing gives a seed another history, so the start is chosen to be such a world.
-fn seeds(count: u64) -> Range<u64> {
-    const FIRST: u64 = 194;
-    FIRST..FIRST + count
-}
-
 fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
@@ -186,7 +191,7 @@ fn one_world() {
 
 #[test]
 fn a_cluster_keeps_its_promises_in_every_world() {
-    if let Some((seed, promise)) = find_failure(seeds(number("SEEDS").unwrap_or(10)), None) {
+    if let Some((seed, promise)) = find_failure(0..number("SEEDS").unwrap_or(10), None) {
         panic!(
             "seed {seed}: {promise}\nrepeat it with: SEED={seed} cargo test -p orana-node --lib one_world -- --nocapture"
         );
@@ -203,7 +208,7 @@ fn a_seed_determines_its_history() {
 #[test]
 fn built_in_bugs_are_found() {
     for bug in Bug::ALL {
-        let found = find_failure(seeds(100), Some(bug));
+        let found = find_failure(0..100, Some(bug));
         eprintln!("{bug:?}: {found:?}");
         assert!(found.is_some(), "no world has broken a promise with {bug:?}");
     }

@@ -79,10 +79,8 @@ impl ReconfigTask {
         if !member.has_other_members() {
             return Err((ErrorCode::Unimplemented, "this server is the only member".to_owned()));
         }
-        if member.is_changing_members() {
-            let reason = "another change of the members is not complete yet".to_owned();
-            return Err((ErrorCode::ReconfigInProgress, reason));
-        }
+        // The leader promotes new members without a request, which the client cannot know.
+        wait_for_change(|| !member.is_changing_members()).await?;
         let (version, may_write) = member.read(|state| {
             let node = state.node(CONFIG_PATH);
             node.map_or((0, false), |node| {
@@ -181,11 +179,15 @@ impl ReconfigTask {
 
 impl MemberPlan {
     async fn carry_out(self, member: &NodeHandle, report: &ClusterReport) -> Result<(), ReconfigRefusal> {
+        let votes = |one: &&MemberSummary| one.role != MemberRole::Learner || self.promoted.contains(&one.member);
+        let voters: Vec<_> = report.members.iter().filter(votes).map(|one| one.member).collect();
         // This member comes last, because the others no longer talk to it afterwards.
         let (own, others): (Vec<_>, Vec<_>) = self.removed.into_iter().partition(|one| *one == report.member);
         for promoted in self.promoted {
             promote(member, promoted).await?;
         }
+        // A promotion has two log entries. The report shows the vote after the first, clients after the second.
+        wait_for_change(|| member.read(|state| voters.iter().all(|voter| state.has_published_vote(voter.0)))).await?;
         for removed in others.into_iter().chain(own) {
             let changed = member.change_members(ChangeRequest::Remove(removed)).await;
             changed.map_err(|reason| (ErrorCode::NewConfigNoQuorum, reason))?;
@@ -206,6 +208,19 @@ async fn promote(member: &NodeHandle, promoted: MemberId) -> Result<(), Reconfig
         }
         tokio::time::sleep(PROMOTION_RETRY_DELAY).await;
     }
+}
+
+/// Waits for the end of a change of the members that this request has not started.
+async fn wait_for_change(is_complete: impl Fn() -> bool) -> Result<(), ReconfigRefusal> {
+    let start = Instant::now();
+    while !is_complete() {
+        if start.elapsed() > PROMOTION_TIMEOUT {
+            let reason = "another change of the members is not complete yet".to_owned();
+            return Err((ErrorCode::ReconfigInProgress, reason));
+        }
+        tokio::time::sleep(PROMOTION_RETRY_DELAY).await;
+    }
+    Ok(())
 }
 
 /// A server in the notation of ZooKeeper: `server.ID=HOST:PORT:PORT:ROLE;HOST:PORT`. Members choose their ids
