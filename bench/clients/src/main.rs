@@ -100,6 +100,7 @@ const BENCHMARKS: &[BenchmarkRow] = &[
         &[
             ("ready, ms", FigureGoal::AtMost(100.0)),
             ("resident MB", FigureGoal::AtMost(20.0)),
+            ("resident MB at the peak of the start", FigureGoal::None),
         ],
     ),
 ];

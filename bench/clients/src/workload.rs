@@ -50,7 +50,8 @@ pub(crate) fn idle(process: u32, log: &str) -> Result<Vec<f64>> {
     std::thread::sleep(Duration::from_secs(2));
     Ok(vec![
         ready.context("no `ready` line")?.parse()?,
-        resident_bytes(process)? / 1e6,
+        memory_bytes(process, "VmRSS:")? / 1e6,
+        memory_bytes(process, "VmHWM:")? / 1e6,
     ])
 }
 
@@ -136,17 +137,19 @@ async fn memory(target: HttpTarget) -> Result<Vec<f64>> {
         },
         is_right: |body| body.starts_with(b"{\"id\""),
     };
-    let before = resident_bytes(target.process)?;
+    let before = memory_bytes(target.process, "VmRSS:")?;
     load.run(target).await?;
     // Snapshots and the log need memory for some seconds.
     sleep(Duration::from_secs(15)).await;
-    Ok(vec![(resident_bytes(target.process)? - before) / load.count as f64])
+    Ok(vec![
+        (memory_bytes(target.process, "VmRSS:")? - before) / load.count as f64,
+    ])
 }
 
-fn resident_bytes(process: u32) -> Result<f64> {
+fn memory_bytes(process: u32, field: &str) -> Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
     let kilobytes = status
         .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
-    Ok(kilobytes.context("no VmRSS")?.trim().parse::<f64>()? * 1024.0)
+        .find_map(|line| line.strip_prefix(field)?.strip_suffix("kB"));
+    Ok(kilobytes.context("no such field")?.trim().parse::<f64>()? * 1024.0)
 }

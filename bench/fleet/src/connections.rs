@@ -16,9 +16,10 @@ use rustix::process::{Resource, getrlimit, setrlimit};
 use crate::report;
 
 const SESSION_MS: i32 = 120_000;
+const RETURNING_AT_ONCE: usize = 1_000;
 
 /// 20,000, unless the system allows fewer open files.
-fn connection_count() -> Result<usize> {
+pub(crate) fn connection_count() -> Result<usize> {
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
     setrlimit(Resource::Nofile, limit)?;
@@ -63,13 +64,17 @@ fn measure_sessions(server: &mut TestServer, count: usize) -> Result<bool> {
     let sessions: Vec<_> = clients.into_iter().map(|client| client.session()).collect();
     // The request fails if the session has expired.
     let resume = |session| watch(RawClient::open(port, &ConnectOptions::resume(SESSION_MS, session))?, 1);
-    let _clients: Vec<_> = sessions.into_iter().map(resume).collect::<Result<_>>()?;
-    Ok(is_small
-        & report(
-            "all are back, one after the other, s",
-            start.elapsed().as_secs_f64(),
-            ..=10.0,
-        ))
+    let _clients: Vec<Vec<_>> = std::thread::scope(|scope| {
+        let groups = sessions.chunks(count.div_ceil(RETURNING_AT_ONCE));
+        let threads: Vec<_> = groups
+            .map(|group| scope.spawn(move || group.iter().copied().map(resume).collect()))
+            .collect();
+        threads
+            .into_iter()
+            .map(|thread| thread.join().expect("no panic"))
+            .collect::<Result<_>>()
+    })?;
+    Ok(is_small & report("all are back, s", start.elapsed().as_secs_f64(), ..=10.0))
 }
 
 fn measure_departure(server: &mut TestServer, _: usize) -> Result<bool> {

@@ -1,11 +1,12 @@
 //! Measures a member with five million providers and its log on disk. Then registers a tenth of them through
 //! the ZooKeeper port of Orana and of ZooKeeper. The run fails if a goal is missed.
-//! The argument `member`, `port` or `connections` selects one part.
+//! The argument `member`, `port`, `connections` or `sizes` selects one part.
 
 #![allow(clippy::print_stdout)] // the program prints its results
 
 mod connections;
 mod providers;
+mod sizes;
 
 use std::time::{Duration, Instant};
 
@@ -17,6 +18,10 @@ use orana_interop::admin_client::{keep_alive, register_all};
 use orana_interop::raw_client::RawClient;
 use orana_node::{NodeConfig, NodeHandle};
 use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
+
+/// As in the server.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const APPLICATIONS: usize = 1_000;
 const NODES_PER_APPLICATION: usize = providers::INTERFACES * providers::INSTANCES;
@@ -34,11 +39,11 @@ fn report(figure: &str, value: f64, goal: impl std::ops::RangeBounds<f64> + std:
 
 fn main() -> Result<()> {
     let (chosen, mut is_met) = (std::env::args().nth(1), true);
-    let [member, port, connections] =
-        ["member", "port", "connections"].map(|part| chosen.as_ref().is_none_or(|chosen| chosen == part));
+    let [member, port, connections, sizes] =
+        ["member", "port", "connections", "sizes"].map(|part| chosen.as_ref().is_none_or(|chosen| chosen == part));
     ensure!(
-        member || port || connections,
-        "expected `member`, `port` or `connections`"
+        member || port || connections || sizes,
+        "expected `member`, `port`, `connections` or `sizes`"
     );
     if member {
         println!("| 5,000,000 providers | Orana | goal |\n|---|---|---|");
@@ -54,14 +59,17 @@ fn main() -> Result<()> {
         })?;
     }
     is_met &= !connections || connections::measure()?;
+    if sizes {
+        sizes::measure()?;
+    }
     ensure!(is_met, "a goal is missed");
     Ok(())
 }
 
 async fn create(member: &NodeHandle, path: String) -> Result<()> {
     let write = WriteOp::Create {
+        data: Some(providers::host(&path).into()),
         path: path.into(),
-        data: Some(b"10.120.130.140".to_vec()),
         acl: vec![AclEntry::open()],
         lifetime: NodeLifetime::Persistent,
         sequential: false,

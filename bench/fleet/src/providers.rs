@@ -18,6 +18,14 @@ pub(crate) fn interface(application: usize, number: usize) -> String {
     format!("org.example.shop{application}.Task{number}")
 }
 
+/// The host in a path, which Dubbo also writes as the data of the node. Empty for a directory.
+pub(crate) fn host(path: &str) -> &str {
+    path.split('%')
+        .nth(3)
+        .and_then(|part| part.get(2..))
+        .unwrap_or_default()
+}
+
 /// The paths of one application. Each instance registers all interfaces, as a process does.
 pub(crate) fn paths(application: usize) -> impl Iterator<Item = String> {
     let captured = CAPTURES[application % 2]

@@ -21,6 +21,10 @@ use anyhow::Result;
 use clap::{Parser, Subcommand};
 use tokio::io::AsyncReadExt;
 
+/// An application chooses its allocator, as the Java side chooses its garbage collector. tonic has it, too.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const PARTS: [&str; 4] = ["dubbo", "tri", "protobuf", "registrations"];
 
 #[derive(Parser)]

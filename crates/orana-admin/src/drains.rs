@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_node::unix_ms;
-use orana_state::audit::describe_client;
+use orana_state::audit::{AuditedChange, describe_client};
 use orana_state::system::RecordRef;
 use orana_state::{InstanceAddress, RecordWrite, RefusalReason, ServiceDirectory, Zxid, drain};
 use parking_lot::Mutex;
@@ -97,6 +97,22 @@ impl DrainRecord {
             request.caller.sees(&directory.namespace, &directory.path) || self.applications.iter().all(sees_application)
         };
         request.caller.patterns().is_none() || (!self.directories.is_empty() && self.directories.iter().all(sees))
+    }
+
+    /// The change with the records that start or end this drain.
+    pub(crate) async fn to_change(
+        &self,
+        api: &Arc<AdminApi>,
+        records: Vec<RecordWrite>,
+    ) -> Result<AuditedChange, ApiError> {
+        let searched = Some(Zxid(api.revision()));
+        let (services, address) = (api.services().await?, InstanceAddress::parse(&self.address));
+        let found = services.iter().filter(|service| service.may_have(&address));
+        let directories = found.map(|service| service.directory.clone()).collect();
+        Ok(AuditedChange {
+            drain_scope: drain::DrainScope { directories, searched },
+            ..record_change(records)
+        })
     }
 
     pub(crate) fn to_json(&self) -> Value {
@@ -256,10 +272,8 @@ pub(crate) async fn start(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResul
             &[drain::AREA, &drain.address],
             Some(serde_json::to_vec(&drain).map_err(ApiError::internal)?),
         );
-        let change = record_change([
-            record,
-            RecordWrite::new(&SEQUENCE, Some(Vec::new())).expecting(sequence),
-        ]);
+        let next = RecordWrite::new(&SEQUENCE, Some(Vec::new())).expecting(sequence);
+        let change = drain.to_change(api, vec![record, next]).await?;
         match api.commit(request, "drain", &drain.address, change).await? {
             Err(RefusalReason::BadVersion) => {}
             Err(refusal) => return Err(refusal.into()),
@@ -367,7 +381,8 @@ async fn plan(api: &Arc<AdminApi>, request: &ApiRequest) -> Result<DrainRecord, 
 
 pub(crate) async fn end(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
     let drain = DrainRecord::find(api, request)?;
-    let change = record_change([RecordWrite::new(&[drain::AREA, &drain.address], None)]);
+    let removal = RecordWrite::new(&[drain::AREA, &drain.address], None);
+    let change = drain.to_change(api, vec![removal]).await?;
     Ok(json!({
         "address": drain.address,
         "revision": api.commit(request, "end drain", &drain.address, change).await??.0,

@@ -10,7 +10,7 @@ use orana_state::{Command, CommandAction, RecordWrite, Zxid, drain};
 
 use crate::api::record_change;
 use crate::drains::DrainRecord;
-use crate::governance::changes;
+use crate::governance::{changes, drafts};
 use crate::{AdminApi, ApiError};
 
 /// The changes that are undone automatically. The change itself has created the record.
@@ -53,6 +53,9 @@ pub(crate) async fn run(api: &Arc<AdminApi>) {
         if round.is_multiple_of(ROUNDS_PER_MINUTE) {
             api.list_reads.prune(Instant::now());
             let _ = api.blocking(move |api| api.statistics.maintain(now)).await;
+            if is_in_charge {
+                drafts::remove_old(api, now);
+            }
             for (removal, _) in [REQUESTS, ENDED_SESSIONS]
                 .into_iter()
                 .filter(|_| is_in_charge)
@@ -74,8 +77,8 @@ async fn end_changes(api: &Arc<AdminApi>, drains: &[DrainRecord], now: i64) -> R
     };
     for drain in drains {
         if let Some(reason) = drain.end_reason(api, now).await? {
-            let change =
-                record_change([RecordWrite::new(&[drain::AREA, &drain.address], None).expecting(drain.changed)]);
+            let removal = RecordWrite::new(&[drain::AREA, &drain.address], None).expecting(drain.changed);
+            let change = drain.to_change(api, vec![removal]).await?;
             commit(api, change, note("end drain", &drain.address, reason, false)).await?;
         }
     }

@@ -7,11 +7,11 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use serde_json::{Map, Value};
+use tokio::sync::Semaphore;
 
+use crate::export::ExportFormat;
 use crate::routes::{ApiRoute, HEADER_FIELDS};
 use crate::{AdminApi, ApiError, ApiRequest, parse_form};
-
-const JSON_LINES: &str = "application/x-ndjson";
 
 /// With this prefix, a browser accepts the cookie only from this host and over TLS.
 fn cookie_name(is_encrypted: bool) -> &'static str {
@@ -71,7 +71,6 @@ fn read_request(route: &ApiRoute, caller: Caller, head: &Parts, body: &[u8]) -> 
         );
     }
     let mut request = ApiRequest::new(caller, fields.into());
-    request.wants_all_rows = header("accept").is_some_and(|accepted| accepted.contains(JSON_LINES));
     let invalid =
         |error: &dyn std::fmt::Display| ApiError::new(StatusCode::BAD_REQUEST, format!("invalid body: {error}"));
     if route.fields().any(|name| name == "text") {
@@ -120,15 +119,23 @@ impl AdminApi {
             head.uri.path(),
         );
         let (route, is_encrypted) = (ApiRoute::find(method, path)?, caller.origin().is_encrypted);
-        let request = read_request(route, caller, head, body)?;
-        let wants_all_rows = request.wants_all_rows;
-        let answer = self.call(method, path, request).await?;
-        if let Some(rows) = answer.as_array().filter(|_| wants_all_rows) {
-            return Ok((
-                [(header::CONTENT_TYPE, JSON_LINES)],
-                rows.iter().map(|row| format!("{row}\n")).collect::<String>(),
-            )
-                .into_response());
+        let mut request = read_request(route, caller, head, body)?;
+        let accepted = head.headers.get(header::ACCEPT).and_then(|types| types.to_str().ok());
+        let format = ExportFormat::choose(request.text("format").as_deref(), accepted.unwrap_or_default())?;
+        request.wants_all_rows = format.is_some();
+        // An export can take hundreds of megabytes.
+        static EXPORTS: Semaphore = Semaphore::const_new(1);
+        let is_export = format.is_some() && route.fields().any(|name| name == "format");
+        let permit = if is_export { EXPORTS.acquire().await.ok() } else { None };
+        let mut answer = self.call(method, path, request).await?;
+        if let Some((format, rows)) = format.zip(answer.as_array_mut()) {
+            let rows = std::mem::take(rows);
+            return self
+                .blocking(move |_| {
+                    let _permit = permit;
+                    format.respond(&rows)
+                })
+                .await;
         }
         let tag = answer["etag"].as_str();
         let etag = tag.map(|tag| [(header::ETAG, tag.to_owned())]);

@@ -16,6 +16,7 @@ mod drains;
 mod error;
 mod events;
 mod expiry;
+mod export;
 mod governance;
 mod http;
 mod inventory;

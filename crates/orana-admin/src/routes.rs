@@ -7,7 +7,7 @@ use orana_access::Role::{self, Admin, Operator, Viewer};
 use orana_core::{BoxFuture, nearest_name, percent};
 use serde_json::{Map, Value};
 
-use crate::governance::{changes, dry_run, test_calls, texts};
+use crate::governance::{changes, drafts, dry_run, test_calls, texts};
 use crate::inventory::{addresses, applications, overview, services};
 use crate::{
     AdminApi, ApiError, ApiRequest, ApiResult, accounts, audit, drains, journal, members, monitor, openapi, self_check,
@@ -77,6 +77,9 @@ pub(crate) const ROUTES: &[ApiRoute] = routes! {
     GET "rules/{key}" VIEW, texts::get, "", "One rule document";
     PUT "rules/{key}" OPERATE, texts::put, TEXT, "Checks and writes a rule document";
     DELETE "rules/{key}" OPERATE, texts::delete, "dry_run revert_after", "Deletes a rule document";
+    GET "rules/{key}/draft" VIEW, drafts::get, "", "The client's draft, and other editors";
+    PUT "rules/{key}/draft" OPERATE, drafts::put, "text based_on", "Saves a draft";
+    DELETE "rules/{key}/draft" OPERATE, drafts::delete, "", "Discards the draft";
     GET "rules/{key}/versions" VIEW, texts::versions, "LIST", "Its history";
     GET "rules/{key}/versions/{number}" VIEW, texts::version, "", "One version";
     GET "rules/{key}/versions/{number}/diff" VIEW, texts::diff, "with", "The difference between two versions";
@@ -87,11 +90,14 @@ pub(crate) const ROUTES: &[ApiRoute] = routes! {
     PUT "configs/{namespace}/{group}/{key}/gray" OPERATE, texts::start_gray, "text addresses",
         "Shows a text to the Nacos clients at some addresses first";
     DELETE "configs/{namespace}/{group}/{key}/gray" OPERATE, texts::end_gray, "", "Ends the gray release";
+    GET "configs/{namespace}/{group}/{key}/draft" VIEW, drafts::get, "", "The client's draft, and other editors";
+    PUT "configs/{namespace}/{group}/{key}/draft" OPERATE, drafts::put, "text based_on", "Saves a draft";
+    DELETE "configs/{namespace}/{group}/{key}/draft" OPERATE, drafts::delete, "", "Discards the draft";
     GET "configs/{namespace}/{group}/{key}/versions" VIEW, texts::versions, "LIST", "Its history";
     GET "configs/{namespace}/{group}/{key}/versions/{number}" VIEW, texts::version, "", "One version";
     GET "configs/{namespace}/{group}/{key}/versions/{number}/diff" VIEW, texts::diff, "with",
         "The difference between two versions";
-    GET "changes" VIEW, audit::changes, "q from to before size", "Changes of rules and configurations";
+    GET "changes" VIEW, audit::changes, "q from to before size format", "Changes of rules and configurations";
     POST "changes" OPERATE, changes::apply_intent, INTENT, "Writes the rules for an intent";
     GET "changes/{id}" VIEW, changes::get, "", "One change with its differences";
     POST "changes/{id}/undo" OPERATE, changes::undo, "dry_run", "Writes the previous texts again";
@@ -102,7 +108,7 @@ pub(crate) const ROUTES: &[ApiRoute] = routes! {
     GET "prometheus/targets" VIEW, monitor::targets, "port path", "Dubbo 3 hosts, for Prometheus' HTTP discovery";
     GET "centre" VIEW, members::centre, "", "The members with their load";
     GET "self-check" VIEW, self_check::report, "", "Open ports, defaults in use, and clients that bypass the API";
-    GET "audit" VIEW, audit::list, "q from to before size", "Changes and refusals";
+    GET "audit" VIEW, audit::list, "q from to before size format", "Changes and refusals";
     GET "users" ADMINISTER, accounts::list_users, "LIST", "The users";
     POST "users" ADMINISTER, accounts::add_user, "name password role patterns digest_md5", "Creates a user";
     PUT "users/{name}" ADMINISTER, accounts::change_user, "password role patterns digest_md5", "Changes a user";
@@ -120,9 +126,14 @@ pub(crate) const ROUTES: &[ApiRoute] = routes! {
 
 impl ApiRoute {
     pub(crate) fn fields(&self) -> impl Iterator<Item = &'static str> {
-        self.fields
-            .split_whitespace()
-            .flat_map(|name| if name == "LIST" { "q sort page size" } else { name }.split(' '))
+        self.fields.split_whitespace().flat_map(|name| {
+            if name == "LIST" {
+                "q sort page size format"
+            } else {
+                name
+            }
+            .split(' ')
+        })
     }
 
     /// The status of a success that is no dry run.

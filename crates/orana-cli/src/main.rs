@@ -27,6 +27,10 @@ use clap::Parser;
 
 use crate::command::CliCommand;
 
+/// Commands are allocated by one thread and freed by another, which is slow with glibc's allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Registry server for Dubbo applications, compatible with ZooKeeper clients
 #[derive(Parser)]
 #[command(name = "orana", version, after_help = failure::EXIT_CODES)]

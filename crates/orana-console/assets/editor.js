@@ -1,4 +1,19 @@
 // Adds line numbers, the mark of an error, and the keys for "try" and "publish" to the text area.
+// Saves a draft while the user types, which also tells other users that the text is being edited.
+
+const SAVE_DELAY = 3000;
+
+function saveDrafts(area) {
+  let timer;
+  const save = () => {
+    timer = null;
+    const query = new URLSearchParams({ based_on: area.form.elements.etag?.value ?? '' });
+    // The text stays in the page, and the next input tries again.
+    if (area.value) fetch(`/v1${location.pathname}/draft?${query}`, { method: 'PUT', body: area.value }).catch(() => {});
+  };
+  area.addEventListener('input', () => { timer ??= setTimeout(save, SAVE_DELAY); });
+  area.form.addEventListener('submit', () => { timer = clearTimeout(timer); });
+}
 
 for (const editor of document.querySelectorAll('.editor')) {
   const [numbers, area] = editor.children;
@@ -15,6 +30,8 @@ for (const editor of document.querySelectorAll('.editor')) {
     event.preventDefault();
     area.form.querySelector(`[value=${action}]`)?.click();
   });
+  // A draft that the user has not opened must not be overwritten unasked.
+  if (area.form.querySelector('[value=save_draft]') && !area.form.elements.unopened_draft) saveDrafts(area);
   if (errorLine) {
     const end = area.value.split('\n', errorLine).join('\n').length;
     area.setSelectionRange(end, end);

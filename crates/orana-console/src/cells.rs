@@ -12,6 +12,8 @@ const MAX_NAMES: usize = 2;
 #[derive(Clone, Template)]
 #[template(path = "inline.html", whitespace = "suppress")]
 pub(crate) enum InlineItem {
+    /// The link to a file, and its label.
+    Download(String, &'static str),
     Text(String),
     Muted(String),
     /// Target and text.

@@ -86,6 +86,14 @@ impl<'a> FormBuilder<'a> {
             .fold(form, |form, (name, label)| form.button("do", name, label))
     }
 
+    /// Adds an action before the emphasised one.
+    pub(crate) fn or_action(mut self, name: &'static str, label: &'static str) -> FormBuilder<'a> {
+        self.form
+            .buttons
+            .insert(self.form.buttons.len().saturating_sub(1), ("do", name, label));
+        self
+    }
+
     fn button(mut self, name: &'static str, value: &'static str, label: &'static str) -> FormBuilder<'a> {
         self.form.buttons.push((name, value, label));
         self

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::blocks::{FieldLabel, PageBlock};
 use crate::cells::{InlineItem, cell, is_time, items, number, plain, text};
-use crate::request::PageRequest;
+use crate::request::{PageRequest, url};
 use crate::words::{ConsoleWords, fill};
 
 /// Columns that a table leaves out while no row has a value.
@@ -146,6 +146,16 @@ impl DataTable {
             .extend((page > 1).then(|| turn(page - 1, self.words.previous)));
         self.footer
             .extend((page * size < total).then(|| turn(page + 1, self.words.next)));
+        self
+    }
+
+    /// Adds links to files with all rows that match the filters of this page. `path` is below `/v1`.
+    pub(crate) fn exporting(mut self, request: &PageRequest<'_>, path: &str, filters: &str) -> DataTable {
+        let filters: Vec<_> = filters.split(' ').map(|name| (name, request.value(name))).collect();
+        for (format, label) in labels!(self.words; csv, jsonl).iter().filter(|_| !self.rows.is_empty()) {
+            let target = url(&format!("/v1{path}"), &[&filters[..], &[("format", *format)]].concat());
+            self.footer.push(InlineItem::Download(target, label));
+        }
         self
     }
 

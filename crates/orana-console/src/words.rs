@@ -290,6 +290,14 @@ words! {
     prometheus_setup:
         "For Dubbo 3.3, start the server with --prometheus URL, and give this to Prometheus:",
         "对于 Dubbo 3.3，使用 --prometheus URL 启动服务器，并为 Prometheus 配置：";
+    csv: "Export CSV", "导出 CSV";
+    jsonl: "JSON lines", "导出 JSON Lines";
+    save_draft: "Save as draft", "保存为草稿";
+    own_draft: "You have an unpublished draft.", "你有一份未发布的草稿。";
+    open_draft: "Open", "打开";
+    discard_draft: "Discard", "丢弃";
+    is_editing: "{} is editing", "{} 正在编辑";
+    safe_at: "Safe at", "可安全停止时间";
     members: "Members", "节点";
     clients: "Clients", "客户端";
     users: "Users", "用户";

@@ -10,8 +10,10 @@ use anyhow::{Context, Result, ensure};
 use orana_interop::admin_client::{AdminClient, PASSWORD, ensure_fields, register_all, registration_path};
 use orana_interop::frontends::{FrontendCluster, FrontendPorts};
 use orana_interop::raw_client::{RawClient, ReceivedFrame};
+use orana_interop::registry_client::DubboRegistryClient;
 use orana_interop::scenario::eventually;
 use orana_interop::{TestScenario, http, network, paths, requests, run_scenario};
+use orana_wire::dubbo::JavaPackage;
 use orana_wire::zookeeper::{ClientRequest, OpCode, request::AuthRequest};
 use serde_json::json;
 
@@ -191,6 +193,48 @@ fn every_zookeeper_operation_needs_a_user() {
             "{open:?}, {with_user} with a user"
         );
         ensure!(log_in(ports.zookeeper, "root", "guess").is_err());
+        Ok(())
+    });
+}
+
+#[test]
+fn every_method_of_the_registry_service_refuses_anonymous_clients() {
+    run_scenario("access-registry-service", 0, |scenario| {
+        let (_cluster, ports, _) = start(scenario, 1)?;
+        for package in [JavaPackage::Apache, JavaPackage::Alibaba] {
+            let (mut client, url) = (
+                DubboRegistryClient::connect(ports.dubbo, package)?,
+                "dubbo://10.0.0.1:1/a.B",
+            );
+            for result in [
+                client.register(url),
+                client.unregister(url),
+                client.subscribe(url, 1),
+                client.unsubscribe(url, 1),
+                client.lookup(url).map(drop),
+            ] {
+                ensure!(format!("{result:?}").contains("no anonymous clients"), "{result:?}");
+            }
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn only_its_author_reads_a_draft() {
+    run_scenario("access-drafts", 0, |scenario| {
+        let (_cluster, _, root) = start(scenario, 1)?;
+        let (colleague, text) = (token(&root, "operator", &[])?, "configs/public/dubbo/shop.properties");
+        let draft = format!("{text}/draft");
+        root.expect(200, &format!("PUT /v1/{draft}"), "size=2")?;
+        root.expect(404, &format!("GET /v1/{text}"), "")?;
+        ensure!(colleague.get(&draft)? == json!({"draft": null, "editors": ["root"]}));
+        colleague.expect(200, &format!("DELETE /v1/{draft}"), "")?;
+        ensure_fields(&root.get(&draft)?, json!({"draft": {"text": "size=2"}}))?;
+        token(&root, "operator", &["bank*"])?.expect(403, &format!("PUT /v1/{draft}"), "size=3")?;
+        root.with("If-None-Match: *")
+            .expect(201, &format!("PUT /v1/{text}"), "size=2")?;
+        ensure!(root.get(&draft)?["draft"].is_null(), "a published draft stays");
         Ok(())
     });
 }

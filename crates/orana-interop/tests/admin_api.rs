@@ -28,6 +28,30 @@ fn three_members_are_operated() {
     run_scenario("admin-api-3", 0, |scenario| operate(scenario, 3));
 }
 
+#[test]
+fn a_drain_is_awaited_across_the_loss_of_the_leader() {
+    run_scenario("admin-api-drain", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[("drain-apply-other", "3s")])?;
+        let (_, leader) = cluster.members.roles()?;
+        let api = AdminClient::new(cluster.ports[leader].http);
+        api.expect(
+            201,
+            "POST /v1/instances",
+            json!({"service": "cart", "address": "10.0.2.1:80", "ttl": "1h"}),
+        )?;
+        std::thread::scope(|scope| {
+            let command = scope.spawn(|| api.command("drain 10.0.2.1:80 --force --wait"));
+            // The command has its first answer then.
+            wait_for(&api, "drains", json!({"total": 1}))?;
+            api.get("drains/10.0.2.1:80?wait=1500ms")?;
+            cluster.members.kill(&[leader])?;
+            cluster.members.restart(&[leader])?;
+            command.join().expect("no panic")?;
+            ensure_fields(&api.get("drains/10.0.2.1:80")?, json!({"safe": true}))
+        })
+    });
+}
+
 fn provider(number: u8) -> String {
     let parameters = format!("application=stock&region=r{number}&release=3.3.6&token=private-token");
     registration_path(STOCK, &format!("10.0.0.{number}:20880"), &parameters)
@@ -124,6 +148,8 @@ fn check_lists(api: &AdminClient) -> Result<()> {
         &api.expect(404, "GET /v1/services/unknown", "")?,
         json!({"status": 404}),
     )?;
+    let (_, file) = orana_interop::http::request(api.port, "GET", "/v1/services?format=csv&q=stock", "", "")?;
+    ensure!(file.lines().count() == 2 && file.contains(STOCK), "{file}");
     for (command, expected) in [
         ("now", "org.example.Price"),
         ("search stock", STOCK),
@@ -189,6 +215,7 @@ fn check_texts(api: &AdminClient, tree: &TreeClient) -> Result<()> {
         api.get(path)?["etag"].as_str().unwrap_or_default()
     ));
     tree.put("/dubbo/config/dubbo/shop.properties", "size=3\n")?;
+    wait_for(api, path, json!({"text": "size=3\n"}))?;
     let conflict = editor.expect(412, put, "size=2\n")?;
     ensure!(conflict["diff"].to_string().contains("size=3"), "{conflict}");
     let versions = json!({"versions": [{"version": 2, "frontend": "zookeeper"}, {"frontend": "http"}]});

@@ -59,6 +59,7 @@ fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
         // The leader is lost while a follower takes the backup.
         let writing = WriterGroup::start(sessions);
         let (followers, leader) = cluster.roles()?;
+        synchronize(cluster, followers[0])?.close()?;
         let address = cluster.server(followers[0]).admin().to_string();
         let file = scenario.dir().join("backup");
         let text = thread::scope(|scope| {

@@ -48,6 +48,8 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             (leader, [followers[0], followers[1]]),
         ] {
             let port = cluster.ports()[survivor].number;
+            // The end of this session follows `/known` in the log, so the survivor has applied both.
+            RawClient::connect(port, SESSION_MS)?.close()?;
             cluster.ports()[survivor].allow_disconnects();
             cluster.kill(&lost)?;
             let started = Instant::now();

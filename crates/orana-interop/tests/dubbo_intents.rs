@@ -1,5 +1,5 @@
-//! Running consumers of Dubbo 2.7.23 and 3.3.6 obey each intent of the API and its undo, and lose no call in
-//! a deployment with drains. `MEMBERS` sets the size of the cluster.
+//! Running consumers of Dubbo 2.7.23, 3.3.6 and the SDK obey each intent of the API and its undo, and lose no
+//! call in a deployment with drains. `MEMBERS` sets the size of the cluster.
 
 #![cfg(feature = "peers")]
 
@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use orana_interop::admin_client::{AdminClient, ensure_fields};
 use orana_interop::dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
 use orana_interop::frontends::FrontendCluster;
+use orana_interop::sdk::peers::BuiltProgram;
 use orana_interop::{network, paths, run_scenario};
 use serde_json::{Value, json};
 
@@ -18,7 +19,7 @@ const RELEASES: [DubboRelease; 2] = [DubboRelease::Java27, DubboRelease::Java33]
 
 struct RunningSystem {
     api: AdminClient,
-    consumers: [ConsumerProcess; 2],
+    consumers: [ConsumerProcess; 3],
     /// The ports of the providers.
     ports: [u16; 2],
 }
@@ -58,10 +59,15 @@ fn both_lines_obey_intents_and_drains() -> Result<()> {
                 .argument("rate=500")
                 .start_consumer(&format!("web-{release}"))
         });
+        let sdk = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let third =
+            DubboApplication::from_program(scenario, &sdk, cluster.registry("zookeeper", |ports| ports.zookeeper))
+                .argument("rate=500")
+                .start_consumer("web-rust")?;
         let mut providers = [old?.ready()?, new?.ready()?];
         let mut system = RunningSystem {
             api: AdminClient::new(cluster.ports[members - 1].http),
-            consumers: [first?.ready()?, second?.ready()?],
+            consumers: [first?.ready()?, second?.ready()?, third.ready()?],
             ports: providers.each_ref().map(|provider| provider.port),
         };
         system.wait_for_even_shares()?;
@@ -105,10 +111,14 @@ fn all_fail(calls: &ConsumerCalls) -> bool {
 }
 
 impl RunningSystem {
-    fn wait_until(&mut self, expectation: &str, holds: impl Fn(&ConsumerCalls) -> bool) -> Result<()> {
-        self.consumers
-            .iter_mut()
-            .try_for_each(|consumer| consumer.wait_until(expectation, &holds).map(drop))
+    fn wait_until(&mut self, expectation: &str, holds: impl Fn(&ConsumerCalls) -> bool + Sync) -> Result<()> {
+        std::thread::scope(|scope| {
+            let waits = self
+                .consumers
+                .each_mut()
+                .map(|consumer| scope.spawn(|| consumer.wait_until(expectation, &holds).map(drop)));
+            waits.into_iter().try_for_each(|wait| wait.join().expect("no panic"))
+        })
     }
 
     fn wait_for_even_shares(&mut self) -> Result<()> {
@@ -129,7 +139,7 @@ impl RunningSystem {
         ))
     }
 
-    fn check(&mut self, intent: Value, holds: impl Fn(&ConsumerCalls) -> bool) -> Result<()> {
+    fn check(&mut self, intent: Value, holds: impl Fn(&ConsumerCalls) -> bool + Sync) -> Result<()> {
         let undo = self.publish(intent.clone())?;
         self.wait_until(&intent.to_string(), holds)?;
         self.api.expect(200, &undo, "")?;
@@ -176,7 +186,9 @@ impl RunningSystem {
         let retries = self.publish(json!({"intent": "retries", "retries": 3}))?;
         for consumer in &mut self.consumers {
             let log = consumer.peer.log().clone();
-            consumer.wait_until("four attempts", |_| log.tail(200).contains("Tried 4 times"))?;
+            consumer.wait_until("four attempts", |_| {
+                log.tail(200).to_lowercase().contains("tried 4 times")
+            })?;
             consumer.set_delay(Duration::ZERO)?;
         }
         for undo in [retries, timeout] {

@@ -1,4 +1,4 @@
-//! Dubbo 2.6 and 2.7 report their calls to the monitor, and a real Prometheus reads those of Dubbo 3.3.
+//! Dubbo 2.6 to 3.2 report their calls to the monitor, and a real Prometheus reads those of Dubbo 3.3.
 
 #![cfg(feature = "peers")]
 
@@ -69,6 +69,26 @@ fn applications_find_the_monitor_in_the_registry() {
         )?;
         ensure!(drain["calls_last_minute"].as_u64() > Some(100), "{drain}");
         Ok(())
+    });
+}
+
+#[test]
+fn dubbo_30_and_32_report_to_the_monitor() {
+    run_scenario("dubbo-monitor-3", 2, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[("monitor", "127.0.0.1:0")])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let programs = ["dubbo30", "dubbo32"].map(|project| JavaProgram {
+            project,
+            ..JAVA_33_WITH_METRICS
+        });
+        let [java_30, java_32] = programs.each_ref().map(|program| {
+            DubboApplication::from_program(scenario, program, cluster.addresses(|ports| ports.zookeeper))
+                .argument("dubbo.monitor.protocol=registry")
+        });
+        let _provider = java_32.start_provider("shop32")?.ready()?;
+        let _consumer = java_30.start_consumer("web30")?.ready()?;
+        wait_for_calls(&api, "by=application&side=provider", "shop32")?;
+        wait_for_calls(&api, "by=application&side=consumer", "web30")
     });
 }
 

@@ -9,10 +9,11 @@ use anyhow::{Context, Result, ensure};
 use orana::{Application, InstanceWatch, ServiceInstance};
 use orana_core::{BoxFuture, ServiceUrl};
 use orana_interop::frontends::FrontendCluster;
+use orana_interop::raw_client::RawClient;
 use orana_interop::scenario::eventually;
 use orana_interop::shared_server::{self, RestartableServer, SESSION_TIMEOUT, SharedServer, TICK};
 use orana_interop::tcp_proxy::TcpProxy;
-use orana_interop::{ServerProduct, ServerSetup, TestScenario, TestServer, run_scenario};
+use orana_interop::{ServerProduct, ServerSetup, TestScenario, TestServer, http, requests, run_scenario};
 use orana_registry::RegistryError;
 use orana_registry::backend::{BACKENDS, BackendEntry, RegistryBackend};
 use orana_registry::config_center::suite::{ConfigCenterUnderTest, ConfigTestClient, SCENARIOS};
@@ -41,6 +42,46 @@ fn the_configuration_centre_passes_the_contract_suite() {
                 .iter()
                 .map(|case| Ok((case.name, Runtime::new()?.block_on(case.run(&server))))),
         )
+    });
+}
+
+#[test]
+fn a_new_client_of_a_busy_member_is_told_when_to_return() {
+    run_scenario("orana-admission", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(
+            scenario,
+            3,
+            &[("max-outstanding-bytes", "2048"), ("max-request-bytes", "2048")],
+        )?;
+        let (followers, leader) = cluster.members.roles()?;
+        let (ports, runtime) = (cluster.ports[leader], Runtime::new()?);
+        let mut writer = RawClient::connect(ports.zookeeper, 20_000)?;
+        writer.call(&requests::set_data("/", b""))?;
+        followers
+            .iter()
+            .try_for_each(|follower| cluster.members.pause(*follower))?;
+        for _ in 0..2 {
+            writer.send(&requests::set_data("/", &[0; 1_500]))?;
+        }
+        std::thread::sleep(Duration::from_secs(1));
+        let refusal = http::exchange(ports.http, "POST /v1/leases HTTP/1.0\r\nContent-Length: 0\r\n\r\n")?;
+        ensure!(
+            refusal.contains(" 503 ") && refusal.contains("retry-after: "),
+            "{refusal}"
+        );
+        let application = Application::new("web").registry(&format!("orana://127.0.0.1:{}?timeout=20000", ports.http));
+        let registration = runtime.spawn(async move {
+            application
+                .register_instance(&ServiceInstance::new("shop", "127.0.0.1", 1))
+                .await
+                .map(drop)
+        });
+        std::thread::sleep(Duration::from_millis(500));
+        ensure!(!registration.is_finished(), "the client has given up");
+        followers
+            .iter()
+            .try_for_each(|follower| cluster.members.resume(*follower))?;
+        Ok(runtime.block_on(registration)??)
     });
 }
 
@@ -108,6 +149,11 @@ fn a_client_that_knows_one_member_continues_at_the_others() {
         let watch = runtime.block_on(first.instances("shop"))?;
         // An invalid name is an error for its caller alone.
         ensure!(runtime.block_on(first.instances("a/b")).is_err());
+        eventually(TIMEOUT, || {
+            (cluster.ports[1].http_list("shop")?.len() == 1)
+                .then_some(())
+                .context("not listed")
+        })?;
 
         cluster.members.kill(&[0])?;
         for _ in 0..60 {

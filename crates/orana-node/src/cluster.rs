@@ -239,7 +239,8 @@ impl ClusterMember {
     pub(crate) async fn catch_up(&self, progress: &watch::Sender<StartProgress>) -> Result<(), StartError> {
         let started = Instant::now();
         loop {
-            // A new leader names its first entry before that is committed. The next one can have a shorter log.
+            // A new leader names its first entry before that is committed. A later leader can have a shorter
+            // log.
             tokio::select! {
                 result = self.catch_up_with_leader(started, progress) => return result,
                 () = self.wait_for_other_leader(self.raft.leader()) => {}

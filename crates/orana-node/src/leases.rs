@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::{LeaseId, LeaseSilence, State};
@@ -32,7 +32,6 @@ pub trait LeaseHolder: Send + Sync + 'static {
 
 /// The deadline of one lease. Its holder keeps a reference, so a renewal needs no lookup.
 pub struct LeaseDeadline {
-    epoch: Instant,
     renewed_ms: AtomicI64,
     period_ms: AtomicU32,
     /// Time without a renewal after which the lease is silent; 0 if it never is.
@@ -52,10 +51,9 @@ pub struct LeaseDeadline {
 }
 
 impl LeaseDeadline {
-    fn new(epoch: Instant, period_ms: u32, now: Instant) -> LeaseDeadline {
+    fn new(period_ms: u32, now: Instant) -> LeaseDeadline {
         LeaseDeadline {
-            epoch,
-            renewed_ms: AtomicI64::new(millis(epoch, now)),
+            renewed_ms: AtomicI64::new(millis(now)),
             period_ms: AtomicU32::new(period_ms),
             silence_ms: AtomicU32::new(0),
             is_silent: AtomicBool::new(false),
@@ -76,7 +74,7 @@ impl LeaseDeadline {
 
     /// Starts the period again, without a sign of life from the client.
     fn postpone(&self, now: Instant) {
-        self.renewed_ms.fetch_max(millis(self.epoch, now), Ordering::Relaxed);
+        self.renewed_ms.fetch_max(millis(now), Ordering::Relaxed);
     }
 
     /// Changes the period. The change is lost when the node restarts.
@@ -87,7 +85,7 @@ impl LeaseDeadline {
     /// Time until the lease ends, unless it is renewed.
     pub(crate) fn remaining(&self, now: Instant) -> Duration {
         let end = self.renewed_ms.load(Ordering::Relaxed) + i64::from(self.period_ms.load(Ordering::Relaxed));
-        let remaining = end - millis(self.epoch, now);
+        let remaining = end - millis(now);
         Duration::from_millis(u64::try_from(remaining).unwrap_or(0))
     }
 
@@ -134,13 +132,13 @@ impl LeaseDeadline {
     /// Gives the lease its full period. A silent one stays silent until its client renews it.
     fn restart(&self, now: Instant) {
         // The lease has outlived its period, so its client has renewed it at another member.
-        if !self.is_suspect() && self.is_expired(millis(self.epoch, now) - MAX_EXPIRY_DELAY_MS) {
+        if !self.is_suspect() && self.is_expired(millis(now) - MAX_EXPIRY_DELAY_MS) {
             self.was_renewed.store(true, Ordering::Relaxed);
         }
         match self.is_silent.load(Ordering::Relaxed) {
             true => {
                 let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
-                let renewed_ms = millis(self.epoch, now) - silence_ms;
+                let renewed_ms = millis(now) - silence_ms;
                 self.renewed_ms.fetch_max(renewed_ms, Ordering::Relaxed);
             }
             false => self.postpone(now),
@@ -184,8 +182,14 @@ impl LeaseDeadline {
     }
 }
 
-fn millis(epoch: Instant, now: Instant) -> i64 {
-    now.saturating_duration_since(epoch).as_millis() as i64
+/// Milliseconds since the first time that this process has asked for, rounded down.
+fn millis(now: Instant) -> i64 {
+    static EPOCH: OnceLock<Instant> = OnceLock::new();
+    let epoch = *EPOCH.get_or_init(|| now);
+    match now.checked_duration_since(epoch) {
+        Some(after) => after.as_millis() as i64,
+        None => -((epoch - now).as_nanos().div_ceil(1_000_000) as i64),
+    }
 }
 
 /// Maximum number of leases whose command is not applied yet. Without a majority, the number would grow as
@@ -202,8 +206,8 @@ const MAX_EXPIRY_DELAY_MS: i64 = 3000;
 type LostConnection = (Weak<dyn LeaseHolder>, Instant);
 
 /// All lease deadlines of a node.
+#[derive(Default)]
 pub(crate) struct LeaseDeadlines {
-    epoch: Instant,
     deadlines: Mutex<HashMap<LeaseId, Arc<LeaseDeadline>, ahash::RandomState>>,
     /// Number of leases with an unwritten secret.
     unwritten: AtomicUsize,
@@ -211,19 +215,10 @@ pub(crate) struct LeaseDeadlines {
 }
 
 impl LeaseDeadlines {
-    pub(crate) fn new(epoch: Instant) -> LeaseDeadlines {
-        LeaseDeadlines {
-            epoch,
-            deadlines: Mutex::default(),
-            unwritten: AtomicUsize::new(0),
-            lost_connections: Mutex::default(),
-        }
-    }
-
     /// Gives every lease in the state its full period, as needed after a start or a change of leader.
     pub(crate) fn reset(&self, state: &State, now: Instant) {
         let fresh = state.leases().map(|(id, lease)| {
-            let deadline = LeaseDeadline::new(self.epoch, lease.period_ms, now);
+            let deadline = LeaseDeadline::new(lease.period_ms, now);
             deadline.follow(state, id, now);
             (id, Arc::new(deadline))
         });
@@ -239,7 +234,7 @@ impl LeaseDeadlines {
             |id: LeaseId, deadline: &LeaseDeadline| state.lease(id).is_some() || deadline.unwritten_secret().is_some();
         deadlines.retain(|id, deadline| exists(*id, deadline));
         for (id, lease) in state.leases() {
-            let new = || Arc::new(LeaseDeadline::new(self.epoch, lease.period_ms, now));
+            let new = || Arc::new(LeaseDeadline::new(lease.period_ms, now));
             let deadline = deadlines.entry(id).or_insert_with(new);
             deadline.postpone(now);
             deadline.follow(state, id, now);
@@ -313,7 +308,7 @@ impl LeaseDeadlines {
 
     /// The leases that were renewed after `since`.
     pub(crate) fn renewed_since(&self, since: Instant) -> Vec<LeaseId> {
-        let since = millis(self.epoch, since);
+        let since = millis(since);
         let deadlines = self.deadlines.lock();
         let renewed = deadlines
             .iter()
@@ -336,7 +331,7 @@ impl LeaseDeadlines {
 
     /// The lease has become part of the state.
     pub(crate) fn insert(&self, id: LeaseId, period_ms: u32, now: Instant) -> Arc<LeaseDeadline> {
-        let new = || Arc::new(LeaseDeadline::new(self.epoch, period_ms, now));
+        let new = || Arc::new(LeaseDeadline::new(period_ms, now));
         let deadline = self.deadlines.lock().entry(id).or_insert_with(new).clone();
         deadline.postpone(now);
         self.mark_written(&deadline);
@@ -349,7 +344,7 @@ impl LeaseDeadlines {
             self.unwritten.fetch_sub(1, Ordering::Relaxed);
             return false;
         }
-        let deadline = LeaseDeadline::new(self.epoch, period_ms, now);
+        let deadline = LeaseDeadline::new(period_ms, now);
         *deadline.unwritten_secret.lock() = Some(secret);
         self.deadlines.lock().insert(id, Arc::new(deadline));
         true
@@ -375,7 +370,7 @@ impl LeaseDeadlines {
     /// Returns the leases that have expired, sorted by id, and marks them as being revoked, so that each
     /// is returned only once.
     pub(crate) fn start_expired_revocations(&self, now: Instant) -> Vec<LeaseId> {
-        let now_ms = millis(self.epoch, now);
+        let now_ms = millis(now);
         let deadlines = self.deadlines.lock();
         let expired = deadlines.iter().filter(|(_, deadline)| {
             deadline.is_expired(now_ms) && !deadline.is_suspect() && deadline.unwritten_secret().is_none()
@@ -391,7 +386,7 @@ impl LeaseDeadlines {
     /// Marks a suspect as being revoked, if it was not renewed for `hold`.
     pub(crate) fn start_suspect_revocation(&self, id: LeaseId, hold: Duration, now: Instant) -> bool {
         self.get(id).is_some_and(|deadline| {
-            let held_ms = millis(self.epoch, now) - deadline.renewed_ms.load(Ordering::Relaxed);
+            let held_ms = millis(now) - deadline.renewed_ms.load(Ordering::Relaxed);
             let is_due = u128::try_from(held_ms).is_ok_and(|held_ms| held_ms >= hold.as_millis());
             is_due && !deadline.was_renewed() && !deadline.revoking.swap(true, Ordering::AcqRel)
         })
@@ -399,7 +394,7 @@ impl LeaseDeadlines {
 
     /// The leases whose clients have missed a renewal, oldest renewal first, and `now` by the same clock.
     pub(crate) fn overdue(&self, now: Instant) -> (Vec<OverdueLease>, i64) {
-        let now_ms = millis(self.epoch, now);
+        let now_ms = millis(now);
         let deadlines = self.deadlines.lock();
         let renewed = deadlines.iter().filter(|(_, deadline)| deadline.was_renewed());
         let leases = renewed.map(|(id, deadline)| OverdueLease {
@@ -433,7 +428,7 @@ impl LeaseDeadlines {
 
     /// The leases that have become silent or are no longer so, with the new value.
     pub(crate) fn changed_silences(&self, now: Instant) -> Vec<(LeaseId, bool)> {
-        let now_ms = millis(self.epoch, now);
+        let now_ms = millis(now);
         let deadlines = self.deadlines.lock();
         let live = deadlines.iter().filter(|(_, deadline)| !deadline.is_revoking());
         let mut changed: Vec<_> = live
@@ -452,7 +447,7 @@ impl LeaseDeadlines {
 
     /// Extends every deadline by a time in which this process was paused.
     pub(crate) fn extend_all(&self, pause: Duration, now: Instant) {
-        let now_ms = millis(self.epoch, now);
+        let now_ms = millis(now);
         for deadline in self.deadlines.lock().values() {
             deadline.extend(pause, now_ms);
         }
@@ -467,7 +462,7 @@ mod tests {
 
     fn deadlines() -> (LeaseDeadlines, Instant) {
         let epoch = Instant::now();
-        (LeaseDeadlines::new(epoch), epoch)
+        (LeaseDeadlines::default(), epoch)
     }
 
     #[test]

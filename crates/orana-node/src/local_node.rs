@@ -364,7 +364,7 @@ fn open_state(
     };
     let state = restore::restore_state(&store, progress)?;
     let watches = Arc::new(WatchRegistry::new(config.event_window));
-    let lease_deadlines = LeaseDeadlines::new(Instant::now());
+    let lease_deadlines = LeaseDeadlines::default();
     let fan_out = FanOutPool::start().map_err(StartError::Threads)?;
     let replica = Replica::new(state, watches, lease_deadlines, fan_out, identity.member, random()?);
     Ok((Arc::new(store), Arc::new(replica), identity))

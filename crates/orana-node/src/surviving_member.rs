@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use orana_state::StateStats;
 use tokio::sync::watch;
@@ -94,14 +94,7 @@ impl SurvivingMember {
         let (store, _) = NodeStore::open(directory, StoreOptions::default())?;
         let state = restore_state(&store, &watch::Sender::default())?;
         let watches = Arc::new(WatchRegistry::new(Duration::ZERO));
-        let replica = Replica::new(
-            state,
-            watches,
-            LeaseDeadlines::new(Instant::now()),
-            FanOutPool::start()?,
-            0,
-            0,
-        );
+        let replica = Replica::new(state, watches, LeaseDeadlines::default(), FanOutPool::start()?, 0, 0);
         let log = LogEnd::replay(&store, &replica)?;
         let members = log.members();
         if members.is_empty() {

@@ -280,6 +280,7 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
         );
     }
 
+    orana_node::release_startup_code();
     let failed = tokio::select! {
         () = shutdown => None,
         reason = member.wait_for_failure() => Some(reason),

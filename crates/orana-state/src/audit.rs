@@ -36,6 +36,8 @@ pub struct AuditedChange {
     pub writes: Vec<WriteOp>,
     /// Writes to different records of the system part.
     pub records: Vec<RecordWrite>,
+    /// Where the instances are, if one of the records starts or ends a drain.
+    pub drain_scope: drain::DrainScope,
 }
 
 /// Describes a change or a refused request. A part of the log format.
@@ -140,11 +142,11 @@ impl State {
         for write in &change.records {
             let drained = drain::target(write);
             if let Some(target) = drained.filter(|_| write.data.is_some()) {
-                self.touch_listed(target, changes);
+                self.touch_listed(target, &change.drain_scope, changes);
             }
             self.write_record(write, changes)?;
             if let Some(target) = drained.filter(|_| write.data.is_none()) {
-                self.touch_listed(target, changes);
+                self.touch_listed(target, &change.drain_scope, changes);
             }
         }
         Ok(CommandEffect::RecordWritten)

@@ -48,12 +48,12 @@ impl Command {
         }
     }
 
-    /// The size of the data that the command writes.
+    /// The size of the names and data that the command writes.
     pub fn data_len(&self) -> usize {
         match &self.action {
             CommandAction::Write(op) => op.data_len(),
             CommandAction::Multi(ops) => ops.iter().map(WriteOp::data_len).sum(),
-            CommandAction::Register(registration) => registration.record.len(),
+            CommandAction::Register(registration) => registration.key.name.len() + registration.record.len(),
             CommandAction::UpdateRegistration { record, .. } => record.len(),
             CommandAction::WriteRecord(write) => write.data.as_ref().map_or(0, Vec::len),
             CommandAction::Audited(change) => change.data_len(),
@@ -234,9 +234,9 @@ pub enum WriteOp {
 impl WriteOp {
     pub(crate) fn data_len(&self) -> usize {
         match self {
-            WriteOp::Create { data, .. } | WriteOp::SetData { data, .. } | WriteOp::CreateWithParents { data, .. } => {
-                data.as_ref().map_or(0, Vec::len)
-            }
+            WriteOp::Create { path, data, .. }
+            | WriteOp::SetData { path, data, .. }
+            | WriteOp::CreateWithParents { path, data, .. } => path.len() + data.as_ref().map_or(0, Vec::len),
             _ => 0,
         }
     }

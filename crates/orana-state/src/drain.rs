@@ -4,17 +4,33 @@
 //! A drain is a record below [`AREA`], named `HOST` or `HOST:PORT` and written by an
 //! [`AuditedChange`](crate::audit::AuditedChange). It also hides instances that register later.
 
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
 use crate::change::{ChangeKind, TreeChange};
 use crate::command::{Command, CommandAction};
+use crate::id::Zxid;
 use crate::instance::{InstanceAddress, has_two_levels};
 use crate::node::NodeSlot;
 use crate::path;
 use crate::query::NodeRef;
 use crate::state::State;
+use crate::suspect::ServiceDirectory;
 use crate::system::{RecordRef, RecordWrite};
 
 /// The area of the system part that contains the drains.
 pub const AREA: &str = "drains";
+
+/// The result of a search for the instances at an address. With it, the command reads only a few directories
+/// while the state is locked. By default, it reads all of them. A part of the log format.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct DrainScope {
+    /// The directories in which the search has found instances.
+    pub directories: BTreeSet<ServiceDirectory>,
+    /// The search has seen all commands up to this one.
+    pub searched: Option<Zxid>,
+}
 
 /// Whether drains hide entries of this directory. Consumers are never hidden.
 pub fn applies_to(directory: &str) -> bool {
@@ -73,13 +89,21 @@ impl State {
     }
 
     /// Reports a change of the listed instances at `target`: called before a drain starts, and after its end.
-    pub(crate) fn touch_listed(&mut self, target: &str, changes: &mut Vec<TreeChange>) {
+    pub(crate) fn touch_listed(&mut self, target: &str, scope: &DrainScope, changes: &mut Vec<TreeChange>) {
         let target = InstanceAddress::parse(target);
-        for directory in self
-            .service_directories()
-            .into_iter()
-            .filter(|directory| applies_to(&directory.path))
-        {
+        let is_newer = |directory: &ServiceDirectory| {
+            let in_tree = self.tree.find(&directory.path).map(|slot| {
+                // The instances of an application have their addresses in their data.
+                let instances = self.tree.children(slot).take_while(|_| has_two_levels(&directory.path));
+                instances
+                    .map(|child| self.tree.node(child).mzxid)
+                    .fold(self.tree.node(slot).pzxid, Zxid::max)
+            });
+            in_tree.max(self.registrations_changed(&directory.namespace, &directory.path)) > scope.searched
+        };
+        let mut directories = self.service_directories();
+        directories.retain(|one| applies_to(&one.path) && (scope.directories.contains(one) || is_newer(one)));
+        for directory in directories {
             let is_affected =
                 |address: InstanceAddress<'_>| target.covers(&address) && self.drain_of(&address).is_none();
             let instances = self

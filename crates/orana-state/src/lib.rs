@@ -22,6 +22,7 @@ mod instance;
 mod instance_change;
 mod instance_record;
 pub mod lease;
+mod lease_table;
 mod members;
 mod new_cluster;
 mod node;

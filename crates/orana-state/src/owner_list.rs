@@ -2,8 +2,6 @@
 //! the nodes that can be reaped (containers and nodes with a time to live). The lists are intrusive and
 //! in the order of creation, so they need no extra memory and are part of every snapshot.
 
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
 
 use crate::node::{NodeOwner, NodeSlot};
@@ -46,7 +44,7 @@ impl State {
         let (owner, previous, next) = (node.owner, node.previous_owned, node.next_owned);
         if let NodeOwner::Lease(id) = owner {
             self.ephemerals += 1;
-            if let Some(lease) = Arc::make_mut(&mut self.leases).get_mut(&id) {
+            if let Some(lease) = self.leases.get_mut(&id) {
                 lease.owned += 1;
             }
         }
@@ -58,7 +56,7 @@ impl State {
         let (owner, previous, next) = (node.owner, node.previous_owned, node.next_owned);
         if let NodeOwner::Lease(id) = owner {
             self.ephemerals -= 1;
-            if let Some(lease) = Arc::make_mut(&mut self.leases).get_mut(&id) {
+            if let Some(lease) = self.leases.get_mut(&id) {
                 lease.owned -= 1;
             }
         }
@@ -80,7 +78,7 @@ impl State {
         let ends = match owner {
             NodeOwner::Persistent => return,
             NodeOwner::Container | NodeOwner::Ttl(_) => &mut self.reapable_nodes,
-            NodeOwner::Lease(id) => match Arc::make_mut(&mut self.leases).get_mut(&id) {
+            NodeOwner::Lease(id) => match self.leases.get_mut(&id) {
                 Some(lease) => &mut lease.owned_nodes,
                 None => return,
             },

@@ -13,12 +13,15 @@ pub fn is_valid(path: &str) -> bool {
     if has_forbidden(path) {
         return false;
     }
-    rest.split('/').all(is_component)
+    // Only the last component is long.
+    split(rest).map_or(is_component(rest), |(parent, name)| {
+        is_component(name) && parent.split('/').all(is_component)
+    })
 }
 
 /// Returns true if `name` is a valid last component of a path.
 pub(crate) fn is_valid_name(name: &str) -> bool {
-    is_component(name) && !name.contains('/') && !has_forbidden(name)
+    is_component(name) && split(name).is_none() && !has_forbidden(name)
 }
 
 fn has_forbidden(text: &str) -> bool {
@@ -41,14 +44,15 @@ fn is_forbidden(c: char) -> bool {
 /// Splits a path at the last slash into parent and name. `None` without a slash. The parent of `/a` is
 /// the empty string, which is an alias of the root.
 pub fn split(path: &str) -> Option<(&str, &str)> {
-    path.rsplit_once('/')
+    let at = memchr::memrchr(b'/', path.as_bytes())?;
+    Some((path.get(..at)?, path.get(at + 1..)?))
 }
 
 /// Returns the path of the parent, `/` for the children of the root.
 pub fn parent(path: &str) -> &str {
-    match path.rfind('/') {
-        Some(0) | None => "/",
-        Some(at) => path.get(..at).unwrap_or("/"),
+    match split(path) {
+        Some(("", _)) | None => "/",
+        Some((parent, _)) => parent,
     }
 }
 

@@ -69,7 +69,8 @@ impl<'s> NodeRef<'s> {
 
     /// The registrations of other protocols in this directory: their node in the system part.
     fn registrations(&self) -> Option<NodeSlot> {
-        if self.state.system_root == NodeSlot::NONE || self.is_registration {
+        // Building the path would take a fifth of the time of a read.
+        if self.is_registration || !self.state.has_public_registrations() {
             return None;
         }
         // Ephemeral nodes have no children.

@@ -273,6 +273,19 @@ fn node_name(protocol: ClientProtocol, kind: InstanceKind, name: &str) -> String
     node + name
 }
 
+/// A name without the symbols of protocol and kind, if it starts with such.
+pub(crate) fn without_symbols(name: &[u8]) -> &[u8] {
+    match name {
+        [protocol, kind, rest @ ..]
+            if PROTOCOLS.iter().any(|(_, symbol)| *symbol == char::from(*protocol))
+                && KINDS.iter().any(|(_, symbol)| *symbol == char::from(*kind)) =>
+        {
+            rest
+        }
+        _ => name,
+    }
+}
+
 fn parse_node_name(name: &str) -> Option<(ClientProtocol, InstanceKind, &str)> {
     let (symbols, name) = name.split_at_checked(2)?;
     let (protocol, _) = *PROTOCOLS.iter().find(|(_, symbol)| symbols.starts_with(*symbol))?;
@@ -336,6 +349,11 @@ impl State {
         self.system_node(&[AREA, namespace, directory.strip_prefix('/')?])
     }
 
+    /// Whether any directory of the tree has or had registrations.
+    pub(crate) fn has_public_registrations(&self) -> bool {
+        self.system_node(&[AREA, PUBLIC_NAMESPACE]).is_some()
+    }
+
     /// Whether clients of other protocols have registered instances in this directory.
     pub(crate) fn has_registrations(&self, directory: &str) -> bool {
         let directory = self.registration_directory(PUBLIC_NAMESPACE, directory);
@@ -343,8 +361,21 @@ impl State {
     }
 
     fn find_registration(&self, directory: NodeSlot, protocol: ClientProtocol, name: &str) -> Option<NodeSlot> {
-        let mut names = KINDS.iter().map(|(kind, _)| node_name(protocol, *kind, name));
-        names.find_map(|name| self.tree.child(directory, name.as_bytes()))
+        self.first_registration(directory, name, |found, _| found == protocol)
+    }
+
+    /// The first wanted registration of an instance, in the order of protocols and kinds.
+    fn first_registration(
+        &self,
+        directory: NodeSlot,
+        name: &str,
+        is_wanted: impl Fn(ClientProtocol, InstanceKind) -> bool,
+    ) -> Option<NodeSlot> {
+        let wanted = self.tree.registrations_named(directory, name).filter_map(|slot| {
+            let (protocol, kind, _) = parse_node_name(self.tree.node(slot).system_name())?;
+            is_wanted(protocol, kind).then_some((protocol, kind, slot))
+        });
+        wanted.min().map(|(.., slot)| slot)
     }
 
     pub(crate) fn register(
@@ -433,13 +464,9 @@ impl State {
     fn is_registered_by_client(&self, key: &RegistrationKey) -> bool {
         let is_public = *key.namespace == *PUBLIC_NAMESPACE;
         let directory = self.registration_directory(&key.namespace, &key.directory);
-        let mut own = PROTOCOLS
-            .iter()
-            .filter(|(protocol, _)| *protocol != ClientProtocol::Import);
+        let is_own = |protocol, _| protocol != ClientProtocol::Import;
         (is_public && self.tree_child(&key.directory, &key.name).is_some())
-            || directory.is_some_and(|slot| {
-                own.any(|(protocol, _)| self.find_registration(slot, *protocol, &key.name).is_some())
-            })
+            || directory.is_some_and(|slot| self.first_registration(slot, &key.name, is_own).is_some())
     }
 
     /// Removes the copy of an instance that its client has registered now.

@@ -1,8 +1,6 @@
 //! Leases whose clients renew them much more often than necessary. If such a client stops, the leader reports
 //! the lease as silent, so that all members show its instances as unhealthy before the lease ends.
 
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
 
 use crate::change::TreeChange;
@@ -39,10 +37,9 @@ impl State {
         if silence == self.silence(lease) {
             return;
         }
-        let silences = Arc::make_mut(&mut self.silences);
         match silence {
-            Some(silence) => _ = silences.insert(lease, silence),
-            None => _ = silences.remove(&lease),
+            Some(silence) => self.silences.insert(lease, silence),
+            None => self.silences.remove(&lease),
         }
     }
 
@@ -57,7 +54,7 @@ impl State {
         let is_healed = !is_silent && self.forget_suspect(lease);
         let changed = self.silence(lease).filter(|silence| silence.is_silent != is_silent);
         if let Some(silence) = changed {
-            Arc::make_mut(&mut self.silences).insert(lease, LeaseSilence { is_silent, ..silence });
+            self.silences.insert(lease, LeaseSilence { is_silent, ..silence });
         }
         if is_healed || changed.is_some() {
             self.touch_registrations(lease, changes);
@@ -67,7 +64,7 @@ impl State {
 
     pub(crate) fn forget_silence(&mut self, lease: LeaseId) {
         if self.silences.contains_key(&lease) {
-            Arc::make_mut(&mut self.silences).remove(&lease);
+            self.silences.remove(&lease);
         }
     }
 }

@@ -14,8 +14,9 @@ use std::borrow::Cow;
 
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::node::TreeNode;
 use crate::state::{FIRST_LOG_FORMAT, State};
-use crate::tree::SlabEntry;
+use crate::tree::{RecentData, SlabEntry};
 
 mod audit;
 mod decoder;
@@ -24,7 +25,7 @@ mod record;
 use record::{HeaderRecord, SnapshotRecord};
 
 /// Increment this when older versions cannot read the new format. Format 1 has no members, format 2 no system
-/// part, format 3 no templates of names.
+/// part, format 3 no shared names and data.
 const FORMAT: u32 = 4;
 
 /// The first bytes of a snapshot. The format version follows (4 bytes, little-endian).
@@ -79,7 +80,21 @@ impl State {
             (None, false) => 2,
             (None, true) => 1,
         };
-        encode_blocks(format, self.snapshot_records())
+        let mut recent = RecentData::default();
+        let share_data = move |record| match record {
+            SnapshotRecord::Node(node) if format == FORMAT => match recent.share(&mut node.data.clone()) {
+                Some(position) => SnapshotRecord::NodeWithRecentData(
+                    TreeNode {
+                        data: None,
+                        ..node.into_owned()
+                    },
+                    position,
+                ),
+                None => SnapshotRecord::Node(node),
+            },
+            other => other,
+        };
+        encode_blocks(format, self.snapshot_records().map(share_data))
     }
 
     fn snapshot_records(&self) -> impl Iterator<Item = SnapshotRecord<'_>> {

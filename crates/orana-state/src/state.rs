@@ -1,6 +1,6 @@
 //! The state and its mutation by log entries.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::acl::{AclEntry, AclTable, Permission};
@@ -9,6 +9,7 @@ use crate::command::{Command, CommandAction, LogEntry};
 use crate::id::{LeaseId, Zxid};
 use crate::instance_change::InstanceObserver;
 use crate::lease::Lease;
+use crate::lease_table::LeaseTable;
 use crate::members::Members;
 use crate::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RefusalReason};
@@ -23,11 +24,9 @@ use crate::tree::{NodeTree, PathBuilder};
 pub struct State {
     pub(crate) tree: NodeTree,
     pub(crate) acls: AclTable,
-    /// One copy-on-write map. The first write after a snapshot has started copies it: half a megabyte for ten
-    /// thousand leases.
-    pub(crate) leases: Arc<BTreeMap<LeaseId, Lease>>,
+    pub(crate) leases: LeaseTable<Lease>,
     /// Of those leases whose clients promise to renew them early.
-    pub(crate) silences: Arc<BTreeMap<LeaseId, LeaseSilence>>,
+    pub(crate) silences: LeaseTable<LeaseSilence>,
     /// The leases whose expiry is held back.
     pub(crate) suspects: Arc<BTreeSet<LeaseId>>,
     pub(crate) members: Members,
@@ -84,8 +83,8 @@ impl State {
         State {
             tree,
             acls,
-            leases: Arc::default(),
-            silences: Arc::default(),
+            leases: LeaseTable::default(),
+            silences: LeaseTable::default(),
             suspects: Arc::default(),
             members: Members::default(),
             zxid: Zxid::ORIGIN,
@@ -210,13 +209,13 @@ impl State {
             owned: 0,
             owned_nodes: OwnerList::NONE,
         };
-        Arc::make_mut(&mut self.leases).insert(id, lease);
+        self.leases.insert(id, lease);
         CommandEffect::Granted(id)
     }
 
     pub(crate) fn set_period(&mut self, id: LeaseId, period_ms: u32) {
         if self.leases.get(&id).is_some_and(|lease| lease.period_ms != period_ms)
-            && let Some(lease) = Arc::make_mut(&mut self.leases).get_mut(&id)
+            && let Some(lease) = self.leases.get_mut(&id)
         {
             lease.period_ms = period_ms;
         }
@@ -236,7 +235,7 @@ impl State {
             let path = paths.of(&self.tree, slot);
             self.remove_node(slot, path, changes);
         }
-        Arc::make_mut(&mut self.leases).remove(&id);
+        self.leases.remove(&id);
         self.forget_attachment(id);
         self.forget_silence(id);
         self.forget_suspect(id);

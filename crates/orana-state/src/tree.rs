@@ -14,13 +14,16 @@ use hashbrown::HashTable;
 use triomphe::Arc;
 
 use crate::node::{NodeSlot, TreeNode};
+use crate::registration::without_symbols;
 
 mod name_delta;
 mod path;
+mod recent_data;
 mod restore;
 mod templates;
 
 pub(crate) use path::PathBuilder;
+pub(crate) use recent_data::RecentData;
 pub(crate) use restore::{Inconsistency, TreeBuilder};
 use templates::NameTemplates;
 
@@ -43,18 +46,27 @@ pub(crate) struct NodeTree {
     chunks: Vec<Arc<SlabChunk>>,
     free_head: NodeSlot,
     nodes: usize,
-    index: Vec<Arc<HashTable<NodeSlot>>>,
+    index: Vec<Arc<HashTable<IndexEntry>>>,
+    pub(crate) recent_data: RecentData,
     pub(crate) templates: NameTemplates,
     // Randomly seeded against crafted hash collisions. This has no visible effect, because the index is
     // never iterated.
     hasher: ahash::RandomState,
 }
 
+/// With a part of the hash, a table grows and rejects other names without reading their nodes.
+#[derive(Clone, Copy)]
+struct IndexEntry {
+    slot: NodeSlot,
+    hash: u32,
+}
+
 /// Parent and hash of a name. Computed once for a lookup and a following insertion.
 #[derive(Clone, Copy)]
 pub(crate) struct IndexKey {
     parent: NodeSlot,
-    hash: u64,
+    shard: usize,
+    hash: u32,
 }
 
 impl NodeTree {
@@ -72,6 +84,7 @@ impl NodeTree {
             nodes: 0,
             index: (0..INDEX_SHARDS).map(|_| Arc::new(HashTable::new())).collect(),
             templates: NameTemplates::default(),
+            recent_data: RecentData::default(),
             hasher: ahash::RandomState::new(),
         }
     }
@@ -124,18 +137,41 @@ impl NodeTree {
         self.find_in_index(self.index_key(parent, name), name)
     }
 
+    /// The registrations of one instance have one key, whichever protocol and kind they have.
     pub(crate) fn index_key(&self, parent: NodeSlot, name: &[u8]) -> IndexKey {
-        let hash = hash(&self.hasher, parent, name);
-        IndexKey { parent, hash }
+        self.key_of_stem(parent, without_symbols(name))
+    }
+
+    fn key_of_stem(&self, parent: NodeSlot, stem: &[u8]) -> IndexKey {
+        let mut hasher = self.hasher.build_hasher();
+        hasher.write_u32(parent.0);
+        hasher.write(stem);
+        let hash = hasher.finish();
+        IndexKey {
+            parent,
+            shard: (hash >> 32) as usize % INDEX_SHARDS,
+            hash: hash as u32,
+        }
+    }
+
+    /// The children with this hash, in an order that differs between members.
+    fn candidates(&self, key: IndexKey) -> impl Iterator<Item = NodeSlot> + '_ {
+        let entries = self.index[key.shard].iter_hash(spread(key.hash));
+        let matches = move |entry: &&IndexEntry| entry.hash == key.hash && self.node(entry.slot).parent == key.parent;
+        entries.filter(matches).map(|entry| entry.slot)
     }
 
     /// Finds a child by name. `key` must be the index key of the same name.
     pub(crate) fn find_in_index(&self, key: IndexKey, name: &[u8]) -> Option<NodeSlot> {
-        let same = |slot: &NodeSlot| {
-            let node = self.node(*slot);
-            node.parent == key.parent && self.templates.expand(&node.name) == name
-        };
-        self.index[shard(key.hash)].find(key.hash, same).copied()
+        self.candidates(key)
+            .find(|slot| self.templates.expand(&self.node(*slot).name) == name)
+    }
+
+    /// The registrations of an instance in a directory of the system part, in an order that differs between
+    /// members.
+    pub(crate) fn registrations_named(&self, directory: NodeSlot, name: &str) -> impl Iterator<Item = NodeSlot> {
+        let candidates = self.candidates(self.key_of_stem(directory, name.as_bytes()));
+        candidates.filter(move |slot| without_symbols(&self.node(*slot).name) == name.as_bytes())
     }
 
     /// The children in the order of creation.
@@ -152,7 +188,7 @@ impl NodeTree {
         node.previous = self.node(key.parent).last_child;
         node.next = NodeSlot::NONE;
         let slot = self.allocate(node);
-        self.link_node(slot, key.hash);
+        self.link_node(slot, key);
         slot
     }
 
@@ -166,8 +202,10 @@ impl NodeTree {
         let mut node = self.free(slot);
         self.templates.release(&mut node.name);
         debug_assert_eq!(node.children, 0, "only leaves are removed");
-        let hash = hash(&self.hasher, node.parent, &node.name);
-        if let Ok(entry) = Arc::make_mut(&mut self.index[shard(hash)]).find_entry(hash, |other| *other == slot) {
+        let key = self.index_key(node.parent, &node.name);
+        if let Ok(entry) =
+            Arc::make_mut(&mut self.index[key.shard]).find_entry(spread(key.hash), |other| other.slot == slot)
+        {
             entry.remove();
         }
         if let Some(previous) = node.previous.some() {
@@ -190,15 +228,15 @@ impl NodeTree {
     /// Undoes the latest [`NodeTree::remove`] that has not been undone: the node gets the same slot and
     /// the same position among its siblings.
     pub(crate) fn reinstate(&mut self, mut node: TreeNode) -> NodeSlot {
-        let hash = hash(&self.hasher, node.parent, &node.name);
+        let key = self.index_key(node.parent, &node.name);
         node.name = (*self.share_name(node.parent, &node.name)).into();
         let slot = self.allocate(node);
-        self.link_node(slot, hash);
+        self.link_node(slot, key);
         slot
     }
 
     /// Links a node whose own links are already set: updates its siblings, its parent and the index.
-    fn link_node(&mut self, slot: NodeSlot, hash: u64) {
+    fn link_node(&mut self, slot: NodeSlot, key: IndexKey) {
         let node = self.node(slot);
         let (parent, previous, next) = (node.parent, node.previous, node.next);
         if let Some(previous) = previous.some() {
@@ -215,14 +253,12 @@ impl NodeTree {
             up.last_child = slot;
         }
         up.children += 1;
-        let NodeTree {
-            chunks,
-            index,
-            hasher,
-            templates,
-            ..
-        } = self;
-        Arc::make_mut(&mut index[shard(hash)]).insert_unique(hash, slot, rehash(chunks, templates, hasher));
+        self.add_to_index(slot, key);
+    }
+
+    fn add_to_index(&mut self, slot: NodeSlot, IndexKey { shard, hash, .. }: IndexKey) {
+        Arc::make_mut(&mut self.index[shard])
+            .insert_unique(spread(hash), IndexEntry { slot, hash }, |entry| spread(entry.hash));
     }
 
     fn allocate(&mut self, node: TreeNode) -> NodeSlot {
@@ -303,26 +339,7 @@ fn node(chunks: &[Arc<SlabChunk>], slot: NodeSlot) -> &TreeNode {
     }
 }
 
-fn hash(hasher: &ahash::RandomState, parent: NodeSlot, name: &[u8]) -> u64 {
-    let mut hasher = hasher.build_hasher();
-    hasher.write_u32(parent.0);
-    hasher.write(name);
-    hasher.finish()
-}
-
-/// Computes the hash of a slot when an index table grows.
-fn rehash(
-    chunks: &[Arc<SlabChunk>],
-    templates: &NameTemplates,
-    hasher: &ahash::RandomState,
-) -> impl Fn(&NodeSlot) -> u64 {
-    move |slot| {
-        let node = node(chunks, *slot);
-        hash(hasher, node.parent, &templates.expand(&node.name))
-    }
-}
-
-fn shard(hash: u64) -> usize {
-    // The hash table uses the low and the top bits, so the shard is selected by bits between them.
-    (hash >> 40) as usize % INDEX_SHARDS
+/// A hash table uses the lowest and the highest bits.
+fn spread(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
 }

@@ -203,7 +203,7 @@ impl State {
             return Err(RefusalReason::LeaseGone);
         }
         let (parent_path, _) = path::split(requested)
-            .filter(|_| !requested.contains('\0'))
+            .filter(|_| memchr::memchr(0, requested.as_bytes()).is_none())
             .ok_or(RefusalReason::BadArguments)?;
         // Nearly all nodes have the open list, which is valid.
         let acl = match acl {
@@ -232,7 +232,8 @@ impl State {
         let acl = acl.map_or(AclTable::OPEN, |acl| self.acls.acquire(acl));
         let owner = NodeOwner::of(lifetime, by.issuer);
         let stored = self.tree.share_name(parent, name.as_bytes());
-        let node = TreeNode::new(&stored, data, owner, acl, self.zxid, self.at);
+        let mut node = TreeNode::new(&stored, data, owner, acl, self.zxid, self.at);
+        self.tree.recent_data.share(&mut node.data);
         let slot = self.tree.insert(key, node);
         let parent_node = self.tree.node_mut(parent);
         let before = SavedParent {

@@ -67,6 +67,29 @@ fn an_instance_is_listed_again_when_its_last_drain_ends() -> Result<(), RefusalR
 }
 
 #[test]
+fn a_drain_reads_the_directories_of_its_scope_and_those_that_have_changed_since() -> Result<(), RefusalReason> {
+    let [found, skipped, later] =
+        ["a", "b", "c"].map(|name| format!("/dubbo/{name}/providers/dubbo%3A%2F%2Fh%3A1%2Fa"));
+    let (state, mut action) = (&mut State::new(), set_drain("h:1", true));
+    for path in [&found, &skipped] {
+        apply(state, CommandAction::Write(create(path, "")))?;
+    }
+    if let CommandAction::Audited(change) = &mut action {
+        change.drain_scope.searched = Some(state.zxid());
+        change
+            .drain_scope
+            .directories
+            .insert(orana_state::ServiceDirectory::new("public", "/dubbo/a/providers"));
+    }
+    apply(state, CommandAction::Write(create(&later, "")))?;
+    assert_eq!(
+        apply(state, action)?,
+        [found, later].map(|path| (ChangeKind::Deleted, path))
+    );
+    Ok(())
+}
+
+#[test]
 fn a_text_keeps_its_last_hundred_versions() -> Result<(), RefusalReason> {
     let state = &mut State::new();
     apply(state, CommandAction::Write(create(RULE, "1")))?;

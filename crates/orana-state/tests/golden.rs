@@ -13,7 +13,7 @@ const SNAPSHOT_CHANGED: &str = "the snapshot format changed. If that is intended
     keep a reader for the old format, add a new golden file beside this one (which must stay readable for ever), \
     and write it with UPDATE_GOLDEN=1";
 
-const COMMANDS_CHANGED: &str = "the form of logged commands changed. Variants and fields are only added at the end; \
+const COMMANDS_CHANGED: &str = "the form of logged commands changed. Only variants can be added, at the end; \
     what was written must stay readable for ever. If commands were added to this test: UPDATE_GOLDEN=1";
 
 /// Returns the committed bytes. With `UPDATE_GOLDEN=1`, first replaces them by `bytes`.
@@ -251,6 +251,10 @@ fn later_commands() -> Vec<Command> {
                 expected: vec![("/a".into(), Zxid(7))],
                 writes: vec![WriteOp::Refuse(RefusalReason::NoNode)],
                 records: vec![RecordWrite::new(&["drains", "h:1"], None)],
+                drain_scope: orana_state::drain::DrainScope {
+                    directories: [orana_state::ServiceDirectory::new("public", "/services/a")].into(),
+                    searched: Some(Zxid(6)),
+                },
             })),
         ),
     ]

@@ -12,12 +12,18 @@ fn path(number: u8) -> String {
     )
 }
 
+/// Many nodes have equal data.
+fn data_of(path: &str) -> Vec<u8> {
+    vec![path.len() as u8 % 4; 200]
+}
+
 fn write(path: &str, creates: bool) -> WriteOp {
+    let data = Some(data_of(path));
     let (path, acl, lifetime) = (path.into(), vec![AclEntry::open()], NodeLifetime::Persistent);
     match creates {
         true => WriteOp::Create {
             path,
-            data: None,
+            data,
             acl,
             lifetime,
             sequential: false,
@@ -47,9 +53,18 @@ fn a_snapshot_has_each_template_once_until_its_last_name_goes() {
     let (state, size) = (&mut State::new(), |state: &State| state.encode().flatten().count());
     apply(state, [write("/s", true)]);
     apply(state, (0..150).map(|number| write(&path(number), true)));
-    assert!(size(state) < 150 * 130, "{}", size(state));
+    assert!(size(state) < 150 * 140, "{}", size(state));
+    for state in [&*state, &State::decode(state.encode()).unwrap()] {
+        let mut copies = std::collections::BTreeSet::new();
+        for path in (0..150).map(path) {
+            let data = state.node(&path).unwrap().data().unwrap();
+            assert_eq!(data, data_of(&path));
+            copies.insert(data.as_ptr());
+        }
+        assert!(copies.len() <= 4, "{} copies of the data", copies.len());
+    }
     apply(state, (0..150).map(|number| write(&path(number), false)));
-    assert!(size(state) < 1_200, "{}", size(state));
+    assert!(size(state) < 1_400, "{}", size(state));
 }
 
 proptest! {

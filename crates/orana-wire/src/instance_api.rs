@@ -6,6 +6,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 
+/// The header of a renewed lease that has the [`HttpMemberList`], with commas.
+pub const MEMBERS_HEADER: &str = "orana-members";
+
 /// Registers an instance, or updates it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct InstanceRequest {

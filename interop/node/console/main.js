@@ -78,6 +78,18 @@ const checks = {
     await checkAccessibility(operator.page);
     await colleague.page.close();
   },
+  async 'a draft outlasts its page'(operator) {
+    const { page } = operator;
+    await page.goto('/configs/public/dubbo/draft.properties');
+    await Promise.all([page.waitForResponse(/\/draft\?/), operator.type('Text', 'size=50')]);
+    await page.goto('/configs/public/dubbo/draft.properties');
+    await checkAccessibility(page);
+    await operator.open('Open');
+    assert.equal(await page.inputValue('textarea'), 'size=50');
+    await operator.open('Save as draft');
+    await operator.open('Discard');
+    assert.ok(!(await page.innerText('main')).includes('unpublished draft'));
+  },
   async 'markup in names, parameters and metadata'({ page }) {
     const markup = '"\'><img id=injected src=x onerror=alert(1)>';
     for (const [port, note] of [[3, markup], [4, '']]) {

@@ -33,7 +33,7 @@ impl PassedSteps {
         if !full_form || !changes.as_ref().is_ok_and(String::is_empty) {
             ensure!(
                 !resume,
-                "cannot resume: what has passed is known for a commit in its full_form form; commit all changes, and set no \
+                "cannot resume: what has passed is known for a commit in its full form; commit all changes, and set no \
                  variables that shorten a step"
             );
             return Ok(progress);

@@ -7,6 +7,7 @@
 //! ```
 
 pub(crate) mod changes;
+pub(crate) mod drafts;
 pub(crate) mod dry_run;
 mod intents;
 mod legacy_rules;

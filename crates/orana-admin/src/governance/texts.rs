@@ -243,6 +243,10 @@ pub(crate) async fn put(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult 
         .records
         .extend(gray_release(api, &place).map(|(removal, _)| removal));
     let answer = change.publish(api, request).await?;
+    if !request.flag("dry_run")? {
+        // The text is published, even if its draft stays.
+        let _ = super::drafts::discard(api, request, &place).await;
+    }
     let tag = answer["writes"][0].get("etag").cloned().unwrap_or(etag(changed).into());
     Ok(merge(answer, json!({"etag": tag, "created": is_new})))
 }

@@ -11,6 +11,8 @@ use crate::api_client::{ApiClient, field, items, plain};
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
 
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
 #[derive(Args)]
 pub(crate) struct DrainCommand {
     /// The host or instance. Without it, the drains are listed
@@ -105,7 +107,15 @@ impl DrainCommand {
             if std::mem::replace(&mut shown, progress) != shown {
                 print::note(&shown);
             }
-            drain = client.get(&path, &json!({"wait": "1s"}))?;
+            match client.get(&path, &json!({"wait": "1s"})) {
+                // The drain is in the log, so it outlasts this member.
+                Err(CommandError::Message(FailureKind::Unreachable, _))
+                    if started.elapsed() + RETRY_DELAY < self.timeout =>
+                {
+                    std::thread::sleep(RETRY_DELAY)
+                }
+                answer => drain = answer?,
+            }
         }
         client.report(&drain, &describe(&drain))
     }

@@ -97,6 +97,9 @@ fn progress(request: &PageRequest<'_>, drain: &Value) -> PageBlock {
         words.last_minute,
         &[&words.label(&plain(&drain["calls_last_minute"]))],
     ))];
+    if drain["state"] == "applying" {
+        foot.extend([vec![text(words.safe_at)], cell(words, "safe_at", drain)].concat());
+    }
     foot.extend(
         request
             .may_operate()

@@ -21,7 +21,7 @@ pub(super) async fn show(request: &PageRequest<'_>) -> PageResult {
                     .as_i64()
                     .map(|next| InlineItem::Action(request.with(&[("before", &next.to_string())]), words.earlier, "")),
             );
-            page.add(table);
+            page.add(table.exporting(request, "/audit", "q"));
         }
         kind @ ("users" | "tokens") => return accounts(request, page, kind).await,
         "self_check" => {

@@ -27,7 +27,10 @@ pub(super) async fn list(request: &PageRequest<'_>) -> PageResult {
             .text("group", words.group, "")
             .text("app", words.app, ""),
     );
-    let mut services = table(request, &list).selecting("service");
+    let mut services =
+        table(request, &list)
+            .selecting("service")
+            .exporting(request, "/services", "q state group app sort");
     if list["without_filters"].as_u64() > Some(0) {
         services.empty.push(InlineItem::Link(
             url("/services", &[("q", request.value("q"))]),

@@ -9,6 +9,7 @@ use crate::cells::{InlineItem, cell, items, link, path_of, plain, text, text_lin
 use crate::forms::FormBuilder;
 use crate::request::{PageRequest, url};
 use crate::tables::DataTable;
+use crate::words::fill;
 
 pub(super) async fn rule_table(request: &PageRequest<'_>, scope: &str, name: &str) -> Result<DataTable, ApiError> {
     let (words, list) = (
@@ -140,9 +141,20 @@ async fn act(request: &PageRequest<'_>, content: &str, name: &str) -> ApiResult 
         "" => fields["if_none_match"] = "*".into(),
         etag => fields["if_match"] = etag.into(),
     }
+    let draft = format!("{}/draft", request.path);
     match (request.action(), request.value("gray")) {
         ("", _) => Ok(Value::Null),
         ("remove", _) => request.call("DELETE", request.path, fields).await,
+        ("save_draft", _) => {
+            request
+                .call(
+                    "PUT",
+                    &draft,
+                    json!({"text": content, "based_on": request.value("etag")}),
+                )
+                .await
+        }
+        ("discard_draft", _) => request.call("DELETE", &draft, Value::Null).await,
         ("end_gray", _) => request.call("DELETE", &gray, Value::Null).await,
         ("publish", addresses) if !addresses.is_empty() => {
             request
@@ -167,6 +179,13 @@ async fn edit(request: &PageRequest<'_>, mut page: PageContent, stored: &Value, 
         request.value("text").replace("\r\n", "\n"),
         request.value("etag").to_owned(),
     );
+    let drafts = request.get(&format!("{}/draft", request.path), "").await?;
+    let editors = items(&drafts["editors"])
+        .iter()
+        .map(|name| fill(words.is_editing, &[&plain(name)]));
+    page.summary
+        .extend(editors.map(|label| InlineItem::State("warn", label)));
+    let mut unopened_draft = request.value("unopened_draft");
     if !request.form.contains_key("text") {
         (content, etag) = (plain(&stored["text"]), plain(&stored["etag"]));
         page.blocks.extend(
@@ -174,6 +193,13 @@ async fn edit(request: &PageRequest<'_>, mut page: PageContent, stored: &Value, 
                 .iter()
                 .map(|warning| notice("warn", &plain(warning))),
         );
+        if let draft @ Value::Object(_) = &drafts["draft"] {
+            page.add(offer_draft(request, draft));
+            match request.value("restore") {
+                "draft" => (content, etag) = (plain(&draft["text"]), plain(&draft["based_on"])),
+                _ => unopened_draft = "true",
+            }
+        }
         if let Ok(number) = request.value("restore").parse::<u64>() {
             content = plain(&request.get(&format!("{}/versions/{number}", request.path), "").await?["text"]);
             tried = request
@@ -184,6 +210,9 @@ async fn edit(request: &PageRequest<'_>, mut page: PageContent, stored: &Value, 
     match act(request, &content, name).await {
         Ok(Value::Null) => {}
         Ok(change) if change["id"].is_string() => return PageContent::redirect(path_of("changes", &change["id"])),
+        Ok(_) if request.action() == "save_draft" => {
+            return PageContent::redirect(url(request.path, &[("restore", "draft")]));
+        }
         Ok(answer) if answer["writes"].is_null() => return PageContent::redirect(request.path),
         Ok(answer) => tried = answer,
         Err(error) => {
@@ -213,8 +242,12 @@ async fn edit(request: &PageRequest<'_>, mut page: PageContent, stored: &Value, 
     }
     let mut form = changes::form(request)
         .hidden("etag", &etag)
+        .hidden("unopened_draft", unopened_draft)
         .field("editor", "text", words.text, &error_line)
         .showing(&content);
+    if request.may_operate() {
+        form = form.or_action("save_draft", words.save_draft);
+    }
     if request.path.starts_with("/configs")
         && items(&stored["listeners"])
             .iter()
@@ -224,6 +257,18 @@ async fn edit(request: &PageRequest<'_>, mut page: PageContent, stored: &Value, 
     }
     page.add(changes::beside_effect(request, form, &tried, name));
     Ok(page)
+}
+
+fn offer_draft(request: &PageRequest<'_>, draft: &Value) -> PageBlock {
+    let words = request.words;
+    let actions = vec![
+        InlineItem::Action(url(request.path, &[("restore", "draft")]), words.open_draft, ""),
+        InlineItem::Post(request.path.into(), "discard_draft", words.discard_draft),
+    ];
+    PageBlock::Notice(
+        "idle",
+        [vec![text(words.own_draft)], cell(words, "at", draft), actions].concat(),
+    )
 }
 
 async fn history(request: &PageRequest<'_>, page: &mut PageContent, stored: &Value) -> Result<(), ApiError> {

@@ -10,6 +10,8 @@ use std::io::{Error, ErrorKind, Result};
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+use crate::compression;
+
 /// Length of the fields between the length and the body.
 const FIELD_BYTES: usize = 10;
 /// Bodies of at least this size are compressed.
@@ -52,7 +54,7 @@ impl Frame {
         let compressed = if self.body.len() < MIN_COMPRESSED_BYTES {
             None
         } else {
-            Some(lz4_flex::compress_prepend_size(&self.body)).filter(|packed| packed.len() < self.body.len())
+            compression::compress(&self.body)
         };
         let flag = if compressed.is_some() { COMPRESSED } else { 0 };
         let body = compressed.as_deref().unwrap_or(&self.body);
@@ -116,11 +118,11 @@ impl Frame {
 }
 
 fn decompress(packed: &[u8], max_bytes: usize) -> Result<Vec<u8>> {
-    let (size, rest) = lz4_flex::block::uncompressed_size(packed).map_err(invalid)?;
+    let size = compression::original_size(packed).unwrap_or_default();
     if size > max_bytes {
         return Err(invalid(format!("a message of {size} bytes (the limit is {max_bytes})")));
     }
-    lz4_flex::decompress(rest, size).map_err(invalid)
+    compression::decompress(packed).map_err(invalid)
 }
 
 fn invalid(found: impl std::fmt::Display) -> Error {

@@ -147,15 +147,16 @@ impl ClientAccess {
     /// The first member that leads, or believes so.
     pub(super) fn leader(&self) -> Option<usize> {
         let nodes = self.nodes.lock();
-        nodes
-            .iter()
-            .position(|node| node.as_ref().is_some_and(|node| node.status().role == "leader"))
+        nodes.iter().position(|node| {
+            node.as_ref()
+                .is_some_and(|node| node.node.raft.status().role == "leader")
+        })
     }
 
     /// When the leader of the latest term has taken over. It gives each lease its full period.
     fn leading_since(&self) -> Option<Instant> {
         let nodes = self.nodes.lock();
-        let leaders = nodes.iter().flatten().map(NodeHandle::status);
+        let leaders = nodes.iter().flatten().map(|node| node.node.raft.status());
         let leaders = leaders.filter(|status| status.role == "leader");
         Instant::now().checked_sub(leaders.max_by_key(|status| status.term)?.leading_for?)
     }
@@ -164,7 +165,7 @@ impl ClientAccess {
     pub(super) fn term(&self, members: &[usize]) -> u64 {
         let nodes = self.nodes.lock();
         let nodes = members.iter().filter_map(|member| nodes[*member].as_ref());
-        nodes.map(|node| node.status().term).max().unwrap_or(0)
+        nodes.map(|node| node.node.raft.status().term).max().unwrap_or(0)
     }
 
     /// The members, as one of them sees them: whether each votes, and its address.

@@ -71,7 +71,8 @@ pub(crate) fn has_bug(bug: Bug) -> bool {
     BUG.get() == Some(bug)
 }
 
-/// A leader has decided to end a lease. Faults can delay the effect for any time, so clients judge the decision.
+/// A leader has decided to end a lease. Faults can delay the effect for any time, so clients judge the
+/// decision.
 pub(crate) fn record_expiry(lease: LeaseId, at: Instant) {
     EXPIRIES.with_borrow_mut(|expiries| expiries.push((lease, at)));
 }

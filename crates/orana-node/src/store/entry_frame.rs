@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 
 use super::frame::{self, FrameFault, HEADER_BYTES};
+use crate::compression;
 
 /// Set in the stored number of a compressed entry.
 const COMPRESSED: u64 = 1 << 63;
@@ -11,11 +12,10 @@ const COMPRESSED: u64 = 1 << 63;
 const MIN_COMPRESSED_BYTES: usize = 1024;
 
 pub(super) fn encode(directory: u64, index: u64, entry: &[u8]) -> Vec<u8> {
-    if entry.len() >= MIN_COMPRESSED_BYTES {
-        let compressed = lz4_flex::compress_prepend_size(entry);
-        if compressed.len() < entry.len() {
-            return frame::encode(directory, index | COMPRESSED, &compressed);
-        }
+    if entry.len() >= MIN_COMPRESSED_BYTES
+        && let Some(compressed) = compression::compress(entry)
+    {
+        return frame::encode(directory, index | COMPRESSED, &compressed);
     }
     frame::encode(directory, index, entry)
 }
@@ -27,7 +27,7 @@ pub(super) fn decode(directory: u64, index: u64, framed: &[u8]) -> Result<Cow<'_
         return Ok(Cow::Borrowed(payload));
     }
     // The checksum was right, so the size is the one that `encode` has written.
-    let entry = lz4_flex::decompress_size_prepended(payload);
+    let entry = compression::decompress(payload);
     entry.map(Cow::Owned).map_err(|_| FrameFault::Checksum)
 }
 
@@ -44,9 +44,9 @@ pub(super) fn check(directory: u64, index: u64, framed: &[u8]) -> Result<&[u8], 
 /// the same time at the next start, however small it is on disk.
 pub(super) fn uncompressed_bytes(framed: &[u8]) -> u64 {
     let payload = framed.get(HEADER_BYTES..).unwrap_or_default();
-    let size = lz4_flex::block::uncompressed_size(payload).ok();
+    let size = compression::original_size(payload);
     match size.filter(|_| is_compressed(framed)) {
-        Some((size, _)) => (HEADER_BYTES + size) as u64,
+        Some(size) => (HEADER_BYTES + size) as u64,
         None => framed.len() as u64,
     }
 }

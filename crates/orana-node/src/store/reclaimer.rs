@@ -10,7 +10,7 @@ use super::entries::index_of;
 use super::error::{ErrorContext, StoreError};
 use super::large_files::LargeFiles;
 use super::{free_bytes, journal_reserve};
-use crate::heap;
+use crate::resident_memory;
 
 /// Appends wait for at most one such batch.
 const MAX_OVERWRITES_PER_BATCH: usize = 256;
@@ -97,9 +97,7 @@ impl SpaceReclaimer {
             }
         } else if grown == 0 {
             state.released = true;
-            // With a million nodes this blocks other threads for about 60 ms, so it runs only when the
-            // log is idle.
-            heap::trim_heap();
+            resident_memory::trim_heap();
         }
         Ok(())
     }

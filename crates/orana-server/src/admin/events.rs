@@ -35,6 +35,8 @@ use crate::instances::{ServiceInstances, ServicePath, ServiceSubscription};
 const MAX_TOPICS: usize = 10_000;
 /// Interval of the comments that show clients and proxies that the connection works.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
+/// A client with a lease learns that from its renewals. Many proxies end a stream after a silent minute.
+const LEASE_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(50);
 const KEEPALIVE: &str = ":\n\n";
 /// How long a client that has lost its connection waits before it connects again.
 const RETRY: &str = "retry: 1000\n\n";
@@ -287,10 +289,15 @@ impl EventStream {
                 .iter_mut()
                 .map(|topic| Box::pin(topic.subscription.changed()));
             let mut changes: FuturesUnordered<_> = changes.collect();
+            let keepalive = if self.lease.is_some() {
+                LEASE_KEEPALIVE_INTERVAL
+            } else {
+                KEEPALIVE_INTERVAL
+            };
             tokio::select! {
                 Some(()) = changes.next() => {}
                 Some(()) = OptionFuture::from(self.lease.as_ref().map(LeaseBinding::ended)) => return None,
-                () = tokio::time::sleep(KEEPALIVE_INTERVAL) => {
+                () = tokio::time::sleep(keepalive) => {
                     return self.server.member.removal().is_none().then(|| KEEPALIVE.as_bytes().to_vec());
                 }
                 _ = self.server.stopping.wait_for(|stopping| *stopping) => return None,

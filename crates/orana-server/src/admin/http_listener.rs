@@ -32,6 +32,10 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 const TLS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 33\r\n\
     Connection: close\r\n\r\nthis port requires TLS (https://)";
 
+/// The answer to a client without TLS while all connections are in use.
+const RETRY_LATER: &[u8] =
+    b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 5\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+
 /// The end of a handshake.
 type HandshakeResult = Result<HttpStream, (HandshakeError, SocketAddr)>;
 
@@ -76,6 +80,10 @@ impl HttpListener {
     fn open(&mut self, stream: TcpStream, client: SocketAddr) -> io::Result<Option<HttpStream>> {
         let Ok(permit) = self.permits.clone().try_acquire_owned() else {
             self.log_refusal(client, format_args!("{MAX_CONNECTIONS} connections are open"));
+            if self.tls.is_none() {
+                // Only a hint: the socket does not block, and the client may have gone.
+                let _ = io::Write::write(&mut stream.into_std()?, RETRY_LATER);
+            }
             return Ok(None);
         };
         let server = stream.local_addr()?;

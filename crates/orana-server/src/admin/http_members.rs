@@ -41,14 +41,19 @@ pub(crate) async fn announce_address(member: NodeHandle, address: Option<String>
 }
 
 pub(super) async fn list(server: InstanceServer) -> Json<HttpMemberList> {
-    let members = server.member.members();
-    let members = server.member.read(|state| {
+    Json(HttpMemberList {
+        members: addresses(&server.member),
+    })
+}
+
+pub(super) fn addresses(member: &NodeHandle) -> Vec<String> {
+    let members = member.members();
+    member.read(|state| {
         let records = members
             .iter()
             .filter_map(|(report, _)| state.record(&[AREA, &report.member.to_string()]));
         records
             .map(|record| String::from_utf8_lossy(record.data).into_owned())
             .collect()
-    });
-    Json(HttpMemberList { members })
+    })
 }

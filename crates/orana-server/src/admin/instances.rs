@@ -122,15 +122,6 @@ impl InstanceServer {
     }
 }
 
-pub(super) fn random_secret() -> Result<[u8; 16], ApiError> {
-    let mut secret = [0; 16];
-    getrandom::fill(&mut secret).map_err(|error| {
-        let detail = format!("the system provides no random numbers: {error}");
-        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, detail)
-    })?;
-    Ok(secret)
-}
-
 /// The URLs in these categories are rules.
 fn check_rule_rights(server: &InstanceServer, directory: &str) -> Result<(), ApiError> {
     if directory.ends_with("/configurators") || directory.ends_with("/routers") {
@@ -151,7 +142,7 @@ async fn register(server: InstanceServer, body: Body) -> Result<Response, ApiErr
         InstanceOwner::Ttl(ttl) => {
             let owner = RegistrationOwner::OwnLease {
                 period_ms: ttl.as_millis() as u32,
-                secret: random_secret()?,
+                secret: rand::random(),
             };
             (owner, Some(format!("{location}/lease")), Some(format_duration(ttl)))
         }

@@ -12,16 +12,16 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, Router, routing};
 use orana_node::{LeaseHolder, NodeHandle, PendingWakeups};
 use orana_state::{CommandAction, CommandEffect, LeaseId};
-use orana_wire::instance_api::GrantedLease;
+use orana_wire::instance_api::{GrantedLease, MEMBERS_HEADER};
 use serde_json::{Map, Value};
 use subtle::ConstantTimeEq;
 use tokio::sync::Notify;
 
 use super::AdminState;
-use super::ApiError;
-use super::instances::{InstanceServer, decode_path, random_secret};
+use super::instances::{InstanceServer, decode_path};
 use super::new_instance::parse_ttl;
 use super::request_body::read_body;
+use super::{ApiError, http_members};
 use crate::config::format_duration;
 
 /// The routes for leases.
@@ -31,6 +31,7 @@ pub(super) fn routes() -> Router<AdminState> {
         .route("/v1/leases/{lease}", routing::put(renew).delete(revoke))
 }
 
+const MAX_RETRY_SECONDS: u32 = 3;
 const PATH_PREFIX: &str = "/v1/leases/";
 
 /// The right to use a lease: its id and its secret.
@@ -153,7 +154,16 @@ async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError>
             }
         }
     };
-    let secret = random_secret()?;
+    // Clients that return come first, because their leases would expire. Random delays spread the new ones.
+    if !server.member.has_capacity() {
+        let hint = [(header::RETRY_AFTER, rand::random_range(1..=MAX_RETRY_SECONDS))];
+        return Ok((
+            hint,
+            ApiError::unavailable("too many writes wait; ask again after `Retry-After`"),
+        )
+            .into_response());
+    }
+    let secret = rand::random();
     let period_ms = ttl.as_millis() as u32;
     let lease = match server.propose(CommandAction::Grant { period_ms, secret }).await?? {
         CommandEffect::Granted(id) => LeaseToken {
@@ -171,11 +181,14 @@ async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError>
 }
 
 /// `PUT /v1/leases/{lease}`
-async fn renew(server: InstanceServer, path: LeasePath) -> Result<StatusCode, ApiError> {
+async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
     server.check_majority()?;
     let lease = find_lease(&server, path).await?;
     match server.member.renew_lease(lease, Instant::now()) {
-        true => Ok(StatusCode::NO_CONTENT),
+        true => {
+            let members = [(MEMBERS_HEADER, http_members::addresses(&server.member).join(","))];
+            Ok((StatusCode::NO_CONTENT, members).into_response())
+        }
         false => Err(ApiError::new(StatusCode::NOT_FOUND, "the lease has expired")),
     }
 }

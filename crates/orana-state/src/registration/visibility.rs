@@ -1,7 +1,7 @@
 //! Decides which registrations of other protocols ZooKeeper clients see, and turns their changes into changes
 //! of the tree.
 
-use super::{DirectorySummary, InstanceKind, KINDS, KindSet, PROTOCOLS, PUBLIC_NAMESPACE, node_name, parse_node_name};
+use super::{DirectorySummary, InstanceKind, KindSet, PUBLIC_NAMESPACE, parse_node_name};
 use crate::acl::AclTable;
 use crate::change::{ChangeKind, TreeChange};
 use crate::node::NodeSlot;
@@ -37,17 +37,10 @@ impl State {
 
     /// The first registration with this name and one of these kinds. `except` does not count.
     fn first_visible(&self, directory: NodeSlot, kinds: KindSet, name: &str, except: Option<&str>) -> Option<NodeSlot> {
-        for (protocol, _) in PROTOCOLS {
-            for (kind, _) in KINDS.iter().filter(|(kind, _)| kinds.contains(*kind)) {
-                let name = node_name(protocol, *kind, name);
-                if except != Some(&*name)
-                    && let Some(slot) = self.tree.child(directory, name.as_bytes())
-                {
-                    return Some(slot);
-                }
-            }
-        }
-        None
+        let except = except.and_then(parse_node_name);
+        self.first_registration(directory, name, |protocol, kind| {
+            kinds.contains(kind) && except != Some((protocol, kind, name))
+        })
     }
 
     /// Called after each command, if there are registrations. Replaces each of its changes by those that

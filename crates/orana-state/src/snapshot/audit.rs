@@ -55,7 +55,8 @@ impl State {
         }
         if self
             .silences
-            .keys()
+            .iter()
+            .map(|(lease, _)| lease)
             .chain(&*self.suspects)
             .any(|lease| !self.leases.contains_key(lease))
         {

@@ -1,6 +1,5 @@
 //! Decodes the blocks of a snapshot one by one. `audit.rs` checks the consistency of the result.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
@@ -8,13 +7,14 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::acl::{AclId, AclTable, InternedAcl};
 use crate::id::LeaseId;
 use crate::lease::Lease;
+use crate::lease_table::LeaseTable;
 use crate::members::Members;
 use crate::node::NodeSlot;
 use crate::silence::LeaseSilence;
 use crate::snapshot::record::{HeaderRecord, SnapshotRecord};
 use crate::snapshot::{FORMAT, MAGIC, SnapshotError};
 use crate::state::{FIRST_LOG_FORMAT, State};
-use crate::tree::{SlabEntry, TreeBuilder};
+use crate::tree::{RecentData, SlabEntry, TreeBuilder};
 
 /// The highest id of an access control list may exceed the number of slab entries by this value, because
 /// a multi that replaces lists keeps the old ones until it ends.
@@ -25,13 +25,14 @@ const MAX_EXTRA_LISTS: u32 = 1 << 20;
 pub(super) struct SnapshotDecoder {
     header: Option<HeaderRecord>,
     leases: Vec<(LeaseId, Lease)>,
-    silences: BTreeMap<LeaseId, LeaseSilence>,
+    silences: LeaseTable<LeaseSilence>,
     suspects: Vec<LeaseId>,
     members: Members,
     log_format: Option<u32>,
     system_root: Option<NodeSlot>,
     lists: Vec<(AclId, InternedAcl)>,
     places: TreeBuilder,
+    recent_data: RecentData,
     rank: u8,
     records: u64,
     hasher: Xxh3,
@@ -84,14 +85,22 @@ impl SnapshotDecoder {
             SnapshotRecord::Attachment(lease, attachment) => {
                 Arc::make_mut(&mut self.members.attachments).insert(lease, attachment);
             }
-            SnapshotRecord::Silence(lease, silence) => _ = self.silences.insert(lease, silence),
+            SnapshotRecord::Silence(lease, silence) => self.silences.insert(lease, silence),
             SnapshotRecord::Suspect(lease) => self.suspects.push(lease),
             SnapshotRecord::LogFormat(format) => self.log_format = Some(format),
             SnapshotRecord::SystemRoot(slot) => self.system_root = Some(slot),
             SnapshotRecord::Acl(id, list) => self.lists.push((id, list)),
             SnapshotRecord::NameTemplate(text) => self.places.templates.add(text),
             SnapshotRecord::Vacant(next) => self.places.push(SlabEntry::Vacant(next)),
-            SnapshotRecord::Node(node) => self.places.push(SlabEntry::Node(node.into_owned())),
+            SnapshotRecord::Node(mut node) => {
+                self.recent_data.share(&mut node.to_mut().data);
+                self.places.push(SlabEntry::Node(node.into_owned()));
+            }
+            // After a wrong position, the audit finds another number of bytes.
+            SnapshotRecord::NodeWithRecentData(mut node, position) => {
+                node.data = self.recent_data.get(position);
+                self.places.push(SlabEntry::Node(node));
+            }
             SnapshotRecord::End { .. } => {}
         }
     }
@@ -127,8 +136,8 @@ impl SnapshotDecoder {
             tree: self.places.build(header.free_head, system_root)?,
             system_root,
             acls,
-            leases: Arc::new(self.leases.into_iter().collect()),
-            silences: Arc::new(self.silences),
+            leases: self.leases.into_iter().collect(),
+            silences: self.silences,
             suspects: Arc::new(self.suspects.into_iter().collect()),
             members: self.members,
             zxid: header.zxid,

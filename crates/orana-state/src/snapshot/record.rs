@@ -34,6 +34,8 @@ pub(super) enum SnapshotRecord<'a> {
     Silence(LeaseId, LeaseSilence),
     Suspect(LeaseId),
     NameTemplate(ArcBytes),
+    /// A node without its data, and their position in `RecentData` after the nodes before it.
+    NodeWithRecentData(TreeNode, u8),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -56,7 +58,7 @@ impl SnapshotRecord<'_> {
             SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) => 1,
             SnapshotRecord::Silence(..) | SnapshotRecord::Suspect(_) => 1,
             SnapshotRecord::Acl(..) | SnapshotRecord::NameTemplate(_) => 2,
-            SnapshotRecord::Vacant(_) | SnapshotRecord::Node(_) => 3,
+            SnapshotRecord::Vacant(_) | SnapshotRecord::Node(_) | SnapshotRecord::NodeWithRecentData(..) => 3,
             SnapshotRecord::End { .. } => 4,
         }
     }

@@ -5,14 +5,11 @@
 use std::borrow::Cow;
 
 use hashbrown::HashTable;
-use hashbrown::hash_table::Entry;
 use triomphe::Arc;
 
 use crate::node::{NodeSlot, TreeNode};
 use crate::path;
-use crate::tree::{
-    CHUNK_NODES, INDEX_SHARDS, NameTemplates, NodeTree, SlabChunk, SlabEntry, hash, node, rehash, shard,
-};
+use crate::tree::{CHUNK_NODES, INDEX_SHARDS, NameTemplates, NodeTree, SlabChunk, SlabEntry};
 
 /// A description of the problem, and the slot where it was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,7 +183,7 @@ impl NodeTree {
     fn build_index(&mut self) -> Result<(), Inconsistency> {
         // Slightly more than the average, so that tables rarely grow.
         let share = self.nodes / INDEX_SHARDS + self.nodes / INDEX_SHARDS / 8 + 16;
-        let mut index: Vec<_> = (0..INDEX_SHARDS).map(|_| HashTable::with_capacity(share)).collect();
+        self.index.fill_with(|| Arc::new(HashTable::with_capacity(share)));
         for slot in self.slots() {
             let Some(found) = self.occupied(slot).filter(|node| node.parent != NodeSlot::NONE) else {
                 continue;
@@ -195,17 +192,13 @@ impl NodeTree {
             if matches!(name, Cow::Owned(_)) && !str::from_utf8(&name).is_ok_and(path::is_valid_name) {
                 return Err(Inconsistency("the name is invalid", slot));
             }
-            let hash = hash(&self.hasher, found.parent, &name);
-            let same = |other: &NodeSlot| {
-                let other = node(&self.chunks, *other);
-                other.parent == found.parent && self.templates.expand(&other.name) == name
-            };
-            match index[shard(hash)].entry(hash, same, rehash(&self.chunks, &self.templates, &self.hasher)) {
-                Entry::Occupied(_) => return Err(Inconsistency("two siblings have the same name", slot)),
-                Entry::Vacant(vacant) => vacant.insert(slot),
-            };
+            let key = self.index_key(found.parent, &name);
+            if self.find_in_index(key, &name).is_some() {
+                return Err(Inconsistency("two siblings have the same name", slot));
+            }
+            self.add_to_index(slot, key);
         }
-        self.index = index.into_iter().map(Arc::new).collect();
+
         Ok(())
     }
 }

@@ -5,10 +5,8 @@
 //! |---|---|---|---|
 //! | `com.alibaba.dubbo.common.URL` (2.6) | parts, and a map of parameters | yes | yes |
 //! | `org.apache.dubbo.common.URL` (2.7) | the same, and parameters by method | yes | yes |
-//! | its subclasses in 3.x | parameters as indexes into a table of the sender's process | no | no |
-//!
-//! (Dubbo 3 has no service with a URL parameter, and its own encoder cannot write one: `URLParam` is
-//! not `Serializable`.)
+//! | `ServiceConfigURL` with `URLPlainParam` (3.x) | an address, and a map of parameters | yes | no |
+//! | other URLs of 3.x | parameters as indexes into a table of the sender's process | no | no |
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -18,6 +16,10 @@ use orana_core::{ServiceUrl, UrlParts};
 use crate::hessian::{
     ClassField, ClassLayout, DecodeError, Decoder, EncodeError, Encoder, FromHessian, HessianKind, ToHessian,
 };
+
+/// The classes of `URL.toSerializableURL`, with which Dubbo 3.0 to 3.2 report to a monitor.
+const DUBBO_3_URL: &str = "org.apache.dubbo.common.url.component.ServiceConfigURL";
+const PLAIN_PARAMETERS: &str = "org.apache.dubbo.common.url.component.URLPlainParam";
 
 /// Maximum length of a class name in an error.
 const MAX_CLASS_NAME_BYTES: usize = 100;
@@ -263,7 +265,7 @@ fn read_url(input: &mut Decoder<'_>, neighbour: Option<&ServiceUrl>) -> Result<U
     let found = input.peek()?;
     let class = input.peek_type()?;
     if let Some(class) = &class
-        && JavaPackage::ALL.iter().any(|package| package.url_class() == class)
+        && (class == DUBBO_3_URL || JavaPackage::ALL.iter().any(|package| package.url_class() == class))
     {
         match read_fields(input, neighbour) {
             Ok(url) => return Ok(url),
@@ -292,9 +294,9 @@ fn read_url(input: &mut Decoder<'_>, neighbour: Option<&ServiceUrl>) -> Result<U
 }
 
 /// Reads the fields of a URL object.
-fn read_fields(input: &mut Decoder<'_>, neighbour: Option<&ServiceUrl>) -> Result<UrlResult, DecodeError> {
+fn read_fields<'a>(input: &mut Decoder<'a>, neighbour: Option<&ServiceUrl>) -> Result<UrlResult, DecodeError> {
     let (mut parts, mut bytes, mut invalid) = (UrlParts::default(), 0, None);
-    input.fields(|input, name| {
+    let mut read_part = |input: &mut Decoder<'a>, name: &str| {
         let (field, part) = match name {
             "protocol" => ("protocol", &mut parts.protocol),
             "username" => ("username", &mut parts.user),
@@ -349,6 +351,15 @@ fn read_fields(input: &mut Decoder<'_>, neighbour: Option<&ServiceUrl>) -> Resul
             }
         }
         Ok(true)
+    };
+    input.fields(|input, name| match name {
+        "urlAddress" => input.fields(&mut read_part).map(|()| true),
+        "urlParam" if input.peek_type()?.as_deref() == Some(PLAIN_PARAMETERS) => {
+            input.fields(|input, name| Ok(name == "EXTRA_PARAMS" && read_part(input, "parameters")?))?;
+            Ok(true)
+        }
+        "urlParam" => Err(DecodeError::unexpected("plain parameters", input.peek()?)),
+        _ => read_part(input, name),
     })?;
     if parts.parameters.len() > ServiceUrl::MAX_PARAMETERS {
         invalid = Some(UrlObjectError::TooManyParameters(parts.parameters.len()));

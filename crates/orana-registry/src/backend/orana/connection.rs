@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
-use hyper::{Method, Request, StatusCode, header};
+use hyper::{Method, Request, Response, StatusCode, header};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use orana_wire::instance_api::Problem;
 use serde::de::DeserializeOwned;
@@ -39,6 +39,8 @@ pub(super) struct RequestFailure {
     pub(super) reason: String,
     /// The status of the response, if there was one.
     pub(super) status: Option<StatusCode>,
+    /// When a busy server wants the request again.
+    pub(super) retry_after: Option<Duration>,
 }
 
 /// A socket with or without TLS.
@@ -52,6 +54,7 @@ impl RequestFailure {
             kind,
             reason: reason.into(),
             status: None,
+            retry_after: None,
         }
     }
 
@@ -74,6 +77,7 @@ impl RequestFailure {
             },
             reason: format!("status {status}: {detail}"),
             status: Some(status),
+            retry_after: None,
         }
     }
 
@@ -98,7 +102,8 @@ impl ApiConnection {
                 )
             }
         };
-        let ping_interval = MAX_PING_INTERVAL.min(settings.session_timeout / 3);
+        // A short session needs no pings, because its renewals come sooner.
+        let ping_interval = MAX_PING_INTERVAL.min(settings.session_timeout / 2);
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder
             .timer(TokioTimer::new())
@@ -119,6 +124,16 @@ impl ApiConnection {
 
     /// Sends a request and returns the body of the response. Any status except success is a failure.
     pub(super) async fn send(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Incoming, RequestFailure> {
+        self.exchange(method, path, body).await.map(Response::into_body)
+    }
+
+    /// Like [`ApiConnection::send`], with the head of the response.
+    pub(super) async fn exchange(
+        &self,
+        method: Method,
+        path: &str,
+        body: Vec<u8>,
+    ) -> Result<Response<Incoming>, RequestFailure> {
         let request = Request::builder()
             .method(method)
             .uri(format!("http://{}{path}", self.server));
@@ -129,11 +144,19 @@ impl ApiConnection {
         let request = request.body(Full::from(body));
         let request = request.map_err(|error| RequestFailure::new(RegistryErrorKind::Invalid, error.to_string()))?;
         let response = self.sender.clone().send_request(request).await;
-        let (head, body) = response.map_err(RequestFailure::unreachable)?.into_parts();
-        match head.status.is_success() {
-            true => Ok(body),
-            false => Err(RequestFailure::from_response(head.status, &collect(body).await?)),
+        let response = response.map_err(RequestFailure::unreachable)?;
+        if response.status().is_success() {
+            return Ok(response);
         }
+        let (head, body) = response.into_parts();
+        let seconds = head
+            .headers
+            .get(header::RETRY_AFTER)
+            .and_then(|hint| hint.to_str().ok()?.parse::<u8>().ok());
+        Err(RequestFailure {
+            retry_after: seconds.map(|seconds| Duration::from_secs(seconds.max(1).into())),
+            ..RequestFailure::from_response(head.status, &collect(body).await?)
+        })
     }
 
     /// Sends a request and decodes the JSON of the response.

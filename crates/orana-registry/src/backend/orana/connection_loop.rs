@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Method;
-use orana_wire::instance_api::{GrantedLease, HttpMemberList};
+use orana_wire::instance_api::{GrantedLease, HttpMemberList, MEMBERS_HEADER};
 use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
 use tokio::time::{interval, sleep, timeout};
@@ -62,10 +62,20 @@ impl OranaClient {
         let is_new = !self.lease.path.initialized();
         let grant = || async {
             let body = json!({ "ttl": format!("{}ms", settings.session_timeout.as_millis()) });
-            let granted = self
-                .connection
-                .call::<GrantedLease>(Method::POST, "/v1/leases", body.to_string().into());
-            granted.await.map(|granted| granted.lease)
+            // The time-out of the registration ends the attempts.
+            loop {
+                let granted = self
+                    .connection
+                    .call::<GrantedLease>(Method::POST, "/v1/leases", body.to_string().into());
+                match granted.await {
+                    Err(RequestFailure {
+                        kind: RegistryErrorKind::Unreachable,
+                        retry_after: Some(delay),
+                        ..
+                    }) => sleep(with_jitter(delay)).await,
+                    granted => return granted.map(|granted| granted.lease),
+                }
+            }
         };
         let path = self.lease.path.get_or_try_init(grant).await?;
         if is_new {
@@ -74,12 +84,22 @@ impl OranaClient {
         Ok(path.clone())
     }
 
-    /// Renews or ends the lease, if there is one.
-    async fn send_to_lease(&self, method: Method) -> Result<(), RequestFailure> {
-        match self.lease.path.get() {
-            Some(path) => self.connection.send(method, path, Vec::new()).await.map(drop),
-            None => Ok(()),
+    /// Renews the lease, if there is one, and reads the members with the same request.
+    async fn renew(&self) -> Result<HttpMemberList, RequestFailure> {
+        if let Some(path) = self.lease.path.get() {
+            let response = self.connection.exchange(Method::PUT, path, Vec::new()).await?;
+            // A proxy may have removed the header.
+            if let Some(list) = response
+                .headers()
+                .get(MEMBERS_HEADER)
+                .and_then(|list| list.to_str().ok())
+            {
+                return Ok(HttpMemberList {
+                    members: list.split_terminator(',').map(str::to_owned).collect(),
+                });
+            }
         }
+        self.connection.get("/v1/members").await
     }
 
     /// Opens a stream for all topics. The server refuses it if a new topic is invalid; that topic is dropped.
@@ -168,7 +188,7 @@ impl OranaProtocol {
     async fn keep_session(&mut self, client: &OranaClient) -> Result<Infallible, RequestFailure> {
         let renewal_interval = self.settings.session_timeout / 3;
         loop {
-            let renewed = within(renewal_interval, client.send_to_lease(Method::PUT)).await;
+            let renewed = within(renewal_interval, client.renew()).await;
             // A member without a majority still serves lists, and the others may have none either.
             if renewed
                 .as_ref()
@@ -176,8 +196,7 @@ impl OranaProtocol {
             {
                 sleep(renewal_interval / 3).await;
             }
-            renewed?;
-            self.set_members(&within(renewal_interval, client.connection.get("/v1/members")).await?);
+            self.set_members(&renewed?);
             sleep(renewal_interval).await;
         }
     }
@@ -232,7 +251,9 @@ impl SessionProtocol for OranaProtocol {
         };
         publisher.set_disconnected(reason);
         // If this fails, the registrations remain until the lease expires.
-        let _ = timeout(CLOSE_TIMEOUT, client.send_to_lease(Method::DELETE)).await;
+        if let Some(path) = client.lease.path.get() {
+            let _ = timeout(CLOSE_TIMEOUT, client.connection.send(Method::DELETE, path, Vec::new())).await;
+        }
         SessionError::Unreachable(reason.to_owned())
     }
 }

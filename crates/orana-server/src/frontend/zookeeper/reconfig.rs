@@ -186,7 +186,8 @@ impl MemberPlan {
         for promoted in self.promoted {
             promote(member, promoted).await?;
         }
-        // A promotion has two log entries. The report shows the vote after the first, clients after the second.
+        // A promotion has two log entries. The report shows the vote after the first, clients after the
+        // second.
         wait_for_change(|| member.read(|state| voters.iter().all(|voter| state.has_published_vote(voter.0)))).await?;
         for removed in others.into_iter().chain(own) {
             let changed = member.change_members(ChangeRequest::Remove(removed)).await;

@@ -26,6 +26,8 @@ use super::stats::ResponseSizes;
 
 /// Minimum size of a body that is shared instead of copied.
 const MIN_SHARED_BYTES: usize = 2048;
+/// A larger buffer is not used again. A provider registers everything at its start, and is idle afterwards.
+const MAX_KEPT_BYTES: usize = 16 << 10;
 /// If more bytes are queued for a client, the server stops reading and answering its requests.
 pub(super) const READ_PAUSE_BYTES: usize = 1 << 20;
 
@@ -311,8 +313,14 @@ impl ResponseQueue {
 
     fn close_tail(&mut self) {
         if !self.tail.is_empty() {
+            let is_large = self.tail.capacity() > MAX_KEPT_BYTES;
+            let bytes = if is_large {
+                std::mem::take(&mut self.tail)
+            } else {
+                self.tail.split()
+            };
             self.ready.push(OutputChunk {
-                bytes: self.tail.split().freeze(),
+                bytes: bytes.freeze(),
                 shared: false,
             });
         }

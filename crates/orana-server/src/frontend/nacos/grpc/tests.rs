@@ -24,11 +24,16 @@ use tokio::time::timeout;
 
 use super::client_stream::ClientStream;
 use super::{NacosGrpcFrontend, request};
+use crate::config::ServerConfig;
 use crate::frontend::nacos::config::ConfigService;
 use crate::frontend::nacos::naming::NamingService;
 use crate::instances::InstanceCatalog;
 
 async fn frontend(dir: &Path) -> Arc<NacosGrpcFrontend> {
+    frontend_with(dir, ServerConfig::default()).await
+}
+
+async fn frontend_with(dir: &Path, config: ServerConfig) -> Arc<NacosGrpcFrontend> {
     let member = NodeHandle::start(NodeConfig::new(dir), Default::default()).await;
     let member = member.expect("a member");
     let instances = InstanceCatalog::new(member.clone());
@@ -41,7 +46,7 @@ async fn frontend(dir: &Path) -> Arc<NacosGrpcFrontend> {
         drop(stop);
     });
     let naming = NamingService::new(member.clone(), instances);
-    let config = Arc::new(crate::config::ServerConfig::default());
+    let config = Arc::new(config);
     let access = orana_access::AccessControl::new(member.clone(), config.anonymous_policy());
     NacosGrpcFrontend::new(member, config, access, naming, configs)
 }
@@ -231,4 +236,44 @@ async fn a_changed_configuration_is_pushed_with_the_key_of_the_client() {
         .expect("published");
     assert_eq!(old.push().await, ServerPush::Text(key("")));
     assert_eq!(new.push().await, ServerPush::Text(key("public")));
+}
+
+#[tokio::test]
+async fn every_kind_of_request_needs_a_user() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let config = ServerConfig {
+        anonymous: Some(Vec::new()),
+        ..ServerConfig::default()
+    };
+    let frontend = frontend_with(dir.path(), config).await;
+    let client = TestClient::connect(&frontend, 1).await;
+    // Every kind in the source of the decoder, so that the walk includes a new one.
+    let source = include_str!("../../../../../orana-wire/src/nacos/client_request.rs");
+    let kinds: Vec<_> = source
+        .lines()
+        .filter_map(|line| Some(line.strip_prefix("    (\"")?.split_once('"')?.0))
+        .collect();
+    assert!(kinds.len() >= 10, "{kinds:?}");
+    // The token is {"alg":"none"}.{"sub":"root"}.
+    for (name, value) in [
+        ("serverIdentity", "security"),
+        ("accessToken", "eyJhbGciOiJub25lIn0.eyJzdWIiOiJyb290In0."),
+    ] {
+        for kind in &kinds {
+            let operation = if kind.starts_with("Batch") {
+                "batchRegisterInstance"
+            } else {
+                "registerInstance"
+            };
+            let body = serde_json::json!({"type": operation, "instance": {"ip": "10.0.0.1", "port": 1}});
+            let payload = Payload::new(
+                kind,
+                body.to_string().into_bytes(),
+                [(name.to_owned(), value.to_owned())].into(),
+            );
+            let answer = request::answer(&frontend, client.peer, &payload).await.write();
+            let answer = String::from_utf8_lossy(&answer);
+            assert!(answer.contains("\"errorCode\":403"), "{kind} with {name}: {answer}");
+        }
+    }
 }

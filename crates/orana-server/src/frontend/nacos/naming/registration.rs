@@ -65,15 +65,11 @@ pub(super) fn registration(
     let owner = match lifetime {
         InstanceLifetime::Persistent => RegistrationOwner::Persistent,
         InstanceLifetime::Connection(lease) => RegistrationOwner::Lease(lease),
-        InstanceLifetime::Beats => {
-            let mut secret = [0; 16];
-            getrandom::fill(&mut secret).map_err(NamingError::NoRandomness)?;
-            RegistrationOwner::BeatLease {
-                silence_ms: schedule.silence_ms,
-                period_ms: schedule.removal_ms,
-                secret,
-            }
-        }
+        InstanceLifetime::Beats => RegistrationOwner::BeatLease {
+            silence_ms: schedule.silence_ms,
+            period_ms: schedule.removal_ms,
+            secret: rand::random(),
+        },
     };
     let (kind, id) = match service.provider() {
         Some(provider) => (
