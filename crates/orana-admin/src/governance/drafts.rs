@@ -7,6 +7,7 @@ use orana_node::unix_ms;
 use orana_state::audit::describe_client;
 use orana_state::{Command, CommandAction, RecordWrite};
 use serde_json::{Value, json};
+use tokio::sync::Semaphore;
 
 use super::TextPlace;
 use super::changes::check_access;
@@ -70,6 +71,9 @@ pub(crate) async fn put(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult 
             format_args!("a draft has at most {MAX_DRAFT_BYTES} bytes"),
         ));
     }
+    // Concurrent saves would all pass the limits before the first one is applied.
+    static SAVES: Semaphore = Semaphore::const_new(1);
+    let _permit = SAVES.acquire().await.map_err(ApiError::internal)?;
     let (all, own) = api.member.read(|state| {
         let others = || state.record_names(&[AREA]).filter(|other| *other != name);
         (
