@@ -48,7 +48,7 @@ pub struct ServerOptions {
     pub max_queued_bytes: usize,
     /// Time without traffic after which a connection is closed, even if responses are unsent.
     pub idle_timeout: Duration,
-    /// Idle time after which the server sends a heartbeat. A consumer that does not answer within three
+    /// Longest idle time before the server sends a heartbeat. A consumer that does not answer within three
     /// intervals is disconnected. `None`, the default, sends no heartbeats, like Java providers since 2.7.
     pub heartbeat_interval: Option<Duration>,
     /// Whether the port also accepts HTTP: Triple, gRPC and JSON. The first bytes of a connection decide.

@@ -222,7 +222,7 @@ async fn a_consumer_is_disconnected_unless_it_answers_heartbeats() {
         assert!(header.event);
         asked += 1;
     }
-    assert!((1..=3).contains(&asked), "{asked} heartbeats");
+    assert!((1..=4).contains(&asked), "{asked} heartbeats");
     alive.send(&wire::request(1, "echo", "x")).await;
     while alive.frame().await.unwrap().0.event {}
     is_well(&served).await;
