@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A write waits for the socket if this many bytes are collected. The peer can then start with them.
-const BATCH_BYTES: usize = 16 << 10;
+const BATCH_BYTES: usize = 4 << 10;
 
 /// One handle belongs to `h2`, and a clone to the task that drives the connection.
 pub(super) struct BatchedSocket<S>(Arc<Mutex<SocketBatch<S>>>);

@@ -265,7 +265,9 @@ impl TripleInvoker {
         *request.version_mut() = Version::HTTP_2;
         let headers = request.headers_mut();
         headers.clone_from(&prepared.headers);
-        if budget.remaining < Duration::MAX {
+        if budget.remaining == Duration::MAX {
+            headers.remove("grpc-timeout");
+        } else if budget.remaining != prepared.timeout {
             insert(headers, "grpc-timeout", &triple::format_timeout(budget.remaining));
         }
         if let Some(encoding) = self.compression.header() {
@@ -328,11 +330,13 @@ impl PreparedCall for PreparedPath {
             .build();
         let mut headers = HeaderMap::new();
         let token = url.parameter("token").filter(|token| !token.is_empty());
+        let timeout = url.method_timeout(called);
         let accepted = Some(MessageEncoding::ACCEPTED);
         for (name, value) in [
             ("content-type", Some("application/grpc+proto")),
             ("te", Some("trailers")),
             ("grpc-accept-encoding", accepted),
+            ("grpc-timeout", Some(&triple::format_timeout(timeout))),
             ("tri-service-group", target.group),
             ("tri-service-version", target.version),
             ("token", token),
@@ -353,7 +357,7 @@ impl PreparedCall for PreparedPath {
             uri: uri.unwrap_or_default(),
             headers,
             classes: classes.unwrap_or_default(),
-            timeout: url.method_timeout(called),
+            timeout,
         }
     }
 }

@@ -80,12 +80,17 @@ async fn perform(
     })?;
     let arguments = read_arguments(parts, body)?;
     let (method, arguments) = select_method(&head, &arguments)?;
+    let deadline = head.deadline;
     let TripleTarget::Call(call) = head.into_call(method, arguments, None)? else {
         return Err(RpcError::new(RpcErrorCode::MethodNotFound, "no such method").into());
     };
     let limit = shared.options.max_payload;
     let task = RequestTask::new(*call, limit, |invocation, _| Context::new(invocation, Some(peer)));
     let (result, attachments) = run(task).await;
+    // A gRPC client watches its deadline itself.
+    if deadline.is_some_and(|deadline| deadline < Instant::now()) {
+        return Err(super::served_messages::time_is_over().into());
+    }
     let reply = result.map_err(|error| {
         let source = std::error::Error::source(&error);
         match source.is_some_and(|source| source.is::<ArgumentError>()) {

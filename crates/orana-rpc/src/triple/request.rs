@@ -50,7 +50,7 @@ impl RequestHead {
             let message = format!("{running} calls are running, which is the limit");
             return Err(RpcError::from_status(GrpcStatus::UNAVAILABLE, message));
         }
-        let header = |name| parts.headers.get(name).and_then(|value| value.to_str().ok());
+        let header = |name| header_text(&parts.headers, name);
         let unimplemented = |message: String| RpcError::from_status(GrpcStatus::UNIMPLEMENTED, message);
         let (service, method) = parts
             .uri
@@ -183,6 +183,13 @@ impl RequestHead {
 pub(super) fn read_attachments(headers: &HeaderMap) -> Attachments {
     let headers = headers.iter();
     triple::read_attachments(headers.map(|(name, value)| (name.as_str(), value.as_bytes())))
+}
+
+/// The value of a header, whose `name` is in lower case. A call has few headers, so comparing their names is
+/// faster than validating and hashing this one.
+pub(super) fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    let (_, value) = headers.iter().find(|(found, _)| found.as_str() == name)?;
+    value.to_str().ok()
 }
 
 /// The request messages as the service reads them.

@@ -11,7 +11,7 @@ use super::channel::network_error;
 use super::compression::MessageEncoding;
 use super::incoming_messages::{IncomingMessages, ReceiveBudget, stream_error};
 use super::message_format::unwrap_response;
-use super::request::read_attachments;
+use super::request::{header_text, read_attachments};
 use crate::exception::decode_exception;
 
 /// A response whose head has arrived.
@@ -37,8 +37,8 @@ impl ResponseReader {
         limit: usize,
     ) -> Result<ResponseReader, RpcError> {
         let (head, body) = response.into_parts();
-        let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
-        if head.headers.contains_key("grpc-status") {
+        let header = |name| header_text(&head.headers, name);
+        if header("grpc-status").is_some() {
             check_status(&head.headers)?;
         }
         if !header("content-type").is_some_and(|kind| kind.starts_with("application/grpc")) {
@@ -73,8 +73,8 @@ impl ResponseReader {
             ValueEncoding::Protobuf => RpcReply::protobuf(message),
             ValueEncoding::Hessian => {
                 let value = unwrap_response(message)?;
-                if let Some(code) = self.headers.get("tri-exception-code").filter(|code| *code != "0") {
-                    return Err(exception(value, code.to_str().unwrap_or_default()));
+                if let Some(code) = header_text(&self.headers, "tri-exception-code").filter(|code| *code != "0") {
+                    return Err(exception(value, code));
                 }
                 match &value[..] {
                     b"N" => RpcReply::null(),
@@ -93,7 +93,7 @@ impl ResponseReader {
     /// Reads the status after the last message.
     async fn finish(&mut self) -> Result<HeaderMap, RpcError> {
         let trailers = self.messages.trailers().await?;
-        if !self.headers.contains_key("grpc-status") {
+        if header_text(&self.headers, "grpc-status").is_none() {
             check_status(&trailers)?;
         }
         Ok(trailers)
@@ -140,7 +140,7 @@ fn exception(object: Bytes, code: &str) -> RpcError {
 
 /// Returns the error that the headers `grpc-status` and `grpc-message` describe.
 fn check_status(headers: &HeaderMap) -> Result<(), RpcError> {
-    let status = headers.get("grpc-status").and_then(|value| value.to_str().ok());
+    let status = header_text(headers, "grpc-status");
     let Some(status) = status.and_then(|status| status.trim().parse().ok()).map(GrpcStatus) else {
         return Err(network_error("the provider ended the response without a status"));
     };

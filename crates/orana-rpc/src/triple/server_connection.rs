@@ -111,6 +111,7 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
     shared.add_connection(id, &control);
     let mut caller_gone = pin!(caller_gone(connection.ping_pong(), shared.options.idle_timeout));
     let budget = ReceiveBudget::new(shared.options.max_queued_bytes);
+    let mut closing = pin!(control.closing.notified().fuse());
     let mut calls = JoinSet::new();
     loop {
         tokio::select! {
@@ -135,7 +136,7 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
             Some(ended) = calls.join_next() => if let Err(error) = ended {
                 tracing::error!(%peer, %error, "request task failed");
             },
-            () = control.closing.notified() => connection.graceful_shutdown(),
+            () = &mut closing => connection.graceful_shutdown(),
             () = &mut caller_gone => {
                 tracing::debug!(%peer, "the caller does not answer pings");
                 break;

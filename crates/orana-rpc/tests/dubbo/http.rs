@@ -81,6 +81,8 @@ async fn errors_of_json_calls_have_the_status_and_the_fields_of_java() {
     refused(send(port, other, "1").await, "404", "`demo.Other` not found");
     let text = format!("POST /{INTERFACE}/echo HTTP/1.1\r\ncontent-type: text/plain");
     refused(send(port, &text, "1").await, "415", "text/plain");
+    let late = format!("POST /{INTERFACE}/pause HTTP/1.1\r\ncontent-type: application/json\r\ntri-service-timeout: 50");
+    refused(send(port, &late, "100").await, "504", "time");
     let delete = format!("DELETE /{INTERFACE}/echo HTTP/1.1");
     refused(send(port, &delete, "").await, "405", "DELETE");
 }

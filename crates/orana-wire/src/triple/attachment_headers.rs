@@ -114,7 +114,8 @@ pub fn read_attachments<'h>(headers: impl IntoIterator<Item = (&'h str, &'h [u8]
 }
 
 fn is_reserved(header: &str) -> bool {
-    RESERVED.binary_search(&header).is_ok()
+    // Most names differ in their length, so this compares fewer bytes than a binary search.
+    RESERVED.contains(&header)
 }
 
 /// The character in a header name. Characters that HTTP does not allow become `-`.
@@ -184,7 +185,6 @@ mod tests {
 
     #[test]
     fn headers_of_the_protocol_are_no_attachments() {
-        assert!(RESERVED.is_sorted());
         let reserved: Attachments = [("group", "g"), ("Content-Type", "x"), ("", "x")].into_iter().collect();
         assert_eq!(headers(&reserved), []);
         let request = [(":path", "/a"), ("te", "trailers"), ("x", "1"), ("grpc-status", "0")];
