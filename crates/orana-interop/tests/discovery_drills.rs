@@ -117,13 +117,18 @@ fn run_drills(protocol: &str) {
             &without_revision.replace("org.apache.dubbo", "com.example"),
         )?;
         tree.put("/services/shop/no-revision", &without_revision)?;
-        tree.put("/dubbo/mapping/org.example.Stock", "shop,no-instances")?;
+        tree.put("/dubbo/mapping/org.example.Stock", "shop,no-instances,in/valid")?;
+        let newcomer = application("newcomer")
+            .consumer()
+            .refer::<StockClient>()
+            .check_wait(TIMEOUT);
+        drop(runtime.block_on(newcomer.into_future())?);
         finish("invalid instances and mappings", &providers)?;
 
         let five = ["a", "b", "c", "d", "e"].map(|name| start(name, RegisterMode::All, 100));
         providers.extend(runtime.block_on(try_join_all(five))?);
         let mapping = tree.data("/dubbo/mapping/org.example.Stock")?.unwrap_or_default();
-        ensure!(String::from_utf8(mapping)?.split(',').count() == 7);
+        ensure!(String::from_utf8(mapping)?.split(',').count() == 8);
         finish("five applications publish their mappings", &providers)?;
 
         for (step, first) in [

@@ -62,7 +62,7 @@ pub struct Directory {
     connector: Arc<dyn Connector>,
     published: Arc<VersionCell>,
     updates: watch::Sender<DirectoryUpdate>,
-    /// True once a list has arrived and a provider is connected or all have been tried.
+    /// See [`Directory::settled`].
     is_settled: watch::Receiver<bool>,
     task: AbortHandle,
 }
@@ -185,7 +185,8 @@ impl Directory {
         self.published.load().state
     }
 
-    /// Waits until a provider of the list is connected, all have been tried, or the list is empty.
+    /// Waits until all providers of the list have been tried, but at most half a second after the first one
+    /// is connected.
     pub async fn settled(&self) {
         let mut is_settled = self.is_settled.clone();
         // The sender is only dropped with the directory. Then there is nothing to wait for.

@@ -178,6 +178,11 @@ impl ProviderSet {
         }
     }
 
+    /// Whether a provider waits for the result of its first connection attempt.
+    pub(super) fn has_untried(&self) -> bool {
+        self.state == DirectoryState::Listed && !self.table.all_tried()
+    }
+
     pub(super) fn state(&self) -> DirectoryState {
         self.state
     }

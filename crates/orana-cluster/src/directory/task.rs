@@ -25,6 +25,7 @@ pub(super) async fn run(
     let mut skipped_log = SkippedEntryLog::default();
     let mut debounce = PublishDebounce::new(Instant::now());
     let mut list = Arc::new(provider_set.build_list());
+    let mut settle_at = None;
     loop {
         let (next_retry, publish_at) = (provider_set.next_retry(), debounce.due());
         // Set if only the routers changed, not the list.
@@ -56,14 +57,16 @@ pub(super) async fn run(
                     changed |= provider_set.connect_finished(&url, outcome, now, fastrand::u64(..));
                 }
                 if changed {
-                    // Before the first provider is connected, callers may be waiting.
-                    debounce.mark_changed(!*is_settled.borrow(), now);
+                    // Callers may be waiting for the first connection, and for the last attempt.
+                    let is_awaited = settle_at.is_none() || !provider_set.has_untried();
+                    debounce.mark_changed(!*is_settled.borrow() && is_awaited, now);
                 }
             }
             () = sleep_until(next_retry.unwrap_or_else(Instant::now)), if next_retry.is_some() => {
                 connects.retry(provider_set.start_due_retries(Instant::now()));
             }
             () = sleep_until(publish_at.unwrap_or_else(Instant::now)), if publish_at.is_some() => {}
+            () = sleep_until(settle_at.unwrap_or_else(Instant::now)), if settle_at.is_some() => {}
         }
         let now = Instant::now();
         let changed = debounce.due().is_some_and(|due| due <= now);
@@ -79,10 +82,16 @@ pub(super) async fn run(
                 routes: RouteCache::new(Arc::clone(&provider_set.governance().routers)),
             });
         }
-        let settled = provider_set.is_settled();
+        let is_early = !*is_settled.borrow() && provider_set.is_settled() && provider_set.has_untried();
+        settle_at = Some(settle_at.unwrap_or(now + SETTLE_TIME)).filter(|at| is_early && now < *at);
+        let settled = provider_set.is_settled() && settle_at.is_none();
         is_settled.send_if_modified(|known| std::mem::replace(known, settled) != settled);
     }
 }
+
+/// Time for the other providers after the first one is connected. Rules and hashes need them for the first
+/// call, but a dead host must not delay the start for a whole connect timeout.
+const SETTLE_TIME: Duration = Duration::from_millis(500);
 
 /// Maximum number of connection results that are handled before other events.
 const MAX_RESULTS_PER_ROUND: usize = 1_024;

@@ -56,7 +56,7 @@ impl Connector for TestConnector {
     fn connect<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<Arc<dyn Invoker>, RpcError>> {
         Box::pin(async move {
             let address = url.address();
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            tokio::time::sleep(url.millis_or("latency", Duration::from_millis(1))).await;
             if self.0.unreachable.lock().contains(&address) {
                 return Err(RpcError::new(RpcErrorCode::Network, "connection refused").with_address(address));
             }
@@ -423,4 +423,16 @@ async fn each_version_and_group_at_a_port_has_its_own_breaker_that_survives_othe
     notify("&weight=7");
     settle().await;
     assert_eq!(admitting(), [false, true, true]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_call_has_slower_providers_but_does_not_wait_for_dead_ones() {
+    let directory = directory(&Arc::default(), "consumer://c/i");
+    directory.notify(urls(&[
+        "dubbo://h:1/i",
+        "dubbo://h:2/i?latency=100",
+        "dubbo://h:3/i?latency=3000",
+    ]));
+    directory.settled().await;
+    assert_eq!(ports(&directory), [1, 2]);
 }

@@ -267,12 +267,16 @@ fn explain_candidates(
 }
 
 impl ExplainedCandidate {
-    /// Adds another entry for the same address. One entry without a reservation is enough.
+    /// Adds another entry for the same address. One entry that works is enough, but a static one adds its
+    /// weight, and so keeps its note.
     fn add_entry(&mut self, other: ExplainedCandidate) {
         self.weight = self.weight.saturating_add(other.weight);
         self.full_weight = self.full_weight.saturating_add(other.full_weight);
         self.probability = self.probability.zip(other.probability).map(|(one, other)| one + other);
-        self.note = self.note.take().and(other.note);
+        self.note = match (self.note.take(), other.note) {
+            (Some(note), None) | (None, Some(note)) => note.starts_with("static").then_some(note),
+            (_, note) => note,
+        };
     }
 }
 

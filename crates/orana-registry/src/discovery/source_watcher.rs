@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::stream::{BoxStream, StreamExt};
+use futures_util::stream::{self, BoxStream, StreamExt};
 use orana_wire::discovery::ApplicationNames;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -13,7 +13,7 @@ use super::metadata_report::MetadataReport;
 use super::provider_index::DiscoverySource;
 use crate::backend::ConnectionStatus;
 use crate::backend::reconnect_loop::with_jitter;
-use crate::error::RegistryError;
+use crate::error::{RegistryError, RegistryErrorKind};
 
 /// The delay before a failed watch is started again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -90,10 +90,16 @@ impl SourceWatcher {
                 let names = self.report.watch_mapping(interface).await?;
                 names.map(SourceUpdate::Names).boxed()
             }
-            DiscoverySource::Instances(application) => {
-                let lists = self.instances.watch(application).await?;
-                lists.map(SourceUpdate::Instances).boxed()
-            }
+            DiscoverySource::Instances(application) => match self.instances.watch(application).await {
+                // Any client can write a mapping. One bad name must not hide the other applications.
+                Err(error) if error.kind() == RegistryErrorKind::Invalid => {
+                    tracing::warn!(%error, "an application with an invalid name is skipped; check the mapping");
+                    stream::iter([SourceUpdate::Instances(Arc::default())])
+                        .chain(stream::pending())
+                        .boxed()
+                }
+                lists => lists?.map(SourceUpdate::Instances).boxed(),
+            },
         })
     }
 }
