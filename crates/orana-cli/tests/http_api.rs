@@ -246,6 +246,10 @@ fn events_continue_after_the_last_one() {
                 .is_some_and(|line| line.contains("h:1") && line.contains("h:3"))
         );
     }
+    // `a` has changed since, so it could have sent this id before `b` did.
+    let id_of_b = events("").next().expect("an id");
+    let mut third = events(&format!("Last-Event-{}\r\n", id_of_b.replace("id", "ID")));
+    assert_eq!(third.next(), Some(id_of_b));
 }
 
 fn orana(server: &Server, arguments: &[&str]) -> Command {

@@ -11,7 +11,7 @@ use orana_core::ServiceUrl;
 use orana_interop::frontends::{FrontendCluster, FrontendPorts};
 use orana_interop::http::{self, FORM, JSON};
 use orana_interop::raw_client::{ConnectOptions, RawClient};
-use orana_interop::requests::{NodeMode, create};
+use orana_interop::requests::{NodeMode, create, exists};
 use orana_interop::scenario::eventually;
 use orana_interop::tcp_proxy::TcpProxy;
 use orana_interop::{TreeClient, run_scenario};
@@ -22,16 +22,20 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 
 #[test]
 fn clients_that_fall_silent_together_stay_listed_as_suspects() {
-    on_one_and_three("mass-expiry", &[("mass-expiry-hold", "8s")], |cluster, near, far| {
+    on_one_and_three("mass-expiry", &[("mass-expiry-hold", "14s")], |cluster, near, far| {
         for port in 1..=6 {
-            register(near, "shop", port, "4s")?;
             register(near, "never-renewed", port, "4s")?;
         }
         let mut sessions = [7, 8]
-            .map(|port| register_session(near, port, 4000))
+            .map(|port| register_session(near, port, 6000))
             .into_iter()
             .collect::<Result<Vec<_>>>()?;
         ensure!(sessions[1].call(&create("/lock", b"", NodeMode::Ephemeral))?.is_ok());
+        (1..=6).try_for_each(|port| register(near, "shop", port, "6s"))?;
+        // These requests need no disk, so the last signs of life lie close together.
+        for session in &mut sessions {
+            session.call(&exists("/"))?;
+        }
         (1..=6).try_for_each(|port| renew(near, port))?;
 
         wait_for(far, "shop", 8, 8)?;
@@ -78,7 +82,7 @@ fn clients_that_fall_silent_together_stay_listed_as_suspects() {
 fn silent_connections_of_dubbo_clients_become_suspects() {
     on_one_and_three(
         "mass-expiry-dubbo",
-        &[("dubbo-session-timeout", "4s")],
+        &[("dubbo-session-timeout", "15s")],
         |_, near, far| {
             // The clients are frozen as soon as this runtime is not driven any more.
             let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -90,10 +94,11 @@ fn silent_connections_of_dubbo_clients_become_suspects() {
                     let url = ServiceUrl::parse(&format!("dubbo://127.0.0.1:{port}/a.Shop?interface=a.Shop"))?;
                     clients.push((registry.register(&url).await?, registry));
                 }
-                // They answer a heartbeat.
-                tokio::time::sleep(Duration::from_secs(3)).await;
+                // They answer the first heartbeat. The second one is not due yet.
+                tokio::time::sleep(Duration::from_secs(5)).await;
                 anyhow::Ok(clients)
             })?;
+            sleep(Duration::from_secs(10));
             wait_for(far, "%2Fdubbo%2Fa.Shop%2Fproviders", 6, 6)
         },
     );
@@ -101,7 +106,7 @@ fn silent_connections_of_dubbo_clients_become_suspects() {
 
 #[test]
 fn a_client_whose_connection_was_lost_expires_early_unless_it_returns() {
-    on_one_and_three("lost-connection", &[("lost-connection-grace", "2s")], |_, near, far| {
+    on_one_and_three("lost-connection", &[("lost-connection-grace", "4s")], |_, near, far| {
         let (runtime, proxy) = (Runtime::new()?, TcpProxy::new(near.http)?);
         let application = Application::new("shop").registry(&format!("orana://{}?session=600000", proxy.address()));
         let registration =
@@ -123,6 +128,32 @@ fn a_client_whose_connection_was_lost_expires_early_unless_it_returns() {
             .map(|instance| instance["id"].clone())
             .collect();
         ensure!(ids == ["4", "3"], "{ids:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn an_instance_that_is_disabled_through_nacos_gets_no_calls_of_other_clients() {
+    on_one_and_three("disabled-instance", &[], |_, near, far| {
+        let tree = TreeClient::new(format!("127.0.0.1:{}", far.zookeeper))?;
+        for (method, enabled, takes_calls) in [
+            ("POST", true, true),
+            ("PUT", false, false),
+            ("POST", true, false),
+            ("PUT", true, true),
+        ] {
+            let form = format!("serviceName=shop&ip=127.0.0.1&port=1&enabled={enabled}");
+            ensure!(http::request(near.http, method, "/nacos/v1/ns/instance", FORM, &form)?.0 == 200);
+            eventually(TIMEOUT, || {
+                let is_up = far
+                    .eureka_list("shop")?
+                    .iter()
+                    .any(|instance| instance["status"] == "UP");
+                let is_listed = !tree.children("/services/shop")?.is_empty();
+                ensure!([is_up, is_listed] == [takes_calls; 2], "after {method} {form}");
+                Ok(())
+            })?;
+        }
         Ok(())
     });
 }

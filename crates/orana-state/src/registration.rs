@@ -1,7 +1,7 @@
 //! Instances that are registered through other protocols than ZooKeeper's.
 //!
 //! Each registration is a node in the system part of the tree, owned by the lease of its client. It contains
-//! the record of its protocol, which this crate does not interpret. ZooKeeper clients see a registration as
+//! the record of its protocol. ZooKeeper clients see a registration as
 //! an ephemeral node of its directory, unless a ZooKeeper client has created a node of this name itself: one
 //! instance can be registered through several protocols, and each one has its own lease.
 //!
@@ -361,7 +361,7 @@ impl State {
     }
 
     fn find_registration(&self, directory: NodeSlot, protocol: ClientProtocol, name: &str) -> Option<NodeSlot> {
-        self.first_registration(directory, name, |found, _| found == protocol)
+        self.first_registration(directory, name, |found, _, _| found == protocol)
     }
 
     /// The first wanted registration of an instance, in the order of protocols and kinds.
@@ -369,11 +369,11 @@ impl State {
         &self,
         directory: NodeSlot,
         name: &str,
-        is_wanted: impl Fn(ClientProtocol, InstanceKind) -> bool,
+        is_wanted: impl Fn(ClientProtocol, InstanceKind, NodeSlot) -> bool,
     ) -> Option<NodeSlot> {
         let wanted = self.tree.registrations_named(directory, name).filter_map(|slot| {
             let (protocol, kind, _) = parse_node_name(self.tree.node(slot).system_name())?;
-            is_wanted(protocol, kind).then_some((protocol, kind, slot))
+            is_wanted(protocol, kind, slot).then_some((protocol, kind, slot))
         });
         wanted.min().map(|(.., slot)| slot)
     }
@@ -464,7 +464,7 @@ impl State {
     fn is_registered_by_client(&self, key: &RegistrationKey) -> bool {
         let is_public = *key.namespace == *PUBLIC_NAMESPACE;
         let directory = self.registration_directory(&key.namespace, &key.directory);
-        let is_own = |protocol, _| protocol != ClientProtocol::Import;
+        let is_own = |protocol, _, _| protocol != ClientProtocol::Import;
         (is_public && self.tree_child(&key.directory, &key.name).is_some())
             || directory.is_some_and(|slot| self.first_registration(slot, &key.name, is_own).is_some())
     }
@@ -558,7 +558,12 @@ impl State {
         if self.tree.node(slot).data() == Some(record) {
             return;
         }
+        let took_calls = self.takes_calls(slot);
         self.set_system_data(slot, record, changes);
+        if took_calls != self.takes_calls(slot) {
+            // A registration has no children. Its `pzxid` says when it has last entered or left the list.
+            self.tree.node_mut(slot).pzxid = self.zxid;
+        }
         let directory = self.tree.node(slot).parent;
         self.tree.node_mut(directory).pzxid = self.zxid;
     }

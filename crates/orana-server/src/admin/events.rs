@@ -71,13 +71,18 @@ pub(super) async fn follow_topics(
     catch_up_with(&server, last).await?;
     // A greater number is older than a backup that was restored.
     let last = last.filter(|last| *last <= applied_commands(&server));
-    let is_known = |revision: i64| last.is_some_and(|last| revision <= last);
+    // One command can change several topics. If an earlier topic may have sent the last id, the connection
+    // may have ended before the events of the later ones.
+    let mut complete = last;
     let topics = topics.into_iter().map(|name| {
         let mut topic = Topic::new(&server, name, None)?;
         let revision = topic.read(&server.member).0;
         // A missing document has no revision, so the client may have missed its removal.
         let is_missing = topic.name.subject == TopicSubject::Document && revision == 0;
-        topic.sent = Some(revision).filter(|revision| is_known(*revision) && !is_missing);
+        topic.sent = Some(revision).filter(|revision| Some(*revision) <= complete && !is_missing);
+        if Some(revision) >= last {
+            complete = last.map(|last| last.saturating_sub(1));
+        }
         Ok(topic)
     });
     let topics = topics.collect::<Result<_, ApiError>>()?;

@@ -459,3 +459,27 @@ fn a_new_registration_heals_a_suspect() {
     registry.register(ClientProtocol::Http, InstanceKind::Plain, "a1");
     assert!(!registry.state.is_suspect(lease));
 }
+
+#[test]
+fn zookeeper_clients_see_only_instances_that_take_calls() {
+    let mut registry = Registry::new();
+    registry.register(ClientProtocol::Http, InstanceKind::Plain, "other");
+    for (enabled, healthy, event) in [
+        (true, false, None),
+        (true, true, Some("Created")),
+        (false, true, Some("Deleted")),
+        (false, false, None),
+    ] {
+        let mut record = crate::instance_record::InstanceRecord::new("h", 1, [("zone".into(), "a".into())].into());
+        (record.enabled, record.healthy) = (enabled, healthy);
+        let (_, changes) = registry.apply(
+            None,
+            registration(ClientProtocol::Eureka, InstanceKind::Plain, "a", &record.encode()),
+        );
+        assert_eq!(
+            describe(&changes),
+            Vec::from_iter(event.map(|kind| format!("{kind} /services/shop/a")))
+        );
+        assert_eq!(registry.names().len(), 1 + usize::from(enabled && healthy));
+    }
+}

@@ -4,6 +4,7 @@
 use super::{DirectorySummary, InstanceKind, KindSet, PUBLIC_NAMESPACE, parse_node_name};
 use crate::acl::AclTable;
 use crate::change::{ChangeKind, TreeChange};
+use crate::instance_record::InstanceRecord;
 use crate::node::NodeSlot;
 use crate::path;
 use crate::state::State;
@@ -35,11 +36,18 @@ impl State {
         self.first_visible(directory, kinds, name, None)
     }
 
+    /// A node cannot say that its instance is disabled or unhealthy, so ZooKeeper clients do not see it.
+    pub(super) fn takes_calls(&self, registration: NodeSlot) -> bool {
+        let record = self.tree.node(registration).data().unwrap_or_default();
+        // A record in an unknown format stays listed.
+        InstanceRecord::takes_calls(record) || InstanceRecord::decode_address(record).is_none()
+    }
+
     /// The first registration with this name and one of these kinds. `except` does not count.
     fn first_visible(&self, directory: NodeSlot, kinds: KindSet, name: &str, except: Option<&str>) -> Option<NodeSlot> {
         let except = except.and_then(parse_node_name);
-        self.first_registration(directory, name, |protocol, kind| {
-            kinds.contains(kind) && except != Some((protocol, kind, name))
+        self.first_registration(directory, name, |protocol, kind, slot| {
+            kinds.contains(kind) && except != Some((protocol, kind, name)) && self.takes_calls(slot)
         })
     }
 
@@ -84,8 +92,16 @@ impl State {
         let after = summary.visible();
         if self.tree_child(directory, name).is_none() {
             let other = |kinds| self.first_visible(slot, kinds, name, Some(node)).is_some();
-            let was_visible = (kind != ChangeKind::Created && before.contains(instance)) || other(before);
-            let is_visible = (kind != ChangeKind::Deleted && after.contains(instance)) || other(after);
+            let own = self
+                .tree
+                .child(slot, node.as_bytes())
+                .filter(|_| kind != ChangeKind::Deleted);
+            let takes_calls = own.is_some_and(|own| self.takes_calls(own));
+            // The record of a removed registration is gone. A needless event does no harm.
+            let took_calls = kind != ChangeKind::Created
+                && own.is_none_or(|own| takes_calls != (self.tree.node(own).pzxid == self.zxid));
+            let was_visible = (took_calls && before.contains(instance)) || other(before);
+            let is_visible = (takes_calls && after.contains(instance)) || other(after);
             self.publish_visibility(directory, name, was_visible, is_visible, changes);
         }
         self.publish_kinds(directory, slot, before, after, name, changes);

@@ -22,7 +22,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_node::{NodeHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
 use orana_state::registration::Registration;
-use orana_state::{ClientProtocol, CommandAction, LeaseId, RefusalReason, RegistrationKey, State};
+use orana_state::{ClientProtocol, CommandAction, LeaseId, RefusalReason, RegistrationKey, RegistrationRef, State};
 use orana_wire::nacos::Instance;
 use tokio::sync::broadcast;
 
@@ -98,7 +98,7 @@ impl NamingService {
         // The node of a Dubbo provider contains its metadata, which may have changed.
         let previous = service.provider().and_then(|_| self.find(service, instance));
         let previous = previous.filter(|previous| *previous != registration.key);
-        propose(&self.member, CommandAction::Register(registration)).await?;
+        self.write(service, registration).await?;
         match previous {
             Some(previous) => self.remove(previous, true).await,
             None => Ok(()),
@@ -145,7 +145,7 @@ impl NamingService {
         let registrations = registrations?;
         let mut previous = self.member.read(|state| published(state, service, lease));
         previous.retain(|key| registrations.iter().all(|registration| registration.key != *key));
-        let register = |registration| propose(&self.member, CommandAction::Register(registration));
+        let register = |registration| self.write(service, registration);
         for result in join_all(registrations.into_iter().map(register)).await {
             result?;
         }
@@ -153,6 +153,15 @@ impl NamingService {
             result?;
         }
         Ok(())
+    }
+
+    async fn write(&self, service: &ServiceId, mut registration: Registration) -> Result<(), NamingError> {
+        if let Some(record) = registration::overridden(&registration.record, &self.settings(service)) {
+            registration.record = record;
+        }
+        propose(&self.member, CommandAction::Register(registration))
+            .await
+            .map(drop)
     }
 
     async fn remove(&self, key: RegistrationKey, ends_lease: bool) -> Result<(), NamingError> {
@@ -196,7 +205,35 @@ impl NamingService {
         service: &ServiceId,
         change: impl FnMut(&mut ServiceSettings) -> Result<(), NamingError>,
     ) -> Result<(), NamingError> {
-        ServiceSettings::change(&self.member, service, change).await
+        ServiceSettings::change(&self.member, service, change).await?;
+        let updates = self.member.read(|state| {
+            let (settings, _) = ServiceSettings::read(state, service);
+            let registrations = state.registrations(&service.path().namespace, &service.path().directory);
+            let update = |found: RegistrationRef<'_>| {
+                let record = registration::overridden(found.record, &settings)?;
+                let is_own = found.protocol == ClientProtocol::Nacos
+                    && service
+                        .provider()
+                        .is_none_or(|filter| registration::is_provider_of(filter, found.name));
+                let key = service.path().key(found.protocol, found.name);
+                is_own.then_some(CommandAction::UpdateRegistration {
+                    key,
+                    record,
+                    expected: found.changed,
+                })
+            };
+            Vec::from_iter(registrations.filter_map(update))
+        });
+        for update in updates {
+            match propose(&self.member, update).await {
+                Ok(_) | Err(NamingError::Refused(RefusalReason::NoNode)) => {}
+                Err(NamingError::Refused(RefusalReason::BadVersion)) => {
+                    return Err(NamingError::Contested(service.to_string()));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// Follows a service.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::beat::BeatSchedule;
 use super::service_id::ProviderFilter;
-use super::{NamingError, ServiceId};
+use super::{NamingError, ServiceId, ServiceSettings, override_key};
 use crate::instances::{InstanceRecord, kind_of_metadata};
 
 /// The cluster of instances without one.
@@ -151,6 +151,21 @@ pub(super) fn cluster_of_record(record: &InstanceRecord) -> Cow<'_, str> {
         Some(details) if !details.cluster.is_empty() => details.cluster,
         _ => DEFAULT_CLUSTER.into(),
     }
+}
+
+/// An encoded record with the weight and state that an operator has set, because clients of other protocols
+/// read only the record. `None` if it has them already.
+pub(super) fn overridden(encoded: &[u8], settings: &ServiceSettings) -> Option<Vec<u8>> {
+    if settings.instances.is_empty() {
+        return None;
+    }
+    let mut record = InstanceRecord::decode(encoded)?;
+    let changed = settings
+        .instances
+        .get(&override_key(&record.host, record.port, &cluster_of_record(&record)))?;
+    record.weight = changed.weight.map_or(record.weight, |weight| weight * WEIGHT_UNIT);
+    record.enabled = changed.enabled.unwrap_or(record.enabled);
+    Some(record.encode()).filter(|changed| changed != encoded)
 }
 
 /// The weight of Nacos.
