@@ -56,7 +56,7 @@ impl<'a> Selection<'a> {
     fn selects(self, row: &StepRow, length: Length) -> bool {
         match self {
             Selection::Everything => row.from <= length,
-            Selection::Unit => row.part == StepPart::Unit,
+            Selection::Unit => row.part == StepPart::Unit && row.from <= length,
             Selection::Interop(None) => row.part == StepPart::Interop,
             // The step builds this file only, because the other files may not compile during a change.
             Selection::Interop(Some(_)) => matches!(row.kind, StepKind::Scenarios),

@@ -38,7 +38,7 @@ const SHORT_LEASE: LeaseTimes = LeaseTimes {
 const CACHE_TIME: Duration = Duration::from_secs(1);
 
 #[test]
-fn the_back_end_passes_the_contract_suite() {
+fn the_back_end_passes_the_contract_suite_with_eureka() {
     run_scenario("eureka-suite", 1, |scenario| {
         run_suite(EurekaServer::launch(scenario, &[])?)
     });

@@ -110,6 +110,10 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
             "--lib",
             "--bins",
             "--no-fail-fast",
+            // The step `simulation` runs these tests with optimised code.
+            "--",
+            "--skip",
+            "simulation::",
         ],
     ),
     row("integration", StepPart::Unit, StepKind::Integration),

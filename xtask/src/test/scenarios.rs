@@ -58,7 +58,7 @@ const SCENARIOS: &[Scenario] = &[
     file("flush_order").orana_only(),
     file("governance_live").alone().with(&[("CHANGES", "60", "1000")]),
     file("governance_java")
-        .long_tests(&["dubbo_27"])
+        .long_tests(&["dubbo_27", "providers_in_java"])
         .with(&[("EVERY", "3", "1")]),
     file("hostile").alone().orana_only(),
     file("tls_clients").alone().orana_only(),
@@ -77,9 +77,12 @@ const SCENARIOS: &[Scenario] = &[
     file("rig"),
     file("cli"),
     file("dubbo_interface").long_tests(&["a_dubbo_27"]),
-    file("dubbo_application").with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
+    file("dubbo_application")
+        .long_tests(&["register_both_ways", "one_after_the_other"])
+        .with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
     file("triple_examples").orana_only(),
     file("dubbo_rules").long_only(),
+    file("governance_provider").long_only(),
     file("dubbo_restart"),
     file("dubbo_swap").long_tests(&["go_applications"]).orana_only(),
     file("import")
@@ -93,6 +96,7 @@ const SCENARIOS: &[Scenario] = &[
     file("sdk_impostors"),
     file("sdk_deadlines").orana_only(),
     file("nacos_grpc").orana_only(),
+    file("eureka_clients").long_tests(&["a_real_server"]),
     file("nacos_clients").orana_only(),
     file("nacos_requests").orana_only(),
     file("mixed_clients").orana_only().long_only(),
@@ -117,7 +121,10 @@ const SCENARIOS: &[Scenario] = &[
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
     file("registry_eureka_peers").long_only().orana_only(),
-    file("registry_eureka").orana_only().with(&[("SUITE", "short", "long")]),
+    file("registry_eureka")
+        .long_tests(&["with_eureka"])
+        .orana_only()
+        .with(&[("SUITE", "short", "long")]),
     file("registry_redis").orana_only().with(&[("SUITE", "short", "long")]),
     file("registry_simple").orana_only().with(&[("SUITE", "short", "long")]),
     file("registry_redis_java").long_only().orana_only(),
