@@ -7,7 +7,7 @@
 spec:
   template:
     spec:
-      terminationGracePeriodSeconds: 120 # the wait below, and the stop of the application
+      terminationGracePeriodSeconds: 140 # the wait below, and the stop of the application
       containers:
         - name: shop # the container of the application
           env:
@@ -24,7 +24,7 @@ spec:
                   - >-
                     curl -fsS --retry 3 -X POST --cacert /etc/orana-drain/ca.pem
                     -H "Authorization: Bearer $(cat /etc/orana-drain/token)" -H "Orana-Reason: pod $HOSTNAME stops"
-                    "https://orana:7710/v1/drains?address=$POD_IP&until_exit=true&wait=90s" | grep '"safe":true'
+                    "https://orana:7710/v1/drains?address=$POD_IP&until_exit=true&wait=110s" | grep '"safe":true'
       volumes:
         - name: orana-drain
           secret: {secretName: orana-drain}

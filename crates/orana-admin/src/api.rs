@@ -37,6 +37,8 @@ pub struct AdminConfig {
     pub plain_apply_time: Duration,
     /// The maximum size of the journal on disk.
     pub journal_bytes: usize,
+    /// The address of the monitor service.
+    pub monitor: Option<SocketAddr>,
     /// The base URL of a Prometheus server with the metrics of Dubbo 3.
     pub prometheus: Option<String>,
 }

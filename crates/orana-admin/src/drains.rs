@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::api::record_change;
+use crate::governance::dry_run;
 use crate::inventory::{ServiceKind, ServiceSummary, addresses, read_consumers};
 use crate::members::MemberQuery;
 use crate::paging::merge;
@@ -321,17 +322,21 @@ async fn plan(api: &Arc<AdminApi>, request: &ApiRequest) -> Result<DrainRecord, 
             .into());
     }
     let existing = existing.unwrap_or_default();
-    let mut emptied = Vec::new();
+    let (mut emptied, mut services) = (Vec::new(), Vec::new());
     for group in providers.chunk_by(|(one, _), (other, _)| one.id == other.id) {
         let service: &ServiceSummary = &group[0].0;
         service.check_change(&request.caller)?;
         let listed = group.iter().filter(|(_, provider)| provider.state == "ok").count();
         emptied.extend((listed > 0 && listed >= service.taking_calls).then_some(&*service.id));
+        services.push(service);
+    }
+    if emptied.is_empty() && !is_forced {
+        emptied = dry_run::stranded_without(&api.member.clone_state(), &services, &target, request).await?;
     }
     if !emptied.is_empty() && !is_forced {
         emptied.truncate(MAX_LISTED_NAMES);
         let detail = format!(
-            "`{target}` is the last instance of {}, so every call would fail; start another one, or use `--force`",
+            "`{target}` is the last instance of {} that consumers can call; start or enable another one, or use `--force`",
             emptied.join(", ")
         );
         request.caller.refuse(

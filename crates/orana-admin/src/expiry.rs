@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use orana_access::ENDED_SESSIONS;
 use orana_node::unix_ms;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{Command, CommandAction, RecordWrite, Zxid, drain};
+use orana_state::{Command, CommandAction, RecordWrite, RefusalReason, Zxid, drain};
 
 use crate::api::record_change;
 use crate::drains::DrainRecord;
@@ -86,9 +86,11 @@ async fn end_changes(api: &Arc<AdminApi>, drains: &[DrainRecord], now: i64) -> R
         let failure = match changes::reversal(api, id) {
             Ok((subject, mut change)) => {
                 change.records.push(removal.clone());
-                commit(api, change, note("revert", &subject, "its time is over", false))
-                    .await
-                    .err()
+                match commit(api, change, note("revert", &subject, "its time is over", false)).await? {
+                    // A text has just changed. The next round plans the revert again.
+                    Some(RefusalReason::BadVersion) => None,
+                    refusal => refusal.map(ApiError::from),
+                }
             }
             Err(error) => Some(error),
         };
@@ -113,7 +115,7 @@ async fn end_changes(api: &Arc<AdminApi>, drains: &[DrainRecord], now: i64) -> R
     Ok(())
 }
 
-async fn commit(api: &AdminApi, change: AuditedChange, note: AuditNote) -> Result<(), ApiError> {
+async fn commit(api: &AdminApi, change: AuditedChange, note: AuditNote) -> Result<Option<RefusalReason>, ApiError> {
     let action = CommandAction::Audited(Box::new(AuditedChange { note, ..change }));
-    Ok(api.member.propose(Command::of_server(action)).await?.result.map(drop)?)
+    Ok(api.member.propose(Command::of_server(action)).await?.result.err())
 }

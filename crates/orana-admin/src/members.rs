@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use orana_node::MemberQueryHandler;
+use orana_node::{MemberQueryHandler, MemberSummary};
 use orana_state::ServiceDirectory;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -90,6 +90,21 @@ impl AdminApi {
     }
 }
 
+pub(crate) fn state(member: &MemberSummary) -> &'static str {
+    match member.load {
+        None => "unreachable",
+        Some(load) if load.refuses_writes || load.has_disk_failed => "read_only",
+        Some(_) => "ok",
+    }
+}
+
+/// The members of a cluster that do not answer or cannot write.
+pub(crate) async fn failing(api: &AdminApi) -> Vec<MemberSummary> {
+    let mut members = api.member.cluster_report().await.members;
+    members.retain(|member| state(member) != "ok" && !member.addresses.peer.is_empty());
+    members
+}
+
 pub(crate) async fn centre(api: &Arc<AdminApi>, _: &ApiRequest) -> ApiResult {
     let (report, (loads, _)) = tokio::join!(
         api.member.cluster_report(),
@@ -98,14 +113,9 @@ pub(crate) async fn centre(api: &Arc<AdminApi>, _: &ApiRequest) -> ApiResult {
     let members = report.members.iter().map(|member| {
         let id = member.member.to_string();
         let load = loads.iter().find(|load| load["id"] == id).cloned();
-        let state = match member.load {
-            None => "unreachable",
-            Some(load) if load.refuses_writes || load.has_disk_failed => "read_only",
-            Some(_) => "ok",
-        };
         let fields = json!({
             "id": id,
-            "state": state,
+            "state": state(member),
             "role": member.role,
             "address": member.addresses.peer,
             "lag": member.lag,

@@ -17,6 +17,17 @@ const SERVER_ROUTES: &[[&str; 4]] = &[
     ["get", "instances/{service}", "viewer", "The instances of a service"],
     ["delete", "instances/{service}/{id}", "client", "Removes an instance"],
     ["put", "instances/{service}/{id}/lease", "client", "Renews an instance"],
+    ["post", "leases", "client", "Creates a lease for several instances"],
+    ["put", "leases/{lease}", "client", "Renews a lease"],
+    ["delete", "leases/{lease}", "client", "Ends a lease"],
+    ["get", "documents/{path}", "viewer", "A text for applications"],
+    ["put", "documents/{path}", "client", "Writes such a text"],
+    ["delete", "documents/{path}", "client", "Removes such a text"],
+    ["get", "interfaces", "viewer", "The names of all Dubbo interfaces"],
+    ["get", "members", "viewer", "The HTTP addresses of the members"],
+    ["post", "imports/copies", "operator", "Writes imported records"],
+    ["get", "imports/journals/{source}", "operator", "An import's journal"],
+    ["put", "imports/journals/{source}", "operator", "Writes that journal"],
     ["get", "events", "viewer", "Server-sent events for `topics`"],
 ];
 

@@ -7,7 +7,7 @@ use orana_access::{Account, AccountKind, Frontend};
 use serde_json::{Value, json};
 
 use crate::inventory::visible_services;
-use crate::{AdminApi, ApiRequest, ApiResult, ClientPort, audit};
+use crate::{AdminApi, ApiRequest, ApiResult, ClientPort, audit, members};
 
 fn finding(level: &str, subject: &str, finding: &str, advice: &str) -> Value {
     json!({"level": level, "subject": subject, "finding": finding, "advice": advice})
@@ -68,6 +68,18 @@ pub(crate) async fn report(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResu
         "The loss of one machine stops all writes.",
         "Run three members.",
     );
+    for member in members::failing(api).await {
+        let text = "This member does not answer, or cannot write.";
+        warn(true, &member.addresses.peer, text, "`orana cluster` shows the members.");
+    }
+    if let Some(address) = api.config.monitor {
+        warn(
+            !address.ip().to_canonical().is_loopback(),
+            &format!("monitor {address}"),
+            "The monitor service has no passwords, so its clients may report and read all statistics.",
+            "Limit this port with a firewall.",
+        );
+    }
     let weak = api.access.users().iter().filter(|user| user.has_digest_md5()).count();
     warn(
         weak > 0,

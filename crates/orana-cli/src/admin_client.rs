@@ -42,13 +42,12 @@ const JSON: &[(HeaderName, &str)] = &[(header::CONTENT_TYPE, "application/json")
 /// Arguments that select the server.
 #[derive(Args)]
 pub(crate) struct AdminClient {
-    /// HTTP address of the server, or https://HOST:PORT
+    /// HTTP address of the server, or https://HOST:PORT. ORANA_HTTP sets the default
     #[arg(
         long = "http",
         alias = "admin",
         global = true,
         value_name = "HOST:PORT",
-        env = "ORANA_HTTP",
         default_value_t = default_address()
     )]
     admin: String,
@@ -72,9 +71,12 @@ trait ServerStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ServerStream for T {}
 
-/// The earlier variable remains valid.
+/// `ORANA_ADMIN` is the earlier name. clap would treat a variable like an option, which conflicts with
+/// others.
 fn default_address() -> String {
-    std::env::var("ORANA_ADMIN").unwrap_or_else(|_| "127.0.0.1:7710".to_owned())
+    std::env::var("ORANA_HTTP")
+        .or_else(|_| std::env::var("ORANA_ADMIN"))
+        .unwrap_or_else(|_| "127.0.0.1:7710".to_owned())
 }
 
 impl AdminClient {

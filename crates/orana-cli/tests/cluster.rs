@@ -63,6 +63,50 @@ fn member_at<'a>(document: &'a Value, address: &str) -> &'a Value {
 }
 
 #[test]
+fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
+    let data = ["grown", "foreign"].map(|name| {
+        drop(Server::start(name, &["--admin", "off"]));
+        PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name)
+    });
+    let settings = ["--peer", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
+    let grown = Server::start_with_data(&data[0], &settings);
+    wait_for(&grown, "announced", |document| document["members"][0]["address"] != "");
+    let address = own_address(&grown);
+    let joining = [&settings[..], &["--join", &address]].concat();
+
+    // The other cluster does not answer during the start.
+    grown.signal("STOP");
+    let foreign = Server::start_with_data(&data[1], &joining);
+    grown.signal("CONT");
+    let start = Instant::now();
+    while !orana(&["status", "--check", "ready", "--admin", foreign.address("admin")])
+        .2
+        .contains("belongs to cluster")
+    {
+        assert!(start.elapsed() < 2 * TIMEOUT, "two clusters serve clients");
+        thread::sleep(Duration::from_millis(200));
+    }
+    drop(foreign);
+
+    let command = [
+        "server",
+        "--zookeeper",
+        "off",
+        "--nacos",
+        "off",
+        "--eureka",
+        "off",
+        "--data",
+        data[1].to_str().expect("text"),
+    ];
+    let (code, _, error) = orana(&[&command[..], &joining].concat());
+    assert!(code == 1 && error.contains("belongs to cluster"), "{error}");
+
+    let _empty = Server::start("grown-second", &joining);
+    wait_for(&grown, "joined", |document| members(document).len() == 2);
+}
+
+#[test]
 fn members_are_listed_transferred_removed_and_added() {
     let mut servers = Server::start_cluster("cluster", 3, &["--admin", "127.0.0.1:0"]);
     let addresses: Vec<String> = servers.iter().map(own_address).collect();

@@ -5,11 +5,13 @@ const SAVE_DELAY = 3000;
 
 function saveDrafts(area) {
   let timer;
-  const save = () => {
+  const save = async () => {
     timer = null;
     const query = new URLSearchParams({ based_on: area.form.elements.etag?.value ?? '' });
-    // The text stays in the page, and the next input tries again.
-    if (area.value) fetch(`/v1${location.pathname}/draft?${query}`, { method: 'PUT', body: area.value }).catch(() => {});
+    if (!area.value) return;
+    const request = fetch(`/v1${location.pathname}/draft?${query}`, { method: 'PUT', body: area.value });
+    // After a failure the text stays in the page, and the next input tries again.
+    document.getElementById('unsaved').hidden = await request.then(response => response.ok, () => false);
   };
   area.addEventListener('input', () => { timer ??= setTimeout(save, SAVE_DELAY); });
   area.form.addEventListener('submit', () => { timer = clearTimeout(timer); });

@@ -294,6 +294,7 @@ words! {
     jsonl: "JSON lines", "导出 JSON Lines";
     save_draft: "Save as draft", "保存为草稿";
     own_draft: "You have an unpublished draft.", "你有一份未发布的草稿。";
+    unsaved_draft: "The draft is not saved. Keep this page open, or copy the text.", "草稿未保存。请保持此页面打开，或复制文本。";
     open_draft: "Open", "打开";
     discard_draft: "Discard", "丢弃";
     is_editing: "{} is editing", "{} 正在编辑";

@@ -118,6 +118,15 @@ fn every_http_route_needs_its_role() {
             };
             check_closed(&AdminClient::new(port), path, open)?;
         }
+        for (url, status) in [
+            ("dubbo://h:1/a.S", 201),
+            ("override://h:1/a.S", 403),
+            ("dubbo://h:1/a.S?category=routers", 403),
+        ] {
+            let instance =
+                json!({"service": "/dubbo/a.S/providers", "id": orana_core::percent::encode(url), "address": "h:1"});
+            tokens[1].expect(status, "POST /v1/instances", instance)?;
+        }
         let foreign = http::exchange(ports.http, "GET /login HTTP/1.0\r\nHost: evil.example\r\n\r\n")?;
         ensure!(foreign.starts_with("HTTP/1.0 4"), "{foreign}");
         ensure_fields(

@@ -32,7 +32,7 @@ fn three_members_are_operated() {
 fn a_drain_is_awaited_across_the_loss_of_the_leader() {
     run_scenario("admin-api-drain", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[("drain-apply-other", "3s")])?;
-        let (_, leader) = cluster.members.roles()?;
+        let (followers, leader) = cluster.members.roles()?;
         let api = AdminClient::new(cluster.ports[leader].http);
         api.expect(
             201,
@@ -45,6 +45,9 @@ fn a_drain_is_awaited_across_the_loss_of_the_leader() {
             wait_for(&api, "drains", json!({"total": 1}))?;
             api.get("drains/10.0.2.1:80?wait=1500ms")?;
             cluster.members.kill(&[leader])?;
+            let other = AdminClient::new(cluster.ports[followers[0]].http);
+            wait_for(&other, "now", json!({"problems": [{"kind": "unreachable"}]}))?;
+            ensure!(other.get("self-check")?.to_string().contains("does not answer"));
             cluster.members.restart(&[leader])?;
             command.join().expect("no panic")?;
             ensure_fields(&api.get("drains/10.0.2.1:80")?, json!({"safe": true}))
@@ -62,7 +65,11 @@ fn wait_for(api: &AdminClient, path: &str, expected: Value) -> Result<()> {
 }
 
 fn operate(scenario: &TestScenario, members: usize) -> Result<()> {
-    let settings = [("drain-apply-dubbo", "500ms"), ("drain-apply-other", "500ms")];
+    let settings = [
+        ("drain-apply-dubbo", "500ms"),
+        ("drain-apply-other", "500ms"),
+        ("prometheus", "http://ada:private-password@127.0.0.1:1"),
+    ];
     let mut cluster = FrontendCluster::start(scenario, members, &settings)?;
     let (ports, api) = (cluster.ports[0], AdminClient::new(cluster.ports[members - 1].http));
     let tree = TreeClient::new(format!("127.0.0.1:{}", ports.zookeeper))?;
@@ -148,6 +155,8 @@ fn check_lists(api: &AdminClient) -> Result<()> {
         &api.expect(404, "GET /v1/services/unknown", "")?,
         json!({"status": 404}),
     )?;
+    let failure = api.expect(502, "GET /v1/monitor/top", "")?.to_string();
+    ensure!(!failure.contains("private-password"), "{failure}");
     let (_, file) = orana_interop::http::request(api.port, "GET", "/v1/services?format=csv&q=stock", "", "")?;
     ensure!(file.lines().count() == 2 && file.contains(STOCK), "{file}");
     for (command, expected) in [
@@ -200,7 +209,13 @@ fn check_changes(api: &AdminClient, tree: &TreeClient) -> Result<()> {
     has_rule(false)?;
     api.expect(201, "POST /v1/changes?revert_after=3s", &timeout)?;
     has_rule(true)?;
-    has_rule(false)
+    // This later item of the same document stays.
+    let disable = json!({"intent": "disable", "service": STOCK, "address": "10.0.0.1"});
+    let change = api.expect(201, "POST /v1/changes", disable)?;
+    has_rule(false)?;
+    api.expect(409, "POST /v1/drains", json!({"address": "10.0.0.2"}))?;
+    api.command(&format!("undo {}", change["revision"]))?;
+    wait_for(api, "rules", json!({"total": 0}))
 }
 
 fn check_texts(api: &AdminClient, tree: &TreeClient) -> Result<()> {

@@ -18,7 +18,7 @@ use orana_wire::zookeeper::{OpCode, ServerReply};
 const TICK: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Time in which a client reads the members after it has connected.
-const READING_TIME: Duration = Duration::from_millis(500);
+const READING_TIME: Duration = Duration::from_secs(2);
 const SERVICE: &str = "com.example.members.Greeter";
 
 /// `super:test`

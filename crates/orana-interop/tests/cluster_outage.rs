@@ -68,7 +68,8 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             let written = client.call(&requests::create("/refused", b"", NodeMode::Persistent));
             let waited = started.elapsed();
             ensure!(
-                matches!(written, Err(RawError::Closed)) && waited + Duration::from_secs(1) > WRITE_TIMEOUT,
+                matches!(written, Err(RawError::Closed))
+                    && (WRITE_TIMEOUT * 2 / 3..WRITE_TIMEOUT * 2).contains(&waited),
                 "a write without a majority was answered after {waited:.1?}: {written:?}"
             );
             let session = client.session();
@@ -95,6 +96,39 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             writer.ensure_alive()?;
         }
         finish(cluster, vec![writer])?;
+        Ok(())
+    });
+}
+
+#[test]
+fn new_clients_read_while_the_majority_is_frozen() {
+    run_cluster("outage-frozen", |_, cluster| {
+        let mut waits = Vec::new();
+        // The median, because the limit leaves little room for a pause of the machine.
+        for _ in 0..3 {
+            let (followers, leader) = cluster.roles()?;
+            let frozen = [leader, followers[1]];
+            frozen.iter().try_for_each(|member| cluster.pause(*member))?;
+            let started = Instant::now();
+            let mut client = RawClient::connect(cluster.ports()[followers[0]].number, SESSION_MS)?;
+            ensure!(client.call(&requests::exists("/"))?.is_ok());
+            waits.push(started.elapsed());
+            frozen.iter().try_for_each(|member| cluster.resume(*member))?;
+            ensure!(
+                client
+                    .call(&requests::create(
+                        &format!("/{}", waits.len()),
+                        b"",
+                        NodeMode::Ephemeral
+                    ))?
+                    .is_ok()
+            );
+        }
+        waits.sort();
+        ensure!(
+            waits[1] <= Duration::from_secs(1),
+            "new clients could read after {waits:.1?}"
+        );
         Ok(())
     });
 }

@@ -1,5 +1,6 @@
 //! Running consumers of Dubbo 2.7.23, 3.3.6 and the SDK obey each intent of the API and its undo, and lose no
-//! call in a deployment with drains. `MEMBERS` sets the size of the cluster.
+//! call in a deployment with drains. `MEMBERS` sets the size of the cluster; with several, each intent is
+//! tried for the service and for the application.
 
 #![cfg(feature = "peers")]
 
@@ -22,6 +23,8 @@ struct RunningSystem {
     consumers: [ConsumerProcess; 3],
     /// The ports of the providers.
     ports: [u16; 2],
+    /// Whether the intents for the service name the application instead, and the other way round.
+    swaps_scopes: bool,
 }
 
 #[test]
@@ -69,10 +72,15 @@ fn both_lines_obey_intents_and_drains() -> Result<()> {
             api: AdminClient::new(cluster.ports[members - 1].http),
             consumers: [first?.ready()?, second?.ready()?, third.ready()?],
             ports: providers.each_ref().map(|provider| provider.port),
+            swaps_scopes: false,
         };
         system.wait_for_even_shares()?;
         system.check_test_calls()?;
         system.check_intents()?;
+        if members > 1 {
+            system.swaps_scopes = true;
+            system.check_intents()?;
+        }
 
         system
             .consumers
@@ -130,8 +138,9 @@ impl RunningSystem {
 
     /// Returns the request that undoes the change.
     fn publish(&self, mut intent: Value) -> Result<String> {
-        if intent["application"].is_null() {
-            intent["service"] = SERVICE.into();
+        match intent["application"].take().is_null() == self.swaps_scopes {
+            true => intent["application"] = "shop".into(),
+            false => intent["service"] = SERVICE.into(),
         }
         Ok(format!(
             "POST /v1/changes/{}/undo",
@@ -161,7 +170,10 @@ impl RunningSystem {
                 87..=93,
             ),
             (json!({"intent": "disable", "address": old}), 0..=0),
-            (json!({"intent": "route", "then": "region=java27"}), 100..=100),
+            (
+                json!({"intent": "route", "when": "method=greet", "then": "region=java27"}),
+                100..=100,
+            ),
             (
                 json!({"intent": "tag", "application": "shop", "tag": "gray", "address": old}),
                 0..=0,

@@ -145,6 +145,7 @@ impl PeerService for ClusterMember {
                 method::CHANGE => encode(&self.change(decode(&body)?).await?),
                 method::MEMBERS => encode(&self.list_members().await?),
                 method::LOAD => encode(&self.load()),
+                method::HAS_MAJORITY => encode(&self.has_majority()),
                 method::QUERY => self.answer_query(body).await,
                 _ => Err(format!("unknown method {method}")),
             }
@@ -302,6 +303,7 @@ impl ClusterMember {
         peers: Vec<String>,
     ) {
         tasks.spawn(formation::announce_addresses(self.clone(), peers));
+        tasks.spawn(removal::watch_other_clusters(self.clone()));
         tasks.spawn(contact::replace_lost_leaders(self.clone()));
         tasks.spawn(contact::report_renewals(self.clone(), renewal_interval));
         tasks.spawn(change::promote_learners(self.clone()));

@@ -68,6 +68,9 @@ pub enum StartError {
     /// A newer version has written the log.
     #[error(transparent)]
     LogFormat(HandshakeRefusal),
+    /// The data directory is a cluster of one, but the configured members belong to another cluster.
+    #[error(transparent)]
+    OtherCluster(HandshakeRefusal),
     /// The Raft engine did not start.
     #[error("raft: {0}")]
     Raft(String),

@@ -138,7 +138,7 @@ pub(crate) struct LocalNode {
 /// The newest format of log entries that this version can read.
 const LOG_FORMAT: u32 = 1;
 
-/// Id of the only member of a cluster of one.
+/// Id of a member whose data directory is older than random ids.
 const FIRST_MEMBER: MemberId = MemberId(1);
 
 impl LocalNode {
@@ -155,7 +155,7 @@ impl LocalNode {
         let is_alone = cluster.is_none();
         let (store, replica, identity) = {
             let (config, progress) = (config.clone(), progress.clone());
-            let opened = crate::blocking::spawn_blocking(move || open_state(&config, is_alone, &progress));
+            let opened = crate::blocking::spawn_blocking(move || open_state(&config, &progress));
             opened.await.map_err(|error| StartError::Raft(error.to_string()))??
         };
         let member = MemberId(identity.member);
@@ -220,6 +220,10 @@ impl LocalNode {
             raft.stop_clock();
         } else {
             cluster_member.catch_up(&progress).await?;
+            cluster_member
+                .check_other_clusters()
+                .await
+                .map_err(StartError::OtherCluster)?;
         }
         replica.lease_deadlines.reset(&replica.state.read(), Instant::now());
         let synchronizer = Arc::new(Synchronizer::default());
@@ -340,7 +344,6 @@ async fn start_alone(member: MemberId, raft: &RaftEngine) -> Result<(), StartErr
 /// Opens the store and restores the state from its snapshot.
 fn open_state(
     config: &NodeConfig,
-    is_alone: bool,
     progress: &watch::Sender<StartProgress>,
 ) -> Result<(Arc<NodeStore>, Arc<Replica>, MemberIdentity), StartError> {
     let (store, opened) = NodeStore::open(&config.dir, StoreOptions::default())?;
@@ -349,7 +352,7 @@ fn open_state(
     }
     let identity = match store.member()? {
         Some(identity) => identity,
-        None if is_alone || store.vote()?.is_some() => MemberIdentity {
+        None if store.vote()?.is_some() => MemberIdentity {
             member: FIRST_MEMBER.0,
             cluster: None,
         },

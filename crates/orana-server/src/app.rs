@@ -102,6 +102,7 @@ pub(crate) struct ServerParts {
 pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send) -> Result<(), ServerError> {
     let (started, config) = (Instant::now(), Arc::new(config));
     raise_descriptor_limit();
+    let mut member_runtime = MemberRuntime::default();
     let mut shutdown = pin!(shutdown);
     let (stop, stopping) = watch::channel(false);
     let mut tasks = tokio::task::JoinSet::new();
@@ -160,7 +161,7 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
     }
 
     let member = tokio::select! {
-        member = start_member(member_config(&config), cluster, progress) => member?,
+        member = member_runtime.start_member(member_config(&config), cluster, progress) => member?,
         () = &mut shutdown => return Ok(()),
     };
     let instances = InstanceCatalog::new(member.clone());
@@ -295,14 +296,40 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
     Ok(())
 }
 
-async fn start_member(
-    config: NodeConfig,
-    cluster: Option<ClusterConfig>,
-    progress: watch::Sender<StartProgress>,
-) -> Result<NodeHandle, StartError> {
-    match cluster {
-        Some(cluster) => NodeHandle::start_member(config, cluster, progress).await,
-        None => NodeHandle::start(config, progress).await,
+/// The threads for the engine of a cluster and its peer connections. Heartbeats must not wait behind the
+/// requests of clients. A cluster of one has no heartbeats, and no such threads.
+#[derive(Default)]
+struct MemberRuntime(Option<tokio::runtime::Runtime>);
+
+impl MemberRuntime {
+    async fn start_member(
+        &mut self,
+        config: NodeConfig,
+        cluster: Option<ClusterConfig>,
+        progress: watch::Sender<StartProgress>,
+    ) -> Result<NodeHandle, StartError> {
+        let Some(cluster) = cluster else {
+            return NodeHandle::start(config, progress).await;
+        };
+        // One thread can be busy with applying a large entry.
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime = builder
+            .worker_threads(2)
+            .thread_name("orana-member")
+            .enable_all()
+            .build();
+        let runtime = self.0.insert(runtime.map_err(StartError::Threads)?);
+        let started = runtime.spawn(NodeHandle::start_member(config, cluster, progress)).await;
+        started.map_err(|error| StartError::Raft(error.to_string()))?
+    }
+}
+
+impl Drop for MemberRuntime {
+    fn drop(&mut self) {
+        // A task of another runtime must not wait for threads.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
     }
 }
 
@@ -355,6 +382,7 @@ async fn cluster_config(
     let Some((listener, _)) = listener.await? else {
         return Ok(None);
     };
+    let bound = listener.local_addr().ok().filter(|_| config.peers.is_empty());
     let (listener, transport): (Box<dyn PeerListener>, Arc<dyn PeerTransport>) = match identity.cloned() {
         Some(identity) => {
             let transport = Arc::new(TlsTransport(identity.clone()));
@@ -367,7 +395,7 @@ async fn cluster_config(
         transport,
         peers: config.peers.clone(),
         join: config.join.clone(),
-        peer_address: config.peer_address.clone(),
+        peer_address: config.peer_address.clone().or(bound.map(|address| address.to_string())),
         client_address: config.client_address.clone(),
         claimed_log_format: u32::try_from(config.test_upgrade_format)
             .ok()
@@ -519,6 +547,7 @@ fn admin_config(config: &ServerConfig, http_ports: &[(&str, SocketAddr)]) -> Adm
         ports: Frontend::ALL.into_iter().filter_map(port).collect(),
         dubbo_apply_time: config.drain_apply_dubbo,
         plain_apply_time: config.drain_apply_other,
+        monitor: config.monitor,
         journal_bytes: config.journal_bytes,
         prometheus: config.prometheus.clone(),
     }

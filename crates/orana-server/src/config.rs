@@ -417,8 +417,12 @@ impl LoadedConfig {
             .filter(|address| value::is_wildcard(address))
         {
             format!("`client-address` is `{address}`; clients need the name or address of this machine")
-        } else if config.peer.is_some() && config.peers.is_empty() && config.join.is_none() {
-            "`peer` needs `peers`, the addresses of all members, or `join`, the address of one".to_owned()
+        } else if config.peer.is_some_and(|peer| peer.ip().is_unspecified())
+            && config.peers.is_empty()
+            && config.peer_address.is_none()
+            && config.certificates.is_some()
+        {
+            "`peer` does not name this machine; set `peers`, the addresses of all members, or `peer-address`".to_owned()
         } else if let Some(peer) = config.peer
             && !peer.ip().to_canonical().is_loopback()
             && config.certificates.is_none()

@@ -14,7 +14,11 @@ use crate::state::State;
 /// so all earlier clusters are below, even those that were restored from the same backup.
 const ZXIDS_PER_MS: i64 = 1 << 10;
 
-/// The least distance to the zxids of the copy, in case the clock is wrong.
+/// A clock before 2020 is wrong.
+const MIN_TIME_MS: i64 = 1_577_836_800_000;
+
+/// The distance to the zxids of the copy if the clock is wrong. It puts the cluster twelve days ahead of one
+/// that is restored by a correct clock.
 const MIN_DISTANCE: i64 = 1 << 40;
 
 impl State {
@@ -24,12 +28,8 @@ impl State {
         let by_time = Zxid::ORIGIN.0.saturating_add(now.saturating_mul(ZXIDS_PER_MS));
         let by_distance = self.zxid.0.saturating_add(MIN_DISTANCE);
         // A clock far in the future must not use up the zxids.
-        let is_plausible = by_time < Zxid::ORIGIN.0 * 2;
-        self.zxid = Zxid(if is_plausible {
-            by_time.max(by_distance)
-        } else {
-            by_distance
-        });
+        let is_plausible = now >= MIN_TIME_MS && self.zxid.0 < by_time && by_time < Zxid::ORIGIN.0 * 2;
+        self.zxid = Zxid(if is_plausible { by_time } else { by_distance });
         let zxid = self.zxid;
         self.tree.change_all(|node| (node.mzxid, node.pzxid) = (zxid, zxid));
         self.members = Members::default();
@@ -82,6 +82,10 @@ mod tests {
         (0..1000).for_each(|number| _ = perform(&mut first, 1, create(&format!("/{number}"))));
         second.prepare_for_new_cluster(NOW + 1);
         assert!(second.zxid() > first.zxid());
+        // The same after a recovery of the restored cluster.
+        first.prepare_for_new_cluster(NOW + 2);
+        backup.prepare_for_new_cluster(NOW + 3);
+        assert!(backup.zxid() > first.zxid());
         assert!(State::decode(second.encode()).is_ok());
         // JSON numbers of browsers have 53 bits.
         assert!(second.zxid().0 < 1 << 53);

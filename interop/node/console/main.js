@@ -81,6 +81,10 @@ const checks = {
   async 'a draft outlasts its page'(operator) {
     const { page } = operator;
     await page.goto('/configs/public/dubbo/draft.properties');
+    await page.route(/\/draft\?/, route => route.fulfill({ status: 503 }), { times: 1 });
+    await page.fill('textarea', 'size=5');
+    await page.getByText('The draft is not saved').waitFor();
+    await page.reload();
     await Promise.all([page.waitForResponse(/\/draft\?/), operator.type('Text', 'size=50')]);
     await page.goto('/configs/public/dubbo/draft.properties');
     await checkAccessibility(page);

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::intents::IntentPlan;
 use super::text_place::{TextPlace, TextWrite, etag, unified_diff};
-use super::{dry_run, legacy_rules, validation};
+use super::{dry_run, legacy_rules, rule_editor, validation};
 use crate::expiry::{REQUESTS, REVERTS, timed_record};
 use crate::inventory::{ServiceKind, applications, find_service, visible_services};
 use crate::paging::merge;
@@ -105,9 +105,7 @@ impl PlannedChange {
         for write in &self.writes {
             check_access(api, request, &write.place, true).await?;
             self.warnings.extend(validation::check(&write.place, &write.after)?);
-            if write.place.is_rule()
-                && legacy_rules::has_too_many_copies(&super::rule_editor::parse_to_json(&write.after))
-            {
+            if write.place.is_rule() && legacy_rules::has_too_many_copies(&rule_editor::parse_to_json(&write.after)) {
                 self.warnings
                     .push("Dubbo 2.6 does not get this rule, because it names too many addresses".to_owned());
             }
@@ -255,15 +253,19 @@ fn plan_undo(state: &State, id: Zxid) -> Result<PlannedChange, ApiError> {
             "this change has written no text, or its versions are no longer kept",
         ));
     }
-    let reverse = |made: TextWrite| match made.place.read(state) {
-        present if present.before == made.after => Ok(TextWrite {
-            after: made.before,
-            ..present
-        }),
-        _ => Err(ApiError::conflict(format!(
-            "`{}` was changed again; undo the later changes first, or edit the text",
-            made.place.key
-        ))),
+    let reverse = |made: TextWrite| {
+        let present = made.place.read(state);
+        let reverted = match present.before == made.after {
+            true => Some(made.before),
+            false if made.place.is_rule() => rule_editor::revert_items(&made.before, &made.after, &present.before),
+            false => None,
+        };
+        reverted.map(|after| TextWrite { after, ..present }).ok_or_else(|| {
+            ApiError::conflict(format!(
+                "`{}` was changed again; undo the later changes first, or edit the text",
+                made.place.key
+            ))
+        })
     };
     Ok(PlannedChange::new(
         "undo",

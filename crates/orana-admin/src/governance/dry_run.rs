@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use orana::{Explanation, RegistrySnapshot};
 use orana_core::ServiceUrl;
-use orana_state::State;
+use orana_state::{InstanceAddress, State};
 use serde_json::{Value, json};
 
 use super::text_place::{TextPlace, TextWrite};
@@ -117,6 +117,50 @@ pub(crate) async fn explain(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiRes
             "no_provider_reason": explanation.no_provider_reason.as_ref().or(explanation.unknown_method.as_ref()),
         }),
     ))
+}
+
+/// The services of which a consumer would have no provider without the instances at `target`, because rules
+/// exclude all others.
+pub(crate) async fn stranded_without<'a>(
+    state: &State,
+    services: &[&'a ServiceSummary],
+    target: &InstanceAddress<'_>,
+    request: &ApiRequest,
+) -> Result<Vec<&'a str>, ApiError> {
+    let (places, document) = (TextPlace::all(state), |key: &str| read_document(state, &[], key));
+    let mut stranded = Vec::new();
+    for service in services.iter().filter(|service| service.kind == ServiceKind::Interface) {
+        let before = snapshot(state, service, &document);
+        if before.rule_urls.is_empty() && !places.iter().any(|place| place.is_rule() && place.governs(service)) {
+            continue;
+        }
+        let mut after = snapshot(state, service, &document);
+        after
+            .providers
+            .retain(|url| !target.covers(&InstanceAddress::parse(&url.address())));
+        let mut consumers: Vec<_> = service
+            .read_consumers(state)
+            .into_iter()
+            .map(|consumer| consumer.url)
+            .collect();
+        if consumers.is_empty() {
+            consumers.push(assumed_consumer(service, "any"));
+        }
+        // Each service gets its share of the time, and at least one consumer.
+        let deadline = Instant::now() + MAX_TIME / services.len() as u32;
+        for consumer in &consumers {
+            if explain_for(&after, consumer, request).await?.candidates.is_empty()
+                && !explain_for(&before, consumer, request).await?.candidates.is_empty()
+            {
+                stranded.push(&*service.id);
+                break;
+            }
+            if Instant::now() > deadline {
+                break;
+            }
+        }
+    }
+    Ok(stranded)
 }
 
 /// The parts of an explanation that a rule can change.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use orana_state::{InstanceAddress, State};
 use serde_json::{Value, json};
 
-use super::rule_editor::{parse_to_json, replace_items, set_field};
+use super::rule_editor::{condition_parts, parse_to_json, replace_items, set_field};
 use super::text_place::{TextPlace, TextWrite};
 use crate::inventory::{RegisteredProcess, ServiceSummary};
 use crate::{ApiError, ApiRequest};
@@ -417,13 +417,6 @@ fn sets_only(item: &Value, side: &str, key: &str) -> bool {
         && item["parameters"]
             .as_object()
             .is_some_and(|parameters| parameters.keys().eq([key]))
-}
-
-/// The two halves of a condition, without spaces.
-fn condition_parts(item: &Value) -> Option<(String, String)> {
-    item.as_str()?
-        .split_once("=>")
-        .map(|(when, then)| (when.replace(' ', ""), then.replace(' ', "")))
 }
 
 #[cfg(test)]

@@ -38,6 +38,10 @@ fn position(entries: &[YamlEntry], key: &str) -> Option<usize> {
         .position(|entry| entry.key.to_text().as_deref() == Some(key))
 }
 
+fn is_comment(line: &str) -> bool {
+    line.trim().is_empty() || line.trim_start().starts_with('#')
+}
+
 /// Sets a top-level key to a scalar.
 pub(super) fn set_field(text: &str, key: &str, value: &str) -> Result<String, String> {
     let (entries, line) = (entries(text)?, format!("{key}: {value}"));
@@ -69,7 +73,6 @@ pub(super) fn replace_items(
     );
     let body = lines.get(head + 1..end).ok_or("its line ends are unusual")?;
     let items = to_json(&entries[found].value).as_array().cloned().unwrap_or_default();
-    let is_comment = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
     let indent = body
         .iter()
         .find(|line| !is_comment(line))
@@ -103,9 +106,90 @@ pub(super) fn replace_items(
     Ok(result.join("\n") + "\n")
 }
 
+/// The YAML of one item of the top-level list `key`, without the dash.
+fn item_text(text: &str, key: &str, item: &Value) -> Option<String> {
+    let text = replace_items(text, key, &|other| other != item, &[]).ok()?;
+    let entries = entries(&text).ok()?;
+    let lines = text.lines().skip(entries[position(&entries, key)?].at.line as usize);
+    let mut lines = lines.filter(|line| !is_comment(line));
+    let (indent, first) = lines.next()?.split_once("- ")?;
+    let further = lines.map_while(|line| line.strip_prefix(indent)?.strip_prefix("  "));
+    Some(Vec::from_iter([first].into_iter().chain(further)).join("\n"))
+}
+
+/// Whether one item could overrule the other.
+fn overlap(one: &Value, other: &Value) -> bool {
+    // All access lists concern each other, whichever hosts they name.
+    let subject = |item: &Value| condition_parts(item).map(|(when, then)| (!then.is_empty()).then_some(when));
+    let parameters = one["parameters"].as_object();
+    let may_match = |field: &&str| one[field] == other[field] || one[field].is_null() || other[field].is_null();
+    subject(one) == subject(other)
+        && parameters.is_none_or(|all| all.keys().any(|name| !other["parameters"][name].is_null()))
+        && ["name", "side", "addresses", "providerAddresses"].iter().all(may_match)
+}
+
+/// The two halves of a condition, without spaces.
+pub(super) fn condition_parts(item: &Value) -> Option<(String, String)> {
+    item.as_str()?
+        .split_once("=>")
+        .map(|(when, then)| (when.replace(' ', ""), then.replace(' ', "")))
+}
+
+/// Undoes the change from `before` to `after` in `present`, and keeps the later changes of other items.
+/// `None` if the change concerns more than items, or if a later change concerns the same ones.
+pub(super) fn revert_items(before: &str, after: &str, present: &str) -> Option<String> {
+    let mut documents = [before, after, present].map(parse_to_json);
+    let key = ["configs", "conditions", "tags"]
+        .into_iter()
+        .find(|key| documents[2][key].is_array())?;
+    let take_items = |document: &mut Value| document.as_object_mut()?.remove(key)?.as_array().cloned();
+    let [old, new, now] = documents
+        .each_mut()
+        .map(|document| take_items(document).unwrap_or_default());
+    let without =
+        |items: &[Value], others: &[Value]| Vec::from_iter(items.iter().filter(|item| !others.contains(item)).cloned());
+    let (added, removed, later) = (without(&new, &old), without(&old, &new), without(&now, &new));
+    let is_overruled = |item| later.iter().any(|other| overlap(item, other));
+    let has_same_fields = documents[0] == documents[1] || before.is_empty() || after.is_empty();
+    if !has_same_fields || added == removed || !without(&added, &now).is_empty() || removed.iter().any(is_overruled) {
+        return None;
+    }
+    let restored: Vec<_> = removed
+        .iter()
+        .map(|item| item_text(before, key, item))
+        .collect::<Option<_>>()?;
+    let reverted = replace_items(present, key, &|item| added.contains(item), &restored).ok()?;
+    // An unusual layout must not change the meaning of an item.
+    let items = take_items(&mut parse_to_json(&reverted)).unwrap_or_default();
+    (items == [without(&now, &added), removed].concat()).then_some(reverted)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_revert_keeps_later_items_and_yields_to_later_values() {
+        let rule = |items: &[&str]| {
+            let items = items
+                .iter()
+                .map(|item| format!("  - side: consumer\n    parameters: {{{item}}}\n"));
+            format!("configs:\n{}enabled: true\n", String::from_iter(items))
+        };
+        let (old, new, both) = (rule(&["a: 1"]), rule(&["a: 2"]), rule(&["a: 2", "b: 1"]));
+        assert_eq!(revert_items(&old, &new, &both), Some(rule(&["b: 1", "a: 1"])));
+        assert_eq!(revert_items("", &new, &both), Some(rule(&["b: 1"])));
+        assert_eq!(revert_items(&old, &new, &rule(&["a: 3"])), None);
+        assert_eq!(revert_items(&rule(&["a: 1, c: 1"]), "", &both), None);
+        let allow = |host| format!("conditions:\n  - host != {host} =>\n");
+        assert_eq!(
+            revert_items(&allow("a"), "", &allow("b")),
+            None,
+            "both lists would bar all hosts"
+        );
+        assert_eq!(revert_items(&old, "", &both), None);
+        assert_eq!(revert_items(&old.replace("true", "false"), &new, &both), None);
+    }
 
     #[test]
     fn other_lines_stay() {

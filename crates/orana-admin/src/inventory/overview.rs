@@ -12,7 +12,7 @@ use crate::drains::DrainRecord;
 use crate::governance::{TextPlace, texts};
 use crate::journal::JournalQuery;
 use crate::paging::merge;
-use crate::{AdminApi, ApiRequest, ApiResult, audit};
+use crate::{AdminApi, ApiRequest, ApiResult, audit, members};
 
 const MAX_PROBLEMS_OF_A_KIND: usize = 12;
 const MAX_HITS: usize = 10;
@@ -32,6 +32,8 @@ pub(crate) async fn now(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult 
         api.journal(request, query).await,
         audit::search(api, request, 6, |entry| !entry.note.is_refusal).await?,
     );
+    let describe = |member| json!({"kind": members::state(&member), "subject": member.addresses.peer});
+    let mut problems: Vec<Value> = members::failing(api).await.into_iter().map(describe).collect();
     let request = request.clone();
     api.blocking(move |api| {
         let mut failing: Vec<_> = services.iter().filter(|service| service.taking_calls == 0 && service.state() != "unused").collect();
@@ -40,7 +42,6 @@ pub(crate) async fn now(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult 
         for entry in expiries.iter().filter(|entry| !entry.is_consumer()) {
             hosts.entry(&entry.host).or_insert((entry, 0)).1 += 1;
         }
-        let mut problems: Vec<Value> = Vec::new();
         let mut add = |rows: &mut dyn Iterator<Item = Value>| problems.extend(rows.take(MAX_PROBLEMS_OF_A_KIND));
         add(&mut failing.iter().map(|service| json!({
             "kind": service.state(),

@@ -83,10 +83,11 @@ pub(super) async fn query(server: &str, query: &SeriesQuery) -> Result<Vec<Serie
     let client = HttpClient::new(TIMEOUT, MAX_RESPONSE_BYTES);
     let columns = try_join_all(COLUMNS.map(|column| read_column(&client, server, query, column))).await;
     columns.map(|columns| columns.concat()).map_err(|reason| {
-        ApiError::new(
-            StatusCode::BAD_GATEWAY,
-            format!("cannot query Prometheus at {server}: {reason}; check the setting `prometheus`"),
-        )
+        let mut detail = format!("cannot query Prometheus at {server}: {reason}; check the setting `prometheus`");
+        if let Some((account, _)) = server.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')) {
+            detail = detail.replace(&format!("{account}@"), "");
+        }
+        ApiError::new(StatusCode::BAD_GATEWAY, detail)
     })
 }
 

@@ -109,6 +109,12 @@ impl CapacityCommand {
             ));
         }
         print::note("Estimates for one member that serves all clients over ZooKeeper's protocol. Run three.");
+        if rows
+            .iter()
+            .any(|(name, _, value)| *name == "connections" && *value > 20_000.0)
+        {
+            print::note("Raise `max-connections`: a member accepts 20,000 by default.");
+        }
         print::rows(&rows.map(|(_, label, value)| [label.to_owned(), value.to_string()]))
     }
 }

@@ -78,9 +78,12 @@ fn problem_cell(request: &PageRequest<'_>, field: &str, row: &Value) -> Option<V
     let section = match kind {
         "no_provider" | "only_drained" => "services",
         "expired" | "held_back" | "drained" => "addresses",
+        "unreachable" | "read_only" => "centre",
         _ => "rules",
     };
     Some(match (field, section) {
+        ("subject", "centre") => vec![InlineItem::Link("/centre".into(), plain(&row["subject"]))],
+        ("actions", "centre") => vec![InlineItem::Action("/centre".into(), words.details, "")],
         ("subject", _) => vec![link(section, &row["subject"])],
         ("state", _) => vec![state(words, &row["kind"])],
         ("details", "services") => [

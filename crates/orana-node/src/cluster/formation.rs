@@ -117,6 +117,9 @@ impl ClusterMember {
         while !self.has_joined() && self.removal().is_none() {
             let reason = match (join, self.ask_peers(peers).await) {
                 (Some(address), _) => self.join(address).await,
+                (None, peers) if peers.is_empty() => {
+                    Err("this member belongs to no cluster; set `--peers` or `--join`".to_owned())
+                }
                 (None, peers) => match decide_formation(self.member, &peers) {
                     FormationDecision::Form(members) => self.form(members, &peers).await,
                     FormationDecision::Join { address, .. } => self.join(&address).await,
@@ -283,11 +286,11 @@ impl ClusterMember {
         let JoinRequest { member, addresses } = request;
         match self.addresses_of(member) {
             None => {
-                tracing::info!(%member, ?addresses, "a new member joins the cluster");
+                tracing::info!(%member, address = addresses.peer, "a new member joins the cluster");
                 self.raft.add_learner(member, addresses).await
             }
             Some(known) if known != addresses => {
-                tracing::info!(%member, ?known, ?addresses, "a member has other addresses");
+                tracing::info!(%member, address = addresses.peer, client_address = addresses.client, "a member has other addresses");
                 self.raft.set_addresses(member, addresses).await
             }
             Some(_) => Ok(()),

@@ -1,21 +1,24 @@
-//! Learns that this member was removed from the cluster. Then it receives no further writes, so it must not
-//! serve clients any more.
+//! Learns that this member was removed from the cluster, or that the configured members form another one.
+//! It does not receive their writes then, so it must not serve clients.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-use super::ClusterMember;
+use super::{ANSWER_TIMEOUT, ClusterMember, decode};
 use crate::error::StartError;
 use crate::peer::{ConnectionPurpose, HandshakeRefusal, MemberId, PeerError, PeerService};
+use crate::raft::method;
 
 /// Interval at which the refusals of other members are counted.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of successive checks that must have the same result. A member that has just joined is refused until
 /// the others know it.
 const REQUIRED_CHECKS: usize = 3;
+/// A server that starts later than this one finds the conflict within this time, and ends.
+const OTHER_CLUSTER_GRACE: Duration = Duration::from_secs(10);
 
 impl ClusterMember {
     /// Starts to watch whether this member was removed while it did not run.
@@ -84,6 +87,24 @@ impl ClusterMember {
         Some((since, refusal))
     }
 
+    /// Checks that no other cluster accepts writes at the configured addresses, if this member is alone. It
+    /// needs no other vote, so nothing else would stop it.
+    pub(crate) async fn check_other_clusters(&self) -> Result<(), HandshakeRefusal> {
+        if self.raft.members().len() > 1 {
+            return Ok(());
+        }
+        for connection in self.links.open_configured().await {
+            // The members that a recovery has left behind have no majority.
+            if let Err(refusal @ HandshakeRefusal::Cluster { .. }) = connection.peer().check(&self.hello())
+                && let Ok(answer) = connection.call(method::HAS_MAJORITY, Vec::new(), ANSWER_TIMEOUT).await
+                && decode(&answer) == Ok(true)
+            {
+                return Err(refusal);
+            }
+        }
+        Ok(())
+    }
+
     /// Stops serving clients.
     pub(super) fn accept_removal(&self, refusal: HandshakeRefusal) {
         tracing::error!("this member serves no clients any more: {refusal}");
@@ -92,7 +113,7 @@ impl ClusterMember {
         {
             tracing::warn!(%error, "cannot save that this member was removed; it will ask the others after a restart");
         }
-        // Set once, because this is the only task.
+        // The first reason stays.
         let _ = self.removal.set(refusal);
         self.replica.lease_deadlines.disconnect_all();
         self.links.set_members(&BTreeMap::new());
@@ -109,6 +130,19 @@ pub(super) async fn watch_removal(member: Arc<ClusterMember>) {
             None => checks = 0,
             Some(_) if checks + 1 < REQUIRED_CHECKS => checks += 1,
             Some(refusal) => member.accept_removal(refusal),
+        }
+    }
+}
+
+/// Finds another cluster that was not reachable at the start. Ends once this member has others.
+pub(super) async fn watch_other_clusters(member: Arc<ClusterMember>) {
+    let mut failing_since = None;
+    while member.removal().is_none() && member.raft.members().len() == 1 {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        match member.check_other_clusters().await {
+            Ok(()) => failing_since = None,
+            Err(_) if failing_since.get_or_insert_with(Instant::now).elapsed() < OTHER_CLUSTER_GRACE => {}
+            Err(refusal) => member.accept_removal(refusal),
         }
     }
 }

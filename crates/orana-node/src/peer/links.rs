@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -140,6 +141,21 @@ impl PeerLinks {
     /// [`PeerError`]
     pub async fn open_address(&self, address: &str) -> Result<PeerConnection, PeerError> {
         self.shared.dial_address(address, ConnectionPurpose::Control).await
+    }
+
+    /// Connects to the configured addresses without naming a cluster, so that the members of other clusters
+    /// answer, too.
+    pub(crate) async fn open_configured(&self) -> Vec<PeerConnection> {
+        let hello = PeerHello {
+            cluster: None,
+            purpose: Some(ConnectionPurpose::Control),
+            ..self.hello()
+        };
+        let addresses: Vec<String> = self.shared.configured.lock().keys().cloned().collect();
+        let opening = addresses
+            .iter()
+            .map(|address| PeerConnection::open(&*self.shared.transport, address, &hello, CONNECT_TIMEOUT));
+        join_all(opening).await.into_iter().flatten().collect()
     }
 
     /// Follows the state of a permanent connection. `None` if there is no such member.

@@ -16,6 +16,7 @@ use tokio::time::{sleep, timeout};
 use super::history::{History, SHARED_NODES, shared_path};
 use super::linearizability::{NodeAction, NodeResponse};
 use super::system::random;
+use super::watches::WatchingClient;
 use crate::membership::{ChangeRequest, MemberRole};
 use crate::peer::MemberId;
 use crate::{Completion, LeaseHolder, NodeError, NodeHandle, PendingWakeups};
@@ -88,8 +89,14 @@ impl ClientAccess {
         let (port, mut requests) = mpsc::unbounded_channel();
         self.ports.lock()[member] = Some(port);
         self.nodes.lock()[member] = Some(node.clone());
+        let mut watching = WatchingClient::new(&node);
         let serving = async {
             while let Some(request) = requests.recv().await {
+                if let Err(promise) = node.read(|state| watching.read(state)) {
+                    self.history
+                        .lock()
+                        .fail(format!("watches at member {member}: {promise}"));
+                }
                 tokio::spawn(execute(self.clone(), node.clone(), request));
             }
         };

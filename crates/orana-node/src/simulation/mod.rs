@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! World ─┬─▶ members   one runtime each, as if they were processes: they crash, freeze and restart
-//!        ├─▶ clients   write, read and hold leases at the members, and record what they see in History
+//!        ├─▶ clients   write, read, watch and hold leases at the members, and record the History
 //!        ├─▶ faults    crashes, power failures, pauses, cuts of the network, slow disks, lost disks
 //!        └─▶ operator  adds, removes, replaces and moves members, changes the leader
 //! ```
@@ -20,6 +20,7 @@ mod history;
 mod linearizability;
 mod network;
 mod system;
+mod watches;
 mod world;
 
 use std::cell::{Cell, RefCell};
@@ -211,6 +212,9 @@ fn built_in_bugs_are_found() {
     for bug in Bug::ALL {
         let found = find_failure(0..100, Some(bug));
         eprintln!("{bug:?}: {found:?}");
-        assert!(found.is_some(), "no world has broken a promise with {bug:?}");
+        assert!(
+            found.is_some_and(|(_, promise)| !promise.contains("panicked at")),
+            "no world has broken a promise with {bug:?}"
+        );
     }
 }

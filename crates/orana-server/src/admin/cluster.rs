@@ -78,6 +78,9 @@ async fn change(server: RunningServer, Path(name): Path<String>, Json(body): Jso
 
 /// Returns `None` if there is no change with this name.
 fn parse_change(name: &str, body: &ChangeBody) -> Result<Option<ChangeRequest>, String> {
+    if name == "add" {
+        return Err("a member adds itself; start it with an empty data directory, `--peer` and `--join`".to_owned());
+    }
     let id = |text: &str| {
         let digits = Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_hexdigit()));
         let id = digits.and_then(|text| u64::from_str_radix(text, 16).ok());
@@ -116,11 +119,12 @@ mod tests {
             parse("replace", r#"{"member":"A1","replacement":"ffffffffffffffff"}"#),
             Ok(Some(ChangeRequest::Replace(one, two)))
         );
-        assert_eq!(parse("add", r#"{"member":"a1"}"#), Ok(None));
+        assert_eq!(parse("rename", r#"{"member":"a1"}"#), Ok(None));
         for id in ["", "+1", "0x1", "g", "10000000000000000"] {
             assert!(parse("remove", &format!(r#"{{"member":"{id}"}}"#)).is_err(), "{id}");
         }
         for (name, body) in [
+            ("add", r#"{"member":"1"}"#),
             ("replace", r#"{"member":"1"}"#),
             ("remove", r#"{"member":"1","replacement":"2"}"#),
         ] {

@@ -13,6 +13,7 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router, routing};
+use orana_core::ServiceUrl;
 use orana_node::NodeHandle;
 use orana_state::{
     ClientProtocol, CommandAction, CommandEffect, RefusalReason, Registration, RegistrationKey, RegistrationOwner,
@@ -122,9 +123,21 @@ impl InstanceServer {
     }
 }
 
-/// The URLs in these categories are rules.
-fn check_rule_rights(server: &InstanceServer, directory: &str) -> Result<(), ApiError> {
-    if directory.ends_with("/configurators") || directory.ends_with("/routers") {
+/// The URLs in these categories are rules. Dubbo takes the category from the URL itself, whichever directory
+/// has it (`UrlUtils.isConfigurator`).
+fn check_rule_rights(server: &InstanceServer, directory: &str, name: &str) -> Result<(), ApiError> {
+    let is_provider = |url: ServiceUrl| {
+        !matches!(url.protocol(), Some("override" | "route"))
+            && matches!(url.parameter("category"), None | Some("" | "providers"))
+    };
+    let is_rule = match directory.rsplit_once('/') {
+        Some((_, "configurators" | "routers")) => true,
+        Some((parent, "providers")) => {
+            parent != "/services" && !ServiceUrl::from_node_name(name).is_ok_and(is_provider)
+        }
+        _ => false,
+    };
+    if is_rule {
         server
             .caller
             .require(orana_access::Role::Operator, "write", directory)?;
@@ -135,7 +148,7 @@ fn check_rule_rights(server: &InstanceServer, directory: &str) -> Result<(), Api
 /// `POST /v1/instances`
 async fn register(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
     let instance = NewInstance::new(InstanceRequest::decode(&read_body(body).await?)?)?;
-    check_rule_rights(&server, &instance.service.directory)?;
+    check_rule_rights(&server, &instance.service.directory, &instance.id)?;
     let names = [&*instance.service_name, &instance.id].map(encode_segment);
     let location = format!("/v1/instances/{}", names.join("/"));
     let (owner, lease, ttl) = match instance.owner {
@@ -203,7 +216,7 @@ async fn deregister(
     query: Result<Query<DeregisterQuery>, QueryRejection>,
 ) -> Result<StatusCode, ApiError> {
     let key = instance_key(path)?;
-    check_rule_rights(&server, &key.directory)?;
+    check_rule_rights(&server, &key.directory, &key.name)?;
     let Query(query) = query?;
     let action = CommandAction::Deregister {
         key: key.clone(),

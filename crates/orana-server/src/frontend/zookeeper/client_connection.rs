@@ -340,12 +340,9 @@ impl ClientConnection {
         self.wakeup.notify();
     }
 
-    /// Without a majority, gives a new client its session before the command is applied. The client can read
-    /// then. The command keeps waiting.
+    /// If no majority answers in time, gives a new client its session before the command is applied. The
+    /// client can read then. The command keeps waiting.
     pub(super) fn open_without_majority(&self) {
-        if self.frontend.member.has_majority() {
-            return;
-        }
         self.frontend.member.read(|state| {
             let mut queue = self.queue.lock();
             let Some(DeferredRequest::Write {

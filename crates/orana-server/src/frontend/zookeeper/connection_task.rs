@@ -40,6 +40,8 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time after which a new client gets its session although there is no majority. Most elections take less.
 const MAX_GRANT_WAIT: Duration = Duration::from_millis(500);
+/// The same if the others are frozen or cut off. This member needs more than a second to notice that.
+const MAX_SESSION_WAIT: Duration = Duration::from_millis(700);
 /// Interval between two checks whether there is a majority after that.
 const MAJORITY_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -322,7 +324,9 @@ impl ConnectionTask {
         let now = Instant::now();
         if self.waits_for_session(status) && now >= self.session_due {
             self.session_due = now + MAJORITY_CHECK_INTERVAL;
-            self.connection.open_without_majority();
+            if !self.frontend.member.has_majority() || now >= self.accepted + MAX_SESSION_WAIT {
+                self.connection.open_without_majority();
+            }
         }
         if !self.handshake_done && now >= self.accepted + self.frontend.config.handshake_timeout {
             return Some(CloseReason::LimitExceeded(
