@@ -185,6 +185,11 @@ impl ClientAccess {
             .collect()
     }
 
+    /// Differs after each start of a member.
+    fn incarnation(&self, member: usize) -> Option<u64> {
+        Some(self.nodes.lock()[member].as_ref()?.node.replica.incarnation())
+    }
+
     fn is_ending(&self) -> bool {
         self.is_ending.load(Ordering::Relaxed)
     }
@@ -481,6 +486,7 @@ async fn renew(access: &ClientAccess, member: &mut usize, lease: LeaseId, period
     let end = Instant::now() + Duration::from_millis(random(500..10_000));
     let mut renewals = LeaseRenewals::default();
     let mut connection: Option<Arc<LeaseConnection>> = None;
+    let mut incarnation = access.incarnation(*member);
     let is_lazy = random(0..2) == 0;
     while access.is_ending() || Instant::now() < end {
         let now = Instant::now();
@@ -510,11 +516,16 @@ async fn renew(access: &ClientAccess, member: &mut usize, lease: LeaseId, period
         let is_closed = connection
             .as_ref()
             .is_some_and(|one| one.is_closed.load(Ordering::Relaxed));
+        // A restart between two requests loses the renewals that the member has not reported yet.
+        if std::mem::replace(&mut incarnation, access.incarnation(*member)) != incarnation {
+            renewals.sent.clear();
+        }
         if state.is_some() && !is_closed {
             renewals.confirm(asked);
         } else {
             renewals.forget_sent();
             *member = access.next_member(*member);
+            incarnation = access.incarnation(*member);
             let resume = |response| ClientRequest::Resume(lease, response);
             connection = access.call(*member, period / 10, resume).await;
         }
