@@ -134,6 +134,30 @@ fn new_clients_read_while_the_majority_is_frozen() {
 }
 
 #[test]
+fn a_session_that_was_opened_during_an_outage_can_move_at_once_after_it() {
+    run_cluster("outage-move", |_, cluster| {
+        let (followers, leader) = cluster.roles()?;
+        followers.iter().try_for_each(|member| cluster.pause(*member))?;
+        // The write of this session makes the leader delay its next attempts to send the log.
+        let _first = RawClient::connect(cluster.ports()[leader].number, SESSION_MS)?;
+        std::thread::sleep(WRITE_TIMEOUT);
+        let client = RawClient::connect(cluster.ports()[leader].number, SESSION_MS)?;
+        let resume = ConnectOptions::resume(SESSION_MS, client.session());
+        followers.iter().try_for_each(|member| cluster.resume(*member))?;
+        let started = Instant::now();
+        let mut moved = loop {
+            match RawClient::open(cluster.ports()[followers[0]].number, &resume) {
+                // A real client tries again.
+                Err(RawError::Closed) if started.elapsed() < REACTION_TIMEOUT => {}
+                opened => break opened.context("the session cannot move")?,
+            }
+        };
+        ensure!(moved.call(&requests::exists("/"))?.is_ok());
+        Ok(())
+    });
+}
+
+#[test]
 fn a_member_that_starts_alone_serves_reads() {
     run_cluster("outage-start", |_, cluster| {
         let writer = NodeWriter::start(cluster.ports(), 0, "/known", SESSION_MS)?;

@@ -20,6 +20,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use self::contact::MajorityContact;
 use self::formation::FormationStatus;
 use crate::error::StartError;
 use crate::membership::MemberRole;
@@ -86,6 +87,8 @@ pub(crate) struct ClusterMember {
     formation: Mutex<FormationStatus>,
     /// Whether the leader, if it is another member, did not answer the last report or had no majority.
     is_leader_isolated: AtomicBool,
+    /// `None` if the last report has found no majority.
+    majority_contact: Mutex<Option<MajorityContact>>,
     /// Set once this member was removed.
     removal: OnceLock<HandshakeRefusal>,
     /// Set once the front-ends exist.
@@ -172,6 +175,7 @@ impl ClusterMember {
             links,
             formation: Mutex::default(),
             is_leader_isolated: AtomicBool::new(false),
+            majority_contact: Mutex::default(),
         }
     }
 

@@ -131,10 +131,6 @@ impl LeaseDeadline {
 
     /// Gives the lease its full period. A silent one stays silent until its client renews it.
     fn restart(&self, now: Instant) {
-        // The lease has outlived its period, so its client has renewed it at another member.
-        if !self.is_suspect() && self.is_expired(millis(now) - MAX_EXPIRY_DELAY_MS) {
-            self.was_renewed.store(true, Ordering::Relaxed);
-        }
         match self.is_silent.load(Ordering::Relaxed) {
             true => {
                 let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
@@ -198,9 +194,6 @@ const MAX_UNWRITTEN_LEASES: usize = 100_000;
 /// Minimum time without a majority after which a client is told to try other members. Elections take less,
 /// and the shortest usual sessions (5 s) last longer.
 const MIN_ISOLATION: Duration = Duration::from_millis(2500);
-
-/// Time after its period in which an unrenewed lease has ended, even if the leader has changed.
-const MAX_EXPIRY_DELAY_MS: i64 = 3000;
 
 /// A connection that was lost, and the time of the loss.
 type LostConnection = (Weak<dyn LeaseHolder>, Instant);
@@ -314,6 +307,16 @@ impl LeaseDeadlines {
             .iter()
             .filter(|(_, deadline)| deadline.was_renewed() && deadline.renewed_ms.load(Ordering::Relaxed) >= since);
         renewed.map(|(id, _)| *id).collect()
+    }
+
+    /// A follower does not see renewals at other members. When it becomes the leader, it assumes them for the
+    /// leases that are older than the usual renewal interval, a third of the period.
+    pub(crate) fn assume_renewals(&self, now: Instant) {
+        for deadline in self.deadlines.lock().values() {
+            if !deadline.is_suspect() && deadline.remaining(now) <= deadline.period() * 2 / 3 {
+                deadline.was_renewed.store(true, Ordering::Relaxed);
+            }
+        }
     }
 
     /// Gives every lease its full period, because this member has become the leader. It does not know when
@@ -543,6 +546,18 @@ mod tests {
                 .start_expired_revocations(t0 + Duration::from_secs(5))
                 .is_empty()
         );
+    }
+
+    #[test]
+    fn a_new_leader_counts_leases_as_renewed_after_one_renewal_interval() {
+        let (deadlines, t0) = deadlines();
+        let at = |seconds| t0 + Duration::from_secs(seconds);
+        deadlines.insert(LeaseId(1), 30_000, t0);
+        deadlines.insert(LeaseId(2), 30_000, at(5));
+        deadlines.assume_renewals(at(11));
+        deadlines.renew_all(at(11));
+        let (overdue, _) = deadlines.overdue(at(41));
+        assert_eq!(overdue.iter().map(|lease| lease.id).collect::<Vec<_>>(), [LeaseId(1)]);
     }
 
     #[test]

@@ -32,6 +32,8 @@ pub(crate) async fn run(node: Weak<LocalNode>, config: NodeConfig) {
     let mut no_space = false;
     let mut detector = MassExpiryDetector::new(config.mass_expiry.clone());
     let mut last_leader = Leadership::Unknown;
+    // False after a start of all members, when no client can have renewed its lease elsewhere.
+    let mut has_followed = false;
     loop {
         timer.tick().await;
         let Some(node) = node.upgrade() else { return };
@@ -43,7 +45,11 @@ pub(crate) async fn run(node: Weak<LocalNode>, config: NodeConfig) {
             measure_disk(&node, store);
         }
         let leader = node.raft.leader();
+        has_followed |= matches!(leader, Leadership::Other { .. });
         if leader != last_leader && leader.is_own() {
+            if std::mem::take(&mut has_followed) {
+                node.replica.lease_deadlines.assume_renewals(now);
+            }
             node.replica.lease_deadlines.renew_all(now);
         }
         last_leader = leader;

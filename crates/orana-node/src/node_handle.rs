@@ -138,6 +138,12 @@ impl NodeHandle {
         self.node.cluster.has_majority()
     }
 
+    /// False during an outage of a cluster and for a moment after it. Another member can have leases then
+    /// that it has given to clients and that are not in the log yet.
+    pub fn has_stable_majority(&self) -> bool {
+        self.node.cluster.has_stable_majority()
+    }
+
     /// Set if this node was removed from its cluster. It must not serve clients then. The text tells the
     /// operator what to do.
     pub fn removal(&self) -> Option<String> {

@@ -74,6 +74,10 @@ impl ClusterMember {
         loop {
             let refusal = match (check_change(&self.ask_members().await, change), change) {
                 (Err(refusal), _) => refusal.to_string(),
+                // The engine refuses entries until a majority has answered a new leader.
+                (Ok(()), _) if !self.raft.has_majority() => {
+                    "the leader has no contact to a majority of the members; repeat the change".to_owned()
+                }
                 // As a voter, it would delay all writes until it has received the data.
                 (Ok(()), ChangeRequest::Promote(added) | ChangeRequest::Replace(_, added))
                     if !self.raft.has_sent_state(added) =>

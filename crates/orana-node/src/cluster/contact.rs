@@ -12,6 +12,37 @@ use crate::membership::MemberRole;
 use crate::peer::{ConnectionEnd, ConnectionPurpose, LinkState, MemberId};
 use crate::raft::{Leadership, method};
 
+/// Time with a majority in which the members have written the commands that waited for it.
+const BACKLOG_TIME: Duration = Duration::from_secs(2);
+/// Maximum time between two reports. After more, this member was paused, and the majority may have been lost.
+const MAX_REPORT_GAP: Duration = Duration::from_millis(1500);
+
+/// The time in which each report has found a majority.
+#[derive(Clone, Copy)]
+pub(super) struct MajorityContact {
+    first: Instant,
+    last: Instant,
+}
+
+impl MajorityContact {
+    /// A report has found a majority.
+    fn confirmed(previous: Option<MajorityContact>, now: Instant) -> MajorityContact {
+        let continued = previous.filter(|previous| previous.is_current(now));
+        MajorityContact {
+            first: continued.map_or(now, |previous| previous.first),
+            last: now,
+        }
+    }
+
+    fn is_current(self, now: Instant) -> bool {
+        now.saturating_duration_since(self.last) <= MAX_REPORT_GAP
+    }
+
+    fn is_stable(self, now: Instant) -> bool {
+        self.is_current(now) && self.last - self.first >= BACKLOG_TIME
+    }
+}
+
 /// The time without contact to a majority.
 struct Isolation {
     since: Instant,
@@ -35,6 +66,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut reported = Instant::now();
     let mut isolation = Isolation::ended(reported);
+    let mut contact = None;
     loop {
         timer.tick().await;
         let now = Instant::now();
@@ -51,6 +83,8 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             }
             Leadership::Unknown => false,
         };
+        contact = has_majority.then(|| MajorityContact::confirmed(contact, now));
+        *member.majority_contact.lock() = contact;
         // The next report contains the leases of a failed one again. The same leader can return after a time
         // in which this member knew none.
         if has_majority {
@@ -65,6 +99,12 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
 }
 
 impl ClusterMember {
+    /// Whether a majority has been connected for so long that no member has commands left from an outage.
+    pub(crate) fn has_stable_majority(&self) -> bool {
+        let contact = *self.majority_contact.lock();
+        contact.is_some_and(|contact| contact.is_stable(Instant::now()))
+    }
+
     /// Returns whether the leader has received the report and has a majority.
     async fn report_to(&self, leader: MemberId, since: Instant) -> bool {
         let renewed = self.replica.lease_deadlines.renewed_since(since);
@@ -157,6 +197,24 @@ async fn wait_for_process_end(mut link: watch::Receiver<LinkState>) -> Option<Co
         }
         if link.changed().await.is_err() {
             return None;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_majority_is_stable_after_two_seconds_without_a_pause() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut contact = None;
+        for (seconds, is_stable) in [(0, false), (1, false), (2, true), (9, false), (10, false), (11, true)] {
+            let confirmed = MajorityContact::confirmed(contact, at(seconds));
+            assert_eq!(confirmed.is_stable(at(seconds)), is_stable, "after {seconds} s");
+            assert!(!confirmed.is_stable(at(seconds + 2)), "paused after {seconds} s");
+            contact = Some(confirmed);
         }
     }
 }

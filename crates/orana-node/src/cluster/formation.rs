@@ -122,7 +122,7 @@ impl ClusterMember {
                 }
                 (None, peers) => match decide_formation(self.member, &peers) {
                     FormationDecision::Form(members) => self.form(members, &peers).await,
-                    FormationDecision::Join { address, .. } => self.join(&address).await,
+                    FormationDecision::Join { addresses, .. } => self.join_any(&addresses).await,
                     FormationDecision::Wait(reason) => Err(reason.to_string()),
                 },
             };
@@ -222,6 +222,18 @@ impl ClusterMember {
         self.links.set_members(&others);
         tracing::info!(%cluster, members = members.len(), "forming a new cluster");
         self.raft.initialize(addresses).await.map_err(|error| error.to_string())
+    }
+
+    async fn join_any(&self, addresses: &[String]) -> Result<(), String> {
+        let mut reasons = Vec::new();
+        for address in addresses {
+            match self.join(address).await {
+                Ok(()) => return Ok(()),
+                Err(reason) => reasons.push(reason),
+            }
+        }
+        reasons.dedup();
+        Err(reasons.join("; "))
     }
 
     async fn join(&self, address: &str) -> Result<(), String> {

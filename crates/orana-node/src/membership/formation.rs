@@ -51,10 +51,10 @@ pub struct ExpectedPeer {
 pub enum FormationDecision {
     /// Form a cluster of these members.
     Form(BTreeSet<MemberId>),
-    /// Ask the member at this address to add this member.
+    /// Ask the members at these addresses in turn to add this member. Some may be removed or cut off.
     Join {
-        /// The address.
-        address: String,
+        /// The addresses.
+        addresses: Vec<String>,
         /// The cluster.
         cluster: ClusterId,
     },
@@ -91,11 +91,11 @@ pub enum WaitReason {
 /// Decides the next step of the empty member `own`.
 pub fn decide_formation(own: MemberId, peers: &[ExpectedPeer]) -> FormationDecision {
     let wait = FormationDecision::Wait;
-    if let Some((first, cluster)) = clusters(peers).next() {
+    if let Some((_, cluster)) = clusters(peers).next() {
         return match clusters(peers).find(|(_, other)| *other != cluster) {
             Some((_, other)) => wait(WaitReason::SeveralClusters(cluster, other)),
             None => FormationDecision::Join {
-                address: first.address.clone(),
+                addresses: clusters(peers).map(|(peer, _)| peer.address.clone()).collect(),
                 cluster,
             },
         };
@@ -278,9 +278,10 @@ mod tests {
             peer("a:1", PeerAnswer::Itself),
             peer("b:1", PeerAnswer::Missing("refused".into())),
             peer("c:1", member(3, 9)),
+            peer("d:1", member(4, 9)),
         ];
         let expected = FormationDecision::Join {
-            address: "c:1".into(),
+            addresses: vec!["c:1".into(), "d:1".into()],
             cluster: ClusterId(9),
         };
         assert_eq!(decide_formation(MemberId(1), &peers), expected);

@@ -609,6 +609,8 @@ pub(super) fn config() -> Config {
         election_timeout_max: 500,
         // A member whose connections were lost does not disturb the others when it returns.
         enable_pre_vote: Some(true),
+        // Writes wait for this delay after a majority has returned. The default grows to one second.
+        backoff: "50ms 100ms ...200ms".into(),
         // Each entry is already a batch.
         max_payload_entries: 64,
         // The maintenance task triggers snapshots, by log size and number of entries.

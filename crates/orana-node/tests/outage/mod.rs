@@ -171,6 +171,36 @@ fn a_removed_member_serves_no_clients_and_says_so_after_a_restart() {
 }
 
 #[test]
+fn leaders_are_removed_and_an_empty_member_joins_although_they_are_first_in_its_list() {
+    let mut members = start_all(4);
+    let mut peers = Vec::new();
+    let is_removed = |member: &Member| member.node().removal().is_some();
+    for _ in 0..2 {
+        let find_leader = || members.iter().find(|one| one.is_leader() && !is_removed(one));
+        let mut leader = None;
+        eventually("a leader reaches all members", || {
+            leader = find_leader().filter(|one| one.node().members().iter().all(|(other, _)| other.is_reachable));
+            leader.is_some()
+        });
+        let leader = leader.expect("a leader");
+        let change = ChangeRequest::Remove(leader.node().status().member);
+        let removal = runtime_of(leader).block_on(leader.node().change_members(change));
+        removal.expect("the leader is removed");
+        eventually("the member knows that it was removed", || is_removed(leader));
+        peers.push(leader.address.clone());
+    }
+    members.push(Member::new());
+    let others: Vec<_> = addresses(&members)
+        .into_iter()
+        .filter(|one| !peers.contains(one))
+        .collect();
+    peers.extend(others);
+    let wait = members[4].start(&peers);
+    wait(&mut members[4]);
+    assert!(members[4].create("/joined").result.is_ok());
+}
+
+#[test]
 fn a_member_with_a_full_disk_does_not_lead() {
     let mut members: Vec<_> = (0..3).map(|_| Member::new()).collect();
     members[0].disk_reserve = u64::MAX / 4;

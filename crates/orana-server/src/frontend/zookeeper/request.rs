@@ -23,8 +23,11 @@ const MAX_DEFERRED_READS: usize = 64;
 /// client tries another member. About the time of an election.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Interval at which a client that resumes an ending session is checked.
-const REVOCATION_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+/// Maximum time for which a new connection waits for a session that was opened during an outage.
+const UNWRITTEN_SESSION_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Interval at which a client that resumes an ending or unknown session is checked.
+const SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A protocol violation after which the connection is closed without a reply.
 #[derive(Debug, thiserror::Error)]
@@ -90,7 +93,9 @@ impl ClientConnection {
             return Ok(used);
         }
         let decision = session::decide_connect(&self.frontend.member, &self.frontend.config, &request);
-        if matches!(decision, ConnectDecision::ClientAhead | ConnectDecision::SessionExpired) && self.is_behind() {
+        if matches!(decision, ConnectDecision::ClientAhead | ConnectDecision::SessionExpired)
+            && self.is_behind(LeaseId(request.session_id))
+        {
             return Ok(0);
         }
         if matches!(decision, ConnectDecision::Ending) {
@@ -160,15 +165,14 @@ impl ClientConnection {
 
     /// Whether this member may lack writes that another one has acknowledged. Then it applies them first, and
     /// wakes the connection task.
-    fn is_behind(self: &Arc<Self>) -> bool {
+    fn is_behind(self: &Arc<Self>, session: LeaseId) -> bool {
         if !self.frontend.member.has_other_members() || self.is_caught_up.load(Acquire) {
             return false;
         }
         if !self.catches_up.swap(true, Relaxed) {
             let connection = self.clone();
             tokio::spawn(async move {
-                let catching_up = connection.frontend.member.catch_up();
-                if !matches!(tokio::time::timeout(CATCH_UP_TIMEOUT, catching_up).await, Ok(Ok(()))) {
+                if !(connection.catch_up().await && connection.wait_for_unwritten(session).await) {
                     connection.queue.lock().close(CloseState::Now);
                 }
                 connection.is_caught_up.store(true, Release);
@@ -176,6 +180,28 @@ impl ClientConnection {
             });
         }
         true
+    }
+
+    /// Returns false if no majority has answered in time.
+    async fn catch_up(&self) -> bool {
+        let catching_up = self.frontend.member.catch_up();
+        matches!(tokio::time::timeout(CATCH_UP_TIMEOUT, catching_up).await, Ok(Ok(())))
+    }
+
+    /// A session that was opened during an outage enters the log a moment after it, and the answer "expired"
+    /// is final for a client. Returns false if it is still unknown whether the session exists.
+    async fn wait_for_unwritten(&self, session: LeaseId) -> bool {
+        let member = &self.frontend.member;
+        let is_uncertain = || session.0 != 0 && member.find_lease(session).is_none() && !member.has_stable_majority();
+        if !is_uncertain() {
+            return true;
+        }
+        let waiting = async {
+            while is_uncertain() {
+                tokio::time::sleep(SESSION_CHECK_INTERVAL).await;
+            }
+        };
+        tokio::time::timeout(UNWRITTEN_SESSION_TIMEOUT, waiting).await.is_ok() && self.catch_up().await
     }
 
     /// Wakes the connection task once the lease has ended, or its revocation has failed.
@@ -188,7 +214,7 @@ impl ClientConnection {
                 lease.is_some_and(|lease| lease.is_revoking())
             };
             while is_ending() && Instant::now() < deadline {
-                tokio::time::sleep(REVOCATION_CHECK_INTERVAL).await;
+                tokio::time::sleep(SESSION_CHECK_INTERVAL).await;
             }
             connection.wakeup.notify();
         });
