@@ -20,6 +20,7 @@ use orana_interop::{
     requests::{self, NodeMode},
     run_scenario,
     scenario::eventually,
+    tcp_proxy::TcpProxy,
 };
 use orana_wire::eureka::{InstanceInfo, InstancePort, InstanceStatus};
 use orana_wire::zookeeper::{
@@ -326,6 +327,62 @@ fn changes_are_followed_until_the_applications_have_moved() {
             "{list}"
         );
         Ok(())
+    });
+}
+
+#[test]
+fn a_node_is_still_followed_after_a_lost_connection() {
+    run_scenario("import-reconnect", 0, |scenario| {
+        let old = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
+        let orana = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
+        let (source, tree) = (TreeClient::new(old.address())?, TreeClient::new(orana.address())?);
+        source.put(RULE, "first")?;
+        let proxy = TcpProxy::new(old.port())?;
+        let mut command = Command::new(paths::orana_binary()?);
+        command.args([
+            "import",
+            "--follow",
+            "--from",
+            &format!("zookeeper://{}", proxy.address()),
+        ]);
+        command.args(["--zookeeper", &orana.address(), "--http", &orana.admin().to_string()]);
+        let mut import = PeerProcess::start(command, "import", LogFile::new(scenario.dir().join("import.log")))?;
+        import.wait_for("imported", CHANGE_TIMEOUT)?;
+        let change = |text: &str| {
+            source.put(RULE, text)?;
+            eventually(CHANGE_TIMEOUT, || {
+                ensure!(
+                    tree.data(RULE)?.as_deref() == Some(text.as_bytes()),
+                    "`{text}` was not copied"
+                );
+                Ok(())
+            })
+        };
+        // The journal is not saved after each of two changes in a row.
+        change("second")?;
+        change("third")?;
+        proxy.cut();
+        proxy.restore();
+        import.wait_for("imported", CHANGE_TIMEOUT)?;
+        change("fourth")
+    });
+}
+
+#[test]
+fn disabled_instances_of_nacos_are_reported() {
+    run_scenario("import-disabled", 0, |scenario| {
+        let nacos = NacosServer::start_product(scenario, NacosProduct::Orana)?;
+        let orana = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
+        for (service, enabled) in [("cart", "true"), ("database", "false")] {
+            let address = [("ip", "127.0.0.1"), ("port", "1"), ("ephemeral", "false")];
+            let fields = [&address[..], &[("serviceName", service), ("enabled", enabled)]].concat();
+            ensure!(nacos.request("POST", "/nacos/v1/ns/instance", &fields)?.0 == 200);
+        }
+        let mut command = Command::new(paths::orana_binary()?);
+        command.args(["import", "--from", &format!("nacos://{}", nacos.address())]);
+        let (code, _, messages) = run_import(command.args(["--http", &orana.admin().to_string()]))?;
+        ensure!(code == Some(0) && !messages.contains("cart"), "{messages}");
+        ensure_contains(&messages, "`/public/DEFAULT_GROUP/database` has 1 disabled instances")
     });
 }
 

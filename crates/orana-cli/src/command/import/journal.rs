@@ -129,7 +129,7 @@ impl ImportJournal {
     /// Saves the journal if it has changed.
     pub(super) async fn save(&mut self, server: &AdminClient) -> Result<(), CommandError> {
         self.saved = Instant::now();
-        if !std::mem::take(&mut self.is_changed) {
+        if !self.is_changed {
             return Ok(());
         }
         let marks = self.marks.iter().scan(0_u64, |previous, mark| {
@@ -148,9 +148,10 @@ impl ImportJournal {
         };
         let sent = server.request(Method::PUT, &self.path, body.into(), CHANGE_TIMEOUT);
         let (status, body) = sent.await?;
-        match status.is_success() {
-            true => Ok(()),
-            false => Err(refusal(&self.path, status, &body)),
+        if !status.is_success() {
+            return Err(refusal(&self.path, status, &body));
         }
+        self.is_changed = false;
+        Ok(())
     }
 }

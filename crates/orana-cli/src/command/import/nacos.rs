@@ -4,7 +4,7 @@
 mod api;
 mod document;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use orana_core::ServiceUrl;
@@ -17,6 +17,7 @@ use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
 use super::report::ImportAction;
 use crate::admin_client::AdminClient;
 use crate::failure::CommandError;
+use crate::print;
 use api::{NacosApi, text};
 use document::{DocumentChange, DocumentId, NacosDocument};
 
@@ -30,7 +31,12 @@ pub(super) struct NacosRegistry {
     name: String,
     client: AdminClient,
     url: ServiceUrl,
+    /// The result of the last round, so that `--follow` does not repeat its notes.
+    unlisted: UnlistedInstances,
 }
+
+/// By the path of a service, the number of instances that its list leaves out.
+type UnlistedInstances = BTreeMap<String, u64>;
 
 impl NacosRegistry {
     pub(super) fn new(url: &ServiceUrl) -> NacosRegistry {
@@ -43,6 +49,7 @@ impl NacosRegistry {
             name: format!("nacos://{address}"),
             client: AdminClient::foreign(address),
             url: url.clone(),
+            unlisted: UnlistedInstances::new(),
         }
     }
 }
@@ -55,6 +62,7 @@ impl PolledRegistry for NacosRegistry {
     async fn copy(&mut self, import: &mut PolledImport<'_>) -> Result<LiveInstances, CommandError> {
         let source = NacosApi::log_in(&self.client, &self.url).await?;
         let (mut live, mut seen) = (LiveInstances::new(), BTreeSet::new());
+        let mut unlisted = UnlistedInstances::new();
         for namespace in namespaces(&source).await? {
             if let Some(document) = NacosDocument::namespace(&namespace) {
                 import.copy_documents(&source, vec![document], &mut seen).await?;
@@ -62,9 +70,18 @@ impl PolledRegistry for NacosRegistry {
             let id = text(&namespace, "namespace");
             let namespace = if id == "public" { "" } else { id };
             copy_configurations(&source, namespace, import, &mut seen).await?;
-            let persistent = read_instances(&source, namespace, &mut live).await?;
+            let persistent = read_instances(&source, namespace, &mut live, &mut unlisted).await?;
             import.copy_documents(&source, persistent, &mut seen).await?;
         }
+        for (path, count) in &unlisted {
+            if import.includes(path) && self.unlisted.get(path) != Some(count) {
+                print::note(format_args!(
+                    "note: `{path}` has {count} disabled instances that are not copied; \
+                     register the persistent ones here if you need them"
+                ));
+            }
+        }
+        self.unlisted = unlisted;
         let vanished = import
             .journal
             .documents
@@ -128,23 +145,31 @@ async fn copy_configurations(
     }
 }
 
-/// Adds the ephemeral instances of a namespace to `live` and returns the persistent ones.
+/// Adds the ephemeral instances of a namespace to `live` and returns the persistent ones. Lists leave
+/// out disabled instances, but the catalog counts them.
 async fn read_instances(
     source: &NacosApi<'_>,
     namespace: &str,
     live: &mut LiveInstances,
+    unlisted: &mut UnlistedInstances,
 ) -> Result<Vec<NacosDocument>, CommandError> {
     let mut persistent = Vec::new();
-    for service in source.services(namespace).await? {
+    for (service, count) in source.services(namespace).await? {
         let fields = [
             ("serviceName", service.as_str()),
             ("namespaceId", namespace),
             ("healthyOnly", "false"),
         ];
         let list = source.get("/nacos/v1/ns/instance/list", &fields).await?;
-        let Some(Value::Array(hosts)) = list.get("hosts") else {
-            continue;
-        };
+        let hosts = list
+            .get("hosts")
+            .and_then(Value::as_array)
+            .map_or(&[][..], Vec::as_slice);
+        if count > hosts.len() as u64 {
+            let namespace = DocumentId::Namespace(namespace.to_owned()).path();
+            let path = format!("{namespace}/{}", service.replacen("@@", "/", 1));
+            unlisted.insert(path, count - hosts.len() as u64);
+        }
         for host in hosts {
             let Ok(instance) = Instance::deserialize(host) else {
                 continue;

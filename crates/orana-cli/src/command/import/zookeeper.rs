@@ -199,10 +199,11 @@ impl ZooKeeperImport<'_> {
         loop {
             tokio::time::sleep(RETRY_DELAY).await;
             let source = PipelinedSession::open(&self.source).await;
-            match (source, self.open_destination().await) {
+            match (source, PipelinedSession::open(&self.destination).await) {
                 (Ok(source), Ok(destination)) => {
                     copier.source = source;
-                    copier.destination = destination;
+                    // The journal stays: it has marks that are not saved yet.
+                    copier.destination.session = destination;
                     return Ok(true);
                 }
                 (Ok(_), Err(_)) => lost = Instant::now(),

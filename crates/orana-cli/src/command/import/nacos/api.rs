@@ -116,8 +116,8 @@ impl NacosApi<'_> {
         self.get(path, &fields).await
     }
 
-    /// The services of a namespace as `GROUP@@NAME`.
-    pub(super) async fn services(&self, namespace: &str) -> Result<Vec<String>, CommandError> {
+    /// The services of a namespace as `GROUP@@NAME`, each with the number of its instances.
+    pub(super) async fn services(&self, namespace: &str) -> Result<Vec<(String, u64)>, CommandError> {
         let mut services = Vec::new();
         for page in 1_u32.. {
             let (number, size) = (page.to_string(), SERVICE_PAGE_SIZE.to_string());
@@ -129,10 +129,10 @@ impl NacosApi<'_> {
             let found = self.get("/nacos/v1/ns/catalog/services", &fields).await?;
             let rows = found.get("serviceList").and_then(Value::as_array);
             let rows = rows.ok_or_else(|| self.unexpected("the list of services"))?;
-            let names = rows
-                .iter()
-                .map(|row| format!("{}@@{}", text(row, "groupName"), text(row, "name")));
-            services.extend(names);
+            services.extend(rows.iter().map(|row| {
+                let name = format!("{}@@{}", text(row, "groupName"), text(row, "name"));
+                (name, row.get("ipCount").and_then(Value::as_u64).unwrap_or_default())
+            }));
             let count = found.get("count").and_then(Value::as_u64).unwrap_or_default();
             if rows.is_empty() || services.len() as u64 >= count {
                 break;
