@@ -2,6 +2,8 @@
 //! early, and a member without the data refuses to answer. Each test runs on one member and on three, if it
 //! can.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::thread::{self, sleep};
 use std::time::Duration;
 
@@ -16,6 +18,7 @@ use orana_interop::scenario::eventually;
 use orana_interop::tcp_proxy::TcpProxy;
 use orana_interop::{TreeClient, run_scenario};
 use orana_registry::Registry;
+use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -154,6 +157,107 @@ fn an_instance_that_is_disabled_through_nacos_gets_no_calls_of_other_clients() {
                 Ok(())
             })?;
         }
+        Ok(())
+    });
+}
+
+#[test]
+fn missed_beats_make_an_instance_unhealthy_only_for_nacos_and_only_without_another_lease() {
+    on_one_and_three("missed-beats", &[], |_, near, far| {
+        register(near, "shop", 1, "1h")?;
+        let metadata = orana_core::percent::encode(
+            r#"{"preserved.heart.beat.interval":"500","preserved.heart.beat.timeout":"1000",
+                "preserved.ip.delete.timeout":"600000"}"#,
+        );
+        // The first one is silent no later than the second one.
+        for port in [1, 2] {
+            let form = format!("serviceName=shop&ip=127.0.0.1&port={port}&metadata={metadata}");
+            ensure!(http::request(near.http, "POST", "/nacos/v1/ns/instance", FORM, &form)?.0 == 200);
+        }
+        eventually(TIMEOUT, || {
+            let list = far.nacos_list("shop")?;
+            let has = |port, healthy| {
+                list.iter()
+                    .any(|host| host["port"] == json!(port) && host["healthy"] == json!(healthy))
+            };
+            ensure!(has(1, true) && has(2, false), "{list:?}");
+            Ok(())
+        })?;
+        let list = far.http_list("shop")?;
+        ensure!(
+            list.len() == 2 && list.iter().all(|one| one["healthy"] == true),
+            "{list:?}"
+        );
+        eventually(TIMEOUT, || {
+            let list = far.eureka_list("shop")?;
+            ensure!(
+                list.len() == 2 && list.iter().all(|one| one["status"] == "UP"),
+                "{list:?}"
+            );
+            Ok(())
+        })
+    });
+}
+
+#[test]
+fn a_batch_of_a_eureka_server_keeps_the_order_for_each_instance() {
+    on_one_and_three("eureka-batch", &[], |_, near, _| {
+        let operation = |action: &str, id: &str| {
+            let instance = json!({"instanceId": id, "app": "SHOP", "hostName": id, "ipAddr": "10.0.0.1",
+                "status": "UP", "dataCenterInfo": {"name": "MyOwn"}});
+            json!({"action": action, "appName": "SHOP", "id": id, "instanceInfo": instance})
+        };
+        let operations = [("Register", "x"), ("Cancel", "a"), ("Register", "y"), ("Cancel", "x")];
+        let batch = json!({"replicationList": operations.map(|(action, id)| operation(action, id))});
+        let headers = "Accept: application/json\r\nContent-Type: application/json\r\n";
+        let path = "/eureka/peerreplication/batch/";
+        let (_, answer) = http::request(near.eureka, "POST", path, headers, &batch.to_string())?;
+        let results: Value = serde_json::from_str(&answer)?;
+        let statuses = [0, 1, 2, 3].map(|index| results["responseList"][index]["statusCode"].as_u64());
+        ensure!(statuses == [200, 404, 200, 200].map(Some), "{answer}");
+        let list = near.http_list("shop")?;
+        ensure!(list.len() == 1 && list[0]["id"] == "y", "{list:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn metadata_cannot_name_a_class_for_java_clients() {
+    on_one_and_three("class-in-metadata", &[], |_, near, far| {
+        let body =
+            r#"{"service":"shop","id":"a","address":"h:1","ttl":"1h","metadata":{"@class":"a.Evil","b":"kept"}}"#;
+        ensure!(http::request(near.http, "POST", "/v1/instances", JSON, body)?.0 == 201);
+        let tree = TreeClient::new(format!("127.0.0.1:{}", far.zookeeper))?;
+        eventually(TIMEOUT, || {
+            let node = String::from_utf8(tree.data("/services/shop/a")?.unwrap_or_default())?;
+            for text in [node, json!(far.eureka_list("shop")?).to_string()] {
+                ensure!(text.contains("kept") && !text.contains("a.Evil"), "{text}");
+            }
+            Ok(())
+        })
+    });
+}
+
+#[test]
+fn a_resumed_stream_reports_a_service_whose_directory_was_removed() {
+    on_one_and_three("removed-directory", &[], |_, near, _| {
+        let _session = register_session(near, 1, 20_000)?;
+        let (_, list) = http::request(near.http, "GET", "/v1/instances/shop", "", "")?;
+        let revision = &serde_json::from_str::<Value>(&list)?["revision"];
+        let tree = TreeClient::new(format!("127.0.0.1:{}", near.zookeeper))?;
+        tree.delete("/services/shop/1")?;
+        tree.delete("/services/shop")?;
+
+        let path = format!("/v1/instances/shop?wait=1m&revision={revision}");
+        let (status, list) = http::request(near.http, "GET", &path, "", "")?;
+        ensure!(status == 200 && list.contains(r#""instances":[]"#), "{status} {list}");
+        let mut stream = TcpStream::connect(("127.0.0.1", near.http))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        let head =
+            format!("GET /v1/events?topics=service:shop HTTP/1.1\r\nHost: localhost\r\nLast-Event-ID: {revision}");
+        stream.write_all(format!("{head}\r\n\r\n").as_bytes())?;
+        let mut lines = BufReader::new(stream).lines().map_while(Result::ok).take(30);
+        ensure!(lines.any(|line| line.contains(r#""instances":[]"#)), "no event");
         Ok(())
     });
 }

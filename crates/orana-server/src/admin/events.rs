@@ -77,8 +77,13 @@ pub(super) async fn follow_topics(
     let topics = topics.into_iter().map(|name| {
         let mut topic = Topic::new(&server, name, None)?;
         let revision = topic.read(&server.member).0;
-        // A missing document has no revision, so the client may have missed its removal.
-        let is_missing = topic.name.subject == TopicSubject::Document && revision == 0;
+        // The revision of a document or directory goes with it, so the client may have missed its removal.
+        let is_missing = match topic.name.subject {
+            TopicSubject::Document => revision == 0,
+            _ => server
+                .member
+                .read(|state| state.node(&topic.name.path.directory).is_none()),
+        };
         topic.sent = Some(revision).filter(|revision| Some(*revision) <= complete && !is_missing);
         if Some(revision) >= last {
             complete = last.map(|last| last.saturating_sub(1));

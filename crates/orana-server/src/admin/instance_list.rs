@@ -255,6 +255,7 @@ mod tests {
             protocol: Some(ClientProtocol::Http),
             record: InstanceRecord::new("h", port, BTreeMap::from([("a\0".to_owned(), "\"".to_owned())])),
             lease,
+            is_silent: false,
             is_suspect: false,
             registered_at: 0,
             changed_at: 0,

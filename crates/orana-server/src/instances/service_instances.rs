@@ -24,6 +24,9 @@ pub(crate) struct Instance {
     pub(crate) record: InstanceRecord,
     /// `None` for a persistent instance.
     pub(crate) lease: Option<LeaseId>,
+    /// Whether its client has missed its beats. Only Nacos clients learn of it: the others would drop the
+    /// instances of a mass silence before their expiry is held back.
+    pub(crate) is_silent: bool,
     /// Whether the expiry of the lease is held back.
     pub(crate) is_suspect: bool,
     /// Milliseconds since 1970.
@@ -33,6 +36,11 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
+    /// Whether its client shows signs of life.
+    pub(crate) fn is_heard(&self) -> bool {
+        !self.is_silent && !self.is_suspect
+    }
+
     /// The protocol in API responses.
     pub(crate) fn registered_through(&self) -> &'static str {
         self.protocol.map_or("zookeeper", ClientProtocol::name)
@@ -85,6 +93,7 @@ impl ServiceInstances {
                     protocol: None,
                     record,
                     lease: (stat.ephemeral_owner != 0).then_some(LeaseId(stat.ephemeral_owner)),
+                    is_silent: false,
                     is_suspect: state.is_suspect(LeaseId(stat.ephemeral_owner)),
                     registered_at: stat.ctime,
                     changed_at: stat.mtime,
@@ -94,7 +103,7 @@ impl ServiceInstances {
         let has_drains = state.has_drains() && orana_state::drain::applies_to(&path.directory);
         for registration in state.registrations(&path.namespace, &path.directory) {
             revision = revision.max(registration.changed.0);
-            let Some(mut record) = InstanceRecord::decode(registration.record) else {
+            let Some(record) = InstanceRecord::decode(registration.record) else {
                 continue;
             };
             if has_drains
@@ -109,18 +118,19 @@ impl ServiceInstances {
             }
             let silence = registration.lease.and_then(|lease| state.silence(lease));
             let is_suspect = registration.lease.is_some_and(|lease| state.is_suspect(lease));
-            record.healthy &= is_suspect || silence.is_none_or(|silence| !silence.is_silent);
             instances.push(Instance {
                 id: registration.name.into(),
                 kind: registration.kind,
                 protocol: Some(registration.protocol),
                 record,
                 lease: registration.lease,
+                is_silent: silence.is_some_and(|silence| silence.is_silent),
                 is_suspect,
                 registered_at: registration.registered_at,
                 changed_at: registration.changed_at,
             });
         }
+        share_signs_of_life(&mut instances);
         ServiceInstances {
             revision,
             read_at: state.at(),
@@ -208,6 +218,26 @@ fn identity(instance: &Instance) -> (&str, u16) {
     }
 }
 
+/// An instance that was registered twice is neither silent nor a suspect while it renews one healthy
+/// registration.
+fn share_signs_of_life(instances: &mut [Instance]) {
+    if instances.iter().all(Instance::is_heard) {
+        return;
+    }
+    let heard = instances
+        .iter()
+        .filter(|instance| instance.is_heard() && instance.record.healthy);
+    let heard: HashSet<_, RandomState> = heard.map(identity).collect();
+    let lives: Vec<bool> = instances
+        .iter()
+        .map(|instance| heard.contains(&identity(instance)))
+        .collect();
+    for (instance, lives) in instances.iter_mut().zip(lives) {
+        instance.is_silent &= !lives;
+        instance.is_suspect &= !lives;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -221,6 +251,7 @@ mod tests {
             protocol,
             record: InstanceRecord::new("h", port, BTreeMap::new()),
             lease: None,
+            is_silent: false,
             is_suspect: false,
             registered_at: 0,
             changed_at: 0,

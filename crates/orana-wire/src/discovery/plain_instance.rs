@@ -39,13 +39,15 @@ impl ServiceInstance {
 
     /// The data of a node with the metadata as payload. `registered_at` is in milliseconds since 1970.
     pub fn to_plain_json(&self, id: &str, registered_at: i64) -> String {
+        // Java would load the class that this key names.
+        let payload: BTreeMap<_, _> = self.metadata.iter().filter(|(key, _)| *key != "@class").collect();
         let fields = json!({
             "name": self.application,
             "id": id,
             "address": self.host,
             "port": self.port,
             "sslPort": null,
-            "payload": self.metadata,
+            "payload": payload,
             "registrationTimeUTC": registered_at,
             "serviceType": "DYNAMIC",
             "uriSpec": null,

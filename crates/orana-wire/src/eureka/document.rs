@@ -234,8 +234,10 @@ fn write_lease(out: &mut DocumentWriter, lease: &LeaseInfo) {
 }
 
 fn write_metadata(out: &mut DocumentWriter, metadata: &MetadataEntries) {
-    out.open("metadata", metadata.is_empty().then_some(EMPTY_MAP_CLASS));
-    for (key, value) in metadata {
+    // Java would load the class that this key names.
+    let mut entries = metadata.iter().filter(|(key, _)| *key != "@class").peekable();
+    out.open("metadata", entries.peek().is_none().then_some(EMPTY_MAP_CLASS));
+    for (key, value) in entries {
         out.entry(key, value);
     }
     out.close("metadata");

@@ -203,6 +203,7 @@ mod tests {
     #[test]
     fn an_instance_of_another_protocol_has_the_fields_that_eureka_clients_need() {
         let mut other = Instance {
+            is_silent: false,
             is_suspect: false,
             id: "x".into(),
             kind: InstanceKind::Plain,

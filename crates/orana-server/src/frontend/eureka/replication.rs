@@ -3,6 +3,8 @@
 //! The other server decides by the status code of each operation what it does next: after 404, it sends the
 //! whole instance. This server passes nothing on, because its members share one state.
 
+use std::collections::BTreeMap;
+
 use futures_util::{StreamExt, stream};
 use orana_wire::eureka::{ReplicatedOperation, ReplicationAction, ReplicationResult};
 
@@ -13,13 +15,33 @@ use super::request::InstanceName;
 /// Operations that wait for a majority at the same time. Java's servers wait 0.2 s for the answer to 250.
 const MAX_CONCURRENT_OPERATIONS: usize = 250;
 
-/// Applies the operations of a batch. The results have the same order.
+/// Applies the operations of a batch. Those of one instance follow one another, because a cancellation must
+/// not overtake its registration. The results have the order of the batch.
 pub(super) async fn apply_batch(
     registrar: &EurekaRegistrar,
     operations: Vec<ReplicatedOperation>,
 ) -> Vec<ReplicationResult> {
-    let results = stream::iter(operations).map(|operation| apply(registrar, operation));
-    results.buffered(MAX_CONCURRENT_OPERATIONS).collect().await
+    let mut by_instance = BTreeMap::<_, Vec<_>>::new();
+    for (position, operation) in operations.into_iter().enumerate() {
+        let name = (operation.app.clone(), operation.id.clone());
+        by_instance.entry(name).or_default().push((position, operation));
+    }
+    let results = stream::iter(by_instance.into_values()).map(|operations| apply_in_order(registrar, operations));
+    let mut results = results.buffer_unordered(MAX_CONCURRENT_OPERATIONS).concat().await;
+    results.sort_unstable_by_key(|(position, _)| *position);
+    results.into_iter().map(|(_, result)| result).collect()
+}
+
+/// Each operation and its result have their position in the batch.
+async fn apply_in_order(
+    registrar: &EurekaRegistrar,
+    operations: Vec<(usize, ReplicatedOperation)>,
+) -> Vec<(usize, ReplicationResult)> {
+    let mut results = Vec::with_capacity(operations.len());
+    for (position, operation) in operations {
+        results.push((position, apply(registrar, operation).await));
+    }
+    results
 }
 
 async fn apply(registrar: &EurekaRegistrar, operation: ReplicatedOperation) -> ReplicationResult {

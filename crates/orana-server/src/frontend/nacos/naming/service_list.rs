@@ -93,7 +93,7 @@ fn name_instance<'a>(instance: &'a Instance, settings: &ServiceSettings) -> Name
         port: record.port,
         cluster: cluster_of_record(record),
         weight: weight_of_record(record),
-        healthy: record.healthy && !instance.is_suspect,
+        healthy: record.healthy && instance.is_heard(),
         enabled: record.enabled,
         ephemeral: instance.lease.is_some(),
         metadata: Cow::Borrowed(&record.metadata),
@@ -195,6 +195,7 @@ mod tests {
                 ..InstanceRecord::new("h", port, BTreeMap::new())
             },
             lease: None,
+            is_silent: false,
             is_suspect: false,
             registered_at: 0,
             changed_at: 0,
