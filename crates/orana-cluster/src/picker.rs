@@ -246,7 +246,9 @@ impl<'a> Picker<'a> {
         });
         let origin = self.context.directory.origin();
         let message = format!("no provider available: {reason} (registry {origin})");
-        RpcError::new(RpcErrorCode::NoInvokerAfterFilter, message).with_invocation(call.invocation)
+        RpcError::new(RpcErrorCode::NoInvokerAfterFilter, message)
+            .with_status(orana_core::GrpcStatus::UNAVAILABLE)
+            .with_invocation(call.invocation)
     }
 }
 

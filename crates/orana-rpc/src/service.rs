@@ -56,6 +56,8 @@ pub struct MethodDefinition {
     pub descriptor: Box<str>,
     /// The Java names of the parameter types: `java.lang.String`, `int`, `long[]`.
     pub parameters: Vec<Cow<'static, str>>,
+    /// The names of the parameters, for calls with JSON. Empty if they are unknown.
+    pub parameter_names: &'static [&'static str],
     /// The Java name of the result type, or `void`.
     pub returns: Cow<'static, str>,
     /// Whether callers do not wait for a response.
@@ -126,6 +128,7 @@ impl MethodDefinition {
             name: name.into(),
             descriptor: ParameterDescriptor::from_java_names(&parameters).as_str().into(),
             parameters,
+            parameter_names: &[],
             returns: returns.into(),
             one_way: false,
             once: false,
@@ -153,6 +156,13 @@ impl MethodDefinition {
     #[must_use]
     pub fn with_kind(self, kind: MethodKind) -> MethodDefinition {
         MethodDefinition { kind, ..self }
+    }
+
+    /// Sets the names of the parameters, in Java's spelling.
+    #[must_use]
+    pub fn with_parameter_names(mut self, names: &'static [&'static str]) -> MethodDefinition {
+        self.parameter_names = names;
+        self
     }
 
     /// Whether only Triple can call the method: protobuf messages and streams do not exist in `dubbo://`.

@@ -161,3 +161,20 @@ async fn a_port_with_tls_serves_only_consumers_with_tls() -> anyhow::Result<()> 
     assert_eq!(calls.0.load(Ordering::SeqCst), 1);
     Ok(())
 }
+
+#[tokio::test]
+async fn json_arguments_can_have_the_names_of_the_parameters() -> anyhow::Result<()> {
+    let provider = bank("memory://named-arguments").1.start().await?;
+    for (body, expected) in [
+        (r#"{"delay":0}"#, "\r\n\r\n7"),
+        (r#"{"pause":0}"#, "no argument `delay`"),
+    ] {
+        let (mut socket, mut response) = (tokio::net::TcpStream::connect(provider.address()).await?, String::new());
+        let head = "POST /org.example.Bank/balance HTTP/1.0\r\ncontent-type: application/json";
+        let request = format!("{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+        socket.write_all(request.as_bytes()).await?;
+        socket.read_to_string(&mut response).await?;
+        assert!(response.contains(expected), "{response}");
+    }
+    Ok(())
+}

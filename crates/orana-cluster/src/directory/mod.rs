@@ -222,6 +222,7 @@ impl Directory {
                 self.origin
             ),
         )
+        .with_status(orana_core::GrpcStatus::UNAVAILABLE)
     }
 
     /// Returns the current state, even if calls find no list.

@@ -231,6 +231,7 @@ async fn unreachable_providers_are_another_error_than_no_provider() {
     let error = invoker.invoke(&call()).await.unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::NoInvokerAfterFilter);
     assert!(error.message().contains("1 registered"), "{error}");
+    assert_eq!(error.status(), orana_core::GrpcStatus::UNAVAILABLE);
     assert_eq!(error.subject(), Some("i.say"));
     assert!(!invoker.is_available());
 }

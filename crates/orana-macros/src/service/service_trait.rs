@@ -260,7 +260,14 @@ impl TraitMethod {
         let returns = codec.type_name(root, &self.value, self.attributes.returns.as_ref());
         let create = match codec {
             MessageCodec::Hessian => {
-                quote!(new(#name, <[#root::macros::JavaTypeName; _]>::from([#(#parameters),*]), #returns))
+                let names = self
+                    .parameters
+                    .iter()
+                    .map(|parameter| java_name(&parameter.name.to_string()));
+                quote! {
+                    new(#name, <[#root::macros::JavaTypeName; _]>::from([#(#parameters),*]), #returns)
+                        .with_parameter_names(&[#(#names),*])
+                }
             }
             MessageCodec::Protobuf => quote!(protobuf(#name, #(#parameters,)* #returns)),
         };

@@ -44,7 +44,8 @@ pub struct ServerOptions {
     pub max_calls: usize,
     /// Maximum number of open connections. Further connections are closed at once (URL parameter `accepts`).
     pub max_connections: usize,
-    /// Maximum number of unsent response bytes per consumer. A connection over the limit is closed.
+    /// Maximum number of unsent response bytes per consumer. A connection over the limit is closed. Over
+    /// HTTP/2, only the call over the limit fails, and incomplete requests have the same limit.
     pub max_queued_bytes: usize,
     /// Time without traffic after which a connection is closed, even if responses are unsent.
     pub idle_timeout: Duration,

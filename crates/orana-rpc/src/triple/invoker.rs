@@ -141,18 +141,24 @@ impl TripleInvoker {
         let mut sender = self.channel.sender(budget.deadline).await?;
         let mut is_repeated = false;
         loop {
+            let mut is_opened = false;
             let sent = async {
                 let mut ready = sender.ready().await?;
                 let head = self.request_head(prepared, invocation, budget);
                 let (response, mut stream) = ready.send_request(head, false)?;
-                send_only_message(&mut stream, message.clone(), true, self.patience).await?;
+                is_opened = true;
+                send_only_message(&mut stream, message.clone(), true, self.patience, None).await?;
                 response.await
             };
             let error = match sent.await {
                 Ok(response) => return self.read_response(response, invocation, budget).await,
                 Err(error) => error,
             };
-            if is_repeated || !is_unread(&error) {
+            let is_unread = match is_opened {
+                true => is_refused(&error),
+                false => is_connection_error(&error),
+            };
+            if is_repeated || !is_unread {
                 return Err(stream_error(error));
             }
             is_repeated = true;
@@ -214,7 +220,7 @@ impl TripleInvoker {
         };
         match open(self.channel.sender(budget.deadline).await?).await {
             Ok(opened) => Ok(opened),
-            Err(error) if is_unread(&error) => {
+            Err(error) if is_connection_error(&error) => {
                 let sender = self.channel.replace(budget.deadline).await?;
                 open(sender).await.map_err(stream_error)
             }
@@ -292,7 +298,7 @@ impl RequestMessagesTask {
         let failure = Arc::new(OnceLock::new());
         let reported = Arc::clone(&failure);
         let task = tokio::spawn(async move {
-            match send_messages(&mut stream, messages, &format, patience).await {
+            match send_messages(&mut stream, messages, &format, patience, None).await {
                 // The response shows if the stream has ended already.
                 Ok(()) => drop(stream.send_data(Bytes::new(), true)),
                 Err(SendFailure::Source(error)) => {
@@ -362,7 +368,13 @@ impl PreparedCall for PreparedPath {
     }
 }
 
-/// Whether the provider has certainly not read the request.
-fn is_unread(error: &h2::Error) -> bool {
-    error.is_go_away() || error.reason() == Some(Reason::REFUSED_STREAM)
+/// Whether the provider says that it has not read the request. A GOAWAY that this side raises, after an
+/// invalid frame, says nothing about that.
+fn is_refused(error: &h2::Error) -> bool {
+    error.is_remote() && (error.is_go_away() || error.reason() == Some(Reason::REFUSED_STREAM))
+}
+
+/// Whether the connection accepts no more requests.
+fn is_connection_error(error: &h2::Error) -> bool {
+    error.is_go_away() || error.is_io()
 }

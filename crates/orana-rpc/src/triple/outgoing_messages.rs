@@ -9,6 +9,7 @@ use orana_core::{MessageStream, RpcError};
 use tokio::time::timeout;
 
 use super::message_format::MessageFormat;
+use super::send_budget::SendBudget;
 
 /// A single message up to this size is passed to the connection at once.
 const SMALL_MESSAGE: usize = 64 << 10;
@@ -16,15 +17,16 @@ const SMALL_MESSAGE: usize = 64 << 10;
 /// Sends the only message of a request or response. A long one is sent in parts as the peer reads them.
 ///
 /// # Errors
-/// The stream has ended, or the peer has read nothing for `patience`.
+/// The stream has ended, the peer has read nothing for `patience`, or the message exceeds `budget`.
 pub(super) async fn send_only_message(
     stream: &mut SendStream<Bytes>,
     message: Bytes,
     end: bool,
     patience: Duration,
+    budget: Option<&SendBudget>,
 ) -> Result<(), h2::Error> {
     match message.len() > SMALL_MESSAGE {
-        true => send_in_window(stream, message, end, patience).await,
+        true => send_in_window(stream, message, end, patience, budget).await,
         false => stream.send_data(message, end),
     }
 }
@@ -44,6 +46,7 @@ pub(super) async fn send_messages(
     mut messages: MessageStream,
     format: &MessageFormat,
     patience: Duration,
+    budget: Option<&SendBudget>,
 ) -> Result<(), SendFailure> {
     loop {
         let next = tokio::select! {
@@ -57,7 +60,7 @@ pub(super) async fn send_messages(
         };
         let message = message.and_then(|message| format.encode(message));
         let message = message.map_err(SendFailure::Source)?;
-        let sent = send_in_window(stream, message, false, patience).await;
+        let sent = send_in_window(stream, message, false, patience, budget).await;
         sent.map_err(SendFailure::Stream)?;
     }
 }
@@ -68,7 +71,16 @@ async fn send_in_window(
     mut bytes: Bytes,
     end: bool,
     patience: Duration,
+    budget: Option<&SendBudget>,
 ) -> Result<(), h2::Error> {
+    // Each part keeps the whole message in memory. The number of streams limits the short messages.
+    let permit = budget
+        .filter(|_| bytes.len() > SMALL_MESSAGE)
+        .map(|budget| budget.try_acquire(bytes.len()));
+    if matches!(permit, Some(None)) {
+        stream.send_reset(Reason::ENHANCE_YOUR_CALM);
+        return Err(Reason::ENHANCE_YOUR_CALM.into());
+    }
     while !bytes.is_empty() {
         stream.reserve_capacity(bytes.len());
         while stream.capacity() == 0 {

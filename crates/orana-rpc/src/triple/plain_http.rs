@@ -1,8 +1,8 @@
 //! Calls with JSON over HTTP/1.1 and HTTP/2, as Dubbo Java 3.3 serves them:
 //! `curl -H 'content-type: application/json' -d '"bob"' http://host:50051/org.example.Greeter/sayHello`.
 //!
-//! The body has the arguments as an array. A single argument can also stand alone. Requests with `GET` have
-//! the arguments as parameters of the query, in their order.
+//! The body has the arguments as an array, or as an object with the names of the parameters. A single
+//! argument can also stand alone. Requests with `GET` have them as parameters of the query, in their order.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -221,6 +221,14 @@ fn convert(arguments: &JsonArguments, method: &MethodDefinition) -> Result<Encod
             items.clone()
         }
         JsonArguments::Body(Json::Array(items)) if !takes_list => items.clone(),
+        // An object is itself the only argument if its type allows that.
+        JsonArguments::Body(Json::Object(fields)) if !takes_list && !method.parameter_names.is_empty() => {
+            let field = |name: &&str| {
+                let missing = || format!("the body has no argument `{name}` for `{}`", method.name);
+                fields.get(*name).cloned().ok_or_else(missing)
+            };
+            method.parameter_names.iter().map(field).collect::<Result<_, _>>()?
+        }
         JsonArguments::Body(value) => vec![value.clone()],
     };
     if values.len() != declared.len() {

@@ -25,6 +25,7 @@ use super::outgoing_messages::send_only_message;
 use super::plain_http;
 use super::request::{RequestHead, TripleTarget};
 use super::response::{ResponseSender, send_status};
+use super::send_budget::SendBudget;
 use super::served_messages::{ServedMessages, time_is_over};
 use super::server_connection::ArrivingRequest;
 use crate::blocking_detector::CallPlacement;
@@ -39,15 +40,28 @@ pub(super) async fn handle_request(
     request: Request<RecvStream>,
     respond: SendResponse<Bytes>,
     budget: ReceiveBudget,
+    send_budget: Arc<SendBudget>,
 ) {
     let shared = Arc::clone(arriving.shared());
     let (parts, body) = request.into_parts();
     let content_type = parts.headers.get(http::header::CONTENT_TYPE);
     if !content_type.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
-        return Box::pin(handle_plain_request(arriving, peer, &parts, body, respond, budget)).await;
+        return Box::pin(handle_plain_request(
+            arriving,
+            peer,
+            &parts,
+            body,
+            respond,
+            budget,
+            send_budget,
+        ))
+        .await;
     }
     let received = async {
         let head = RequestHead::read(&parts, &shared, Instant::now())?;
+        if send_budget.is_low() {
+            Box::pin(send_budget.wait_for_room()).await;
+        }
         let compression = head.compression;
         let mut messages = IncomingMessages::new(body, compression, shared.options.max_payload, budget);
         let target = match head.find_triple_method() {
@@ -67,12 +81,17 @@ pub(super) async fn handle_request(
         Ok((TripleTarget::Echo(argument), compression)) => {
             let echo = RpcReply::new(ReplyLayout::Value, argument);
             let wrapper = WrapperKind::Response("java.lang.Object".to_owned());
-            let sender = response_sender(respond, &shared, wrapper, compression);
+            let sender = response_sender(respond, &shared, wrapper, compression, send_budget);
             sender.send_result(Ok(echo), &Attachments::new()).await
         }
         Ok((TripleTarget::Call(call), compression)) => {
             let wrapper = response_wrapper(&call);
-            serve_call(*call, peer, response_sender(respond, &shared, wrapper, compression)).await
+            serve_call(
+                *call,
+                peer,
+                response_sender(respond, &shared, wrapper, compression, send_budget),
+            )
+            .await
         }
         Err(error) => {
             tracing::debug!(%peer, path = parts.uri.path(), %error, "call rejected");
@@ -92,10 +111,15 @@ async fn handle_plain_request(
     body: RecvStream,
     mut respond: SendResponse<Bytes>,
     budget: ReceiveBudget,
+    send_budget: Arc<SendBudget>,
 ) {
     let shared = Arc::clone(arriving.shared());
     let patience = shared.options.idle_timeout;
-    let received = timeout(patience, read_body(body, shared.options.max_payload, budget)).await;
+    let received = async {
+        send_budget.wait_for_room().await;
+        read_body(body, shared.options.max_payload, budget).await
+    };
+    let received = timeout(patience, received).await;
     let _active = arriving.into_active();
     let response = match received {
         Ok(Ok(body)) => plain_http::answer(&shared, peer, parts, body).await,
@@ -104,7 +128,7 @@ async fn handle_plain_request(
     };
     let (head, body) = response.into_parts();
     let sent = match respond.send_response(Response::from_parts(head, ()), false) {
-        Ok(mut stream) => send_only_message(&mut stream, body, true, patience).await,
+        Ok(mut stream) => send_only_message(&mut stream, body, true, patience, Some(&send_budget)).await,
         Err(error) => Err(error),
     };
     if let Err(error) = sent {
@@ -117,6 +141,7 @@ fn response_sender(
     shared: &ServerState,
     wrapper: WrapperKind,
     compression: MessageEncoding,
+    budget: Arc<SendBudget>,
 ) -> ResponseSender {
     ResponseSender {
         respond,
@@ -126,6 +151,7 @@ fn response_sender(
             limit: shared.options.max_payload,
         },
         patience: shared.options.idle_timeout,
+        budget,
     }
 }
 

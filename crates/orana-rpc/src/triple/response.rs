@@ -1,5 +1,6 @@
 //! Writes the response to a Triple request.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use orana_wire::triple;
 
 use super::message_format::{MessageFormat, WrapperKind};
 use super::outgoing_messages::{SendFailure, send_messages, send_only_message};
+use super::send_budget::SendBudget;
 use crate::exception::encode_exception;
 
 const CONTENT_TYPE: HeaderValue = HeaderValue::from_static("application/grpc+proto");
@@ -34,12 +36,13 @@ pub(super) struct ResponseSender {
     pub(super) format: MessageFormat,
     /// Maximum time in which the caller reads nothing.
     pub(super) patience: Duration,
+    pub(super) budget: Arc<SendBudget>,
 }
 
 impl ResponseSender {
     /// Sends the result of a call with a single response message.
     pub(super) async fn send_result(
-        self,
+        mut self,
         result: Result<RpcReply, RpcError>,
         attachments: &Attachments,
     ) -> Result<(), h2::Error> {
@@ -54,21 +57,20 @@ impl ResponseSender {
             Ok(message) => message,
             Err(error) => return send_status(self.respond, &error, attachments),
         };
-        let patience = self.patience;
         let mut stream = self.send_head(exception_code)?;
-        send_only_message(&mut stream, message, false, patience).await?;
+        send_only_message(&mut stream, message, false, self.patience, Some(&self.budget)).await?;
         stream.send_trailers(trailers(GrpcStatus::OK, "", attachments))
     }
 
     /// Sends a stream of messages. `attachments` is called at its end.
     pub(super) async fn send_stream(
-        self,
+        mut self,
         messages: MessageStream,
         attachments: impl FnOnce() -> Attachments,
     ) -> Result<(), h2::Error> {
-        let (format, patience) = (self.format.clone(), self.patience);
         let mut stream = self.send_head(None)?;
-        let trailers = match send_messages(&mut stream, messages, &format, patience).await {
+        let sent = send_messages(&mut stream, messages, &self.format, self.patience, Some(&self.budget)).await;
+        let trailers = match sent {
             Ok(()) => trailers(GrpcStatus::OK, "", &attachments()),
             Err(SendFailure::Source(error)) => trailers(error.status(), status_text(&error), &attachments()),
             Err(SendFailure::Stream(error)) => return Err(error),
@@ -89,7 +91,7 @@ impl ResponseSender {
         Some((object, code))
     }
 
-    fn send_head(mut self, exception_code: Option<u8>) -> Result<SendStream<Bytes>, h2::Error> {
+    fn send_head(&mut self, exception_code: Option<u8>) -> Result<SendStream<Bytes>, h2::Error> {
         let mut head = Response::new(());
         let headers = head.headers_mut();
         headers.insert(http::header::CONTENT_TYPE, CONTENT_TYPE);

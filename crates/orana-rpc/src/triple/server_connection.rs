@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use super::batched_socket::BatchedSocket;
 use super::incoming_messages::ReceiveBudget;
 use super::request_handler::handle_request;
+use super::send_budget::SendBudget;
 use crate::dubbo::next_connection_id;
 use crate::dubbo::server::{ServerConnectionControl, ServerState};
 
@@ -37,7 +38,7 @@ const MAX_RUNNING_CALLS: usize = 2 * MAX_STREAMS as usize;
 /// Maximum size of the headers of a request.
 const MAX_HEADER_BYTES: u32 = 32 << 10;
 
-/// Maximum number of unsent response bytes of one connection, for responses that are not waiting in a task.
+/// Maximum number of unsent bytes of one response, for responses that are not waiting in a task.
 const MAX_SEND_BUFFER: usize = 1 << 20;
 
 /// Lets the server close the connection.
@@ -98,6 +99,8 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_concurrent_streams(MAX_STREAMS)
+        // All calls of a caller can expire while this process pauses.
+        .max_pending_accept_reset_streams(MAX_STREAMS as usize)
         .max_header_list_size(MAX_HEADER_BYTES)
         .max_send_buffer_size(MAX_SEND_BUFFER)
         .handshake::<_, Bytes>(socket.clone());
@@ -111,6 +114,7 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
     shared.add_connection(id, &control);
     let mut caller_gone = pin!(caller_gone(connection.ping_pong(), shared.options.idle_timeout));
     let budget = ReceiveBudget::new(shared.options.max_queued_bytes);
+    let send_budget = Arc::new(SendBudget::new(shared.options.max_queued_bytes));
     let mut closing = pin!(control.closing.notified().fuse());
     let mut calls = JoinSet::new();
     loop {
@@ -122,7 +126,8 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
                 Some(Ok((request, respond))) => {
                     let arriving = ArrivingRequest::new(&shared);
                     // A quick call needs no task. A task polls the call again, with its own waker.
-                    let mut call = Box::pin(handle_request(arriving, peer, request, respond, budget.clone()));
+                    let (budget, send_budget) = (budget.clone(), Arc::clone(&send_budget));
+                    let mut call = Box::pin(handle_request(arriving, peer, request, respond, budget, send_budget));
                     if call.as_mut().now_or_never().is_none() {
                         calls.spawn(call);
                     }

@@ -1,6 +1,7 @@
-//! Callers that abuse HTTP/2 and gRPC: only they are affected.
+//! Peers that abuse HTTP/2 and gRPC: only they are affected.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,7 +12,7 @@ use orana_core::{Connector, Invoker, ServiceUrl};
 use orana_rpc::dubbo::ServerOptions;
 use orana_rpc::triple::TripleConnector;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
 use super::shop::{self, INTERFACE, Served, until};
@@ -177,4 +178,88 @@ async fn incomplete_messages_of_a_connection_have_a_limit() {
     }
     assert_eq!((refused, open.len()), (2, 2));
     assert_eq!(shop::echo(&*friend, "hi").await.unwrap(), "hi");
+}
+
+#[tokio::test]
+async fn unsent_responses_of_a_connection_have_a_limit() {
+    let (served, friend) = serve(|options| options.max_queued_bytes = 4 << 20).await;
+    let (sender, _connection) = connect(served.port(), 1).await;
+    let mut responses = Vec::new();
+    for _ in 0..10 {
+        let mut ready = sender.clone().ready().await.unwrap();
+        let head = Request::post(format!("http://127.0.0.1/{INTERFACE}/megabyte"));
+        let head = head.header("content-type", "application/grpc").body(()).unwrap();
+        let (response, mut stream) = ready.send_request(head, false).unwrap();
+        let wrapper = b"\0\0\0\0\x1d\x0a\x08hessian4\x12\x04\x03bob\x1a\x0bjava.string";
+        stream.send_data(Bytes::from_static(wrapper), true).unwrap();
+        responses.push(response);
+    }
+    until("all calls ran, and three responses wait", || {
+        served.megabytes.load(Ordering::Relaxed) == 10 && served.server.calls() == 3
+    })
+    .await;
+    assert_eq!(shop::echo(&*friend, "hi").await.unwrap(), "hi");
+}
+
+#[tokio::test]
+async fn a_caller_that_reads_gets_more_responses_at_once_than_the_limit_holds() {
+    let (_served, friend) = serve(|options| options.max_queued_bytes = 8 << 20).await;
+    let call = shop::call("megabyte", shop::TEXT, &[&"x"]);
+    for reply in futures_util::future::join_all((0..20).map(|_| friend.invoke(&call))).await {
+        reply.unwrap();
+    }
+}
+
+/// The type and the flags of the next frame.
+async fn read_frame(socket: &mut TcpStream) -> std::io::Result<(u8, u8)> {
+    let mut head = [0; 9];
+    socket.read_exact(&mut head).await?;
+    let length = u32::from_be_bytes([0, head[0], head[1], head[2]]);
+    socket.read_exact(&mut vec![0; length as usize]).await?;
+    Ok((head[3], head[4]))
+}
+
+#[tokio::test]
+async fn calls_that_expire_while_the_provider_pauses_do_not_end_the_connection() {
+    let (served, _friend) = serve(|_| {}).await;
+    let mut socket = TcpStream::connect(("127.0.0.1", served.port())).await.unwrap();
+    let mut frames = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0".to_vec();
+    for stream in (1..200).step_by(2) {
+        // HEADERS with `POST /`, and RST_STREAM with CANCEL.
+        frames.extend([0, 0, 3, 1, 4, 0, 0, 0, stream, 0x83, 0x86, 0x84]);
+        frames.extend([0, 0, 4, 3, 0, 0, 0, 0, stream, 0, 0, 0, 8]);
+    }
+    frames.extend(b"\0\0\x08\x06\0\0\0\0\0pingping");
+    socket.write_all(&frames).await.unwrap();
+    // The provider answers the PING.
+    while read_frame(&mut socket).await.unwrap() != (6, 1) {}
+}
+
+#[tokio::test]
+async fn a_request_is_not_repeated_after_an_invalid_frame_of_the_provider() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("tri://{}/{INTERFACE}?timeout=20000", listener.local_addr().unwrap());
+    let requests = AtomicUsize::new(0);
+    let provider = async {
+        let mut sockets = Vec::new();
+        loop {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            socket.write_all(b"\0\0\0\x04\0\0\0\0\0").await.unwrap();
+            socket.read_exact(&mut [0; 24]).await.unwrap();
+            // The request ends with DATA. The answer is DATA without a stream.
+            while read_frame(&mut socket).await.unwrap() != (0, 1) {}
+            requests.fetch_add(1, Ordering::Relaxed);
+            socket.write_all(b"\0\0\x01\0\0\0\0\0\0x").await.unwrap();
+            sockets.push(socket);
+        }
+    };
+    let consumer = async {
+        let (connector, url) = (TripleConnector::default(), ServiceUrl::parse(&url).unwrap());
+        let invoker = connector.connect(&url).await.unwrap();
+        shop::echo(&*invoker, "pay").await.unwrap_err()
+    };
+    tokio::select! {
+        () = provider => {}
+        error = consumer => assert_eq!(requests.load(Ordering::Relaxed), 1, "{error}"),
+    }
 }
