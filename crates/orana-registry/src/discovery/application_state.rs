@@ -21,6 +21,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// The longest delay between two attempts, including jitter.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
 
+/// The key of the revision in the metadata of an instance. An instance without services has the value `0`.
+const REVISION_KEY: &str = "dubbo.metadata.revision";
+
 /// An application that some subscriber needs.
 #[derive(Default)]
 pub(super) struct ApplicationState {
@@ -32,6 +35,8 @@ pub(super) struct ApplicationState {
     is_outdated: bool,
     /// The revisions of the list.
     documents: HashMap<Arc<str>, DocumentState>,
+    /// Whether the last list had an instance that names no revision.
+    lacks_revision: bool,
 }
 
 /// An instance with the services that it provides.
@@ -48,7 +53,7 @@ struct DocumentState {
     /// The listed instances with this revision.
     instances: Vec<Arc<ServiceInstance>>,
     failures: usize,
-    /// Why the last attempt failed.
+    /// Why the last attempt failed, or that the first one is overdue.
     reason: Option<Arc<str>>,
     /// The time of the next attempt. `None` while an attempt is running, and once the document is known.
     due: Option<Instant>,
@@ -63,8 +68,9 @@ pub(super) struct DocumentRequest {
 }
 
 impl ApplicationState {
-    /// Applies the current list of instances.
-    pub(super) fn set_instances(&mut self, list: Arc<InstanceList>, now: Instant) {
+    /// Applies the current list of instances. Returns an instance that names no revision, unless the previous
+    /// list had one, too.
+    pub(super) fn set_instances(&mut self, list: Arc<InstanceList>, now: Instant) -> Option<String> {
         self.update_served();
         self.documents.values_mut().for_each(|state| state.instances.clear());
         for instance in &list.instances {
@@ -87,13 +93,32 @@ impl ApplicationState {
         let is_gone = self.documents.values().all(|state| state.instances.is_empty());
         self.documents
             .retain(|_, state| !state.instances.is_empty() || is_gone && state.document.is_some());
+        let lacking = list.instances.iter().find(|instance| {
+            let revision = instance.metadata.get(REVISION_KEY);
+            revision.is_none_or(|revision| revision.trim().is_empty())
+        });
+        let lacking = lacking.map(|instance| instance.id());
+        let is_reported = std::mem::replace(&mut self.lacks_revision, lacking.is_some());
         self.list = Some(list);
         self.is_outdated = true;
+        lacking.filter(|_| !is_reported)
     }
 
     /// The session has ended. The instances stay in use, but their list is no longer current.
     pub(super) fn session_ended(&mut self) {
         self.list = None;
+    }
+
+    /// Whether the instances are known.
+    pub(super) fn is_listed(&self) -> bool {
+        self.list.is_some()
+    }
+
+    /// Counts the instances whose documents are still being read as waiting.
+    pub(super) fn mark_overdue(&mut self) {
+        for state in self.documents.values_mut().filter(|state| state.document.is_none()) {
+            state.reason.get_or_insert_with(|| "no response yet".into());
+        }
     }
 
     /// Whether the instances are known, and an attempt to read each document has ended.
@@ -197,13 +222,17 @@ impl ApplicationState {
         }
     }
 
-    /// Adds the broken entries of the list, and the instances whose services are unknown.
-    pub(super) fn add_skipped(&self, application: &str, skipped: &mut SkippedEntries) {
+    /// Adds the broken entries of the list.
+    pub(super) fn add_broken(&self, skipped: &mut SkippedEntries) {
         if let Some(list) = &self.list {
             skipped.first = skipped.first.take().or_else(|| list.skipped.first.clone());
             skipped.count += list.skipped.count;
         }
-        let unread = self.documents.iter().filter(|(_, state)| state.failures > 0);
+    }
+
+    /// Adds the instances whose services are unknown.
+    pub(super) fn add_waiting(&self, application: &str, skipped: &mut SkippedEntries) {
+        let unread = self.documents.iter().filter(|(_, state)| state.reason.is_some());
         for (revision, state) in unread {
             let waiting = state.instances.len();
             let reason = state.reason.as_deref().unwrap_or_default();
@@ -344,7 +373,7 @@ mod tests {
         let old = |ports: &[u16]| -> Vec<_> { ports.iter().map(|port| (*port, "1".to_owned())).collect() };
         assert_eq!(providers(&mut state), old(&[1, 2]));
         let mut skipped = SkippedEntries::default();
-        state.add_skipped("shop", &mut skipped);
+        state.add_waiting("shop", &mut skipped);
         let reason = "2 instances of `shop` wait for revision `b`: it hangs";
         assert_eq!((skipped.count, skipped.first.as_deref()), (2, Some(reason)));
         // All known instances are replaced.
@@ -379,5 +408,14 @@ mod tests {
         assert_eq!(delays[..7], [250, 500, 1000, 2000, 4000, 8000, 10_000]);
         assert_eq!(delays.iter().max(), Some(&10_000));
         assert_eq!(retry_delay(1, 1.0), RETRY_DELAY * 3 / 4);
+    }
+
+    #[test]
+    fn an_instance_without_a_revision_is_reported_once() {
+        let (mut state, now) = (ApplicationState::default(), Instant::now());
+        assert_eq!(state.set_instances(list(&[(1, "a"), (2, "0")]), now), None);
+        let reported = state.set_instances(list(&[(1, "a"), (3, "")]), now);
+        assert_eq!(reported.as_deref(), Some("10.0.0.1:3"));
+        assert_eq!(state.set_instances(list(&[(3, "")]), now), None);
     }
 }

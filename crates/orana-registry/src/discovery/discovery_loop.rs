@@ -66,6 +66,7 @@ impl DiscoveryLoop {
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let attempt = self.index.next_attempt().filter(|_| self.free_reads() > 0);
+            let wake = attempt.into_iter().chain(self.index.next_grace_end()).min();
             tokio::select! {
                 request = requests.recv() => match request {
                     Some(request) => self.index.add_subscriber(request.query, request.sender, request.ready),
@@ -73,7 +74,7 @@ impl DiscoveryLoop {
                 },
                 Some((source, update)) = self.updates.next() => self.apply_update(source, update),
                 Some((request, result)) = self.reads.next() => self.document_read(&request, result),
-                () = sleep_until(attempt.unwrap_or_else(Instant::now)), if attempt.is_some() => {}
+                () = sleep_until(wake.unwrap_or_else(Instant::now)), if wake.is_some() => {}
                 _ = timer.tick() => {}
             }
             for _ in 0..MAX_BATCH {
@@ -86,7 +87,7 @@ impl DiscoveryLoop {
                 }
             }
             self.start_due_work();
-            self.index.notify();
+            self.index.notify(Instant::now());
         }
     }
 
@@ -98,7 +99,15 @@ impl DiscoveryLoop {
     fn apply_update(&mut self, source: DiscoverySource, update: SourceUpdate) {
         match (update, &source) {
             (SourceUpdate::Instances(list), DiscoverySource::Instances(application)) => {
-                self.index.set_instances(application, list, Instant::now());
+                if let Some(instance) = self.index.set_instances(application, list, Instant::now()) {
+                    let (registry, application) = (&*self.address, &**application);
+                    tracing::warn!(
+                        registry,
+                        application,
+                        instance,
+                        "instances without a revision are not called"
+                    );
+                }
             }
             (SourceUpdate::Names(names), _) => self.index.set_names(source, &names),
             (SourceUpdate::Failed(error), _) => {

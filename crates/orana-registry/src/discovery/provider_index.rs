@@ -20,6 +20,9 @@ use crate::snapshot::{ServiceSnapshot, SkippedEntries};
 /// How long a source is watched without a subscriber. A subscriber that returns finds everything known.
 const IDLE_TIME: Duration = Duration::from_secs(30);
 
+/// How long the first list waits for further documents once it has a provider.
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
+
 /// What can be watched.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum DiscoverySource {
@@ -57,8 +60,10 @@ pub(super) struct ProviderIndex {
 struct Subscriber {
     query: ServiceQuery,
     sender: SnapshotSender,
-    /// Present until the first complete lists were sent.
+    /// Present until the first lists were sent.
     ready: Option<ReadySender>,
+    /// When the first lists are sent although documents are missing.
+    grace_end: Option<Instant>,
     /// The last snapshot of each interface.
     sent: BTreeMap<Arc<str>, ServiceSnapshot>,
 }
@@ -82,6 +87,7 @@ impl ProviderIndex {
             query,
             sender,
             ready: Some(ready),
+            grace_end: None,
             sent: BTreeMap::new(),
         });
     }
@@ -101,11 +107,23 @@ impl ProviderIndex {
         }
     }
 
-    /// Applies the instances of an application.
-    pub(super) fn set_instances(&mut self, application: &Arc<str>, list: Arc<InstanceList>, now: Instant) {
+    /// Applies the instances of an application. Returns an instance without a revision that deserves a
+    /// warning.
+    pub(super) fn set_instances(
+        &mut self,
+        application: &Arc<str>,
+        list: Arc<InstanceList>,
+        now: Instant,
+    ) -> Option<String> {
         let state = self.applications.entry(Arc::clone(application)).or_default();
-        state.set_instances(list, now);
+        let lacking = state.set_instances(list, now);
         self.changed.insert(DiscoverySource::Instances(Arc::clone(application)));
+        // The list of all applications also has servers that are no Dubbo applications.
+        let expects_services = |subscriber: &Subscriber| {
+            let needed = subscriber.applications(&self.names).unwrap_or_default();
+            !subscriber.query.any_interface() && needed.contains(application)
+        };
+        lacking.filter(|_| self.subscribers.iter().any(expects_services))
     }
 
     /// A source cannot be read now. Subscribers that wait for it get the error and can try again.
@@ -198,8 +216,13 @@ impl ProviderIndex {
         state.document_read(&request.revision, result, now, chance)
     }
 
+    /// The time at which an incomplete first list is due.
+    pub(super) fn next_grace_end(&self) -> Option<Instant> {
+        self.subscribers.iter().filter_map(|one| one.grace_end).min()
+    }
+
     /// Sends changed lists to their subscribers.
-    pub(super) fn notify(&mut self) {
+    pub(super) fn notify(&mut self, now: Instant) {
         let changed = std::mem::take(&mut self.changed);
         let ProviderIndex {
             address,
@@ -210,6 +233,7 @@ impl ProviderIndex {
             ..
         } = self;
         subscribers.retain_mut(|subscriber| {
+            let grace_end = subscriber.grace_end.take();
             let Some(providers) = subscriber.applications(names) else {
                 return true;
             };
@@ -218,7 +242,19 @@ impl ProviderIndex {
             }
             let is_settled = |name: &Arc<str>| applications.get(name).is_some_and(ApplicationState::is_settled);
             if subscriber.ready.is_some() && !providers.iter().all(is_settled) {
-                return true;
+                if !has_provider(&subscriber.query, providers, applications, pool) {
+                    return true;
+                }
+                let grace_end = grace_end.unwrap_or(now + GRACE_PERIOD);
+                if now < grace_end {
+                    subscriber.grace_end = Some(grace_end);
+                    return true;
+                }
+                for name in providers {
+                    if let Some(state) = applications.get_mut(name) {
+                        state.mark_overdue();
+                    }
+                }
             }
             let snapshots = snapshots(&subscriber.query, providers, applications, pool);
             subscriber.send(snapshots, address)
@@ -296,6 +332,24 @@ impl Subscriber {
     }
 }
 
+/// Whether all instances are known, and one of them serves a query for a single interface.
+fn has_provider(
+    query: &ServiceQuery,
+    providers: &[Arc<str>],
+    applications: &mut HashMap<Arc<str>, ApplicationState>,
+    pool: &UrlPool,
+) -> bool {
+    let is_listed = |name: &Arc<str>| applications.get(name).is_some_and(ApplicationState::is_listed);
+    if query.any_interface() || !providers.iter().all(is_listed) {
+        return false;
+    }
+    let snapshots = snapshots(query, providers, applications, pool);
+    let mut lists = snapshots
+        .iter()
+        .filter_map(|snapshot| snapshot.get(Category::Providers));
+    lists.any(|urls| urls.iter().any(|url| query.accepts(url)))
+}
+
 /// The current lists for a query.
 fn snapshots(
     query: &ServiceQuery,
@@ -308,11 +362,17 @@ fn snapshots(
     if !query.any_interface() {
         lists.insert(Arc::clone(query.interface()), Vec::new());
     }
+    // Only the first reason is kept, and instances that wait matter more than broken entries.
+    for name in providers {
+        if let Some(state) = applications.get(name) {
+            state.add_waiting(name, &mut skipped);
+        }
+    }
     for name in providers {
         let Some(state) = applications.get_mut(name) else {
             continue;
         };
-        state.add_skipped(name, &mut skipped);
+        state.add_broken(&mut skipped);
         match lists.get_mut(query.interface()) {
             Some(urls) => state.add_urls(query.interface(), pool, urls),
             None => state.add_all_urls(pool, &mut lists),
@@ -336,4 +396,29 @@ fn empty_snapshot(query: &ServiceQuery, interface: &Arc<str>) -> ServiceSnapshot
         snapshot.set(*category, Arc::default());
     }
     snapshot
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_wire::discovery::ServiceInstance;
+
+    use super::*;
+
+    #[test]
+    fn a_broken_entry_does_not_hide_the_instances_that_wait_for_a_revision() {
+        let (mut broken, mut waiting) = (ApplicationState::default(), ApplicationState::default());
+        let mut list = InstanceList::default();
+        (list.skipped.count, list.skipped.first) = (1, Some("invalid JSON".into()));
+        broken.set_instances(Arc::new(list), Instant::now());
+        let mut instance = ServiceInstance::new("b", "h", 1);
+        instance.set_revision("r");
+        waiting.set_instances(Arc::new([instance].into_iter().collect()), Instant::now());
+        waiting.mark_overdue();
+        let mut applications = HashMap::from([("a".into(), broken), ("b".into(), waiting)]);
+        let query = ServiceQuery::from_url(&ServiceUrl::parse("consumer://c/a.B").unwrap()).unwrap();
+        let snapshots = snapshots(&query, &["a".into(), "b".into()], &mut applications, &UrlPool::new());
+        let skipped = &snapshots[0].skipped;
+        let reason = "1 instances of `b` wait for revision `r`: no response yet";
+        assert_eq!((skipped.count, skipped.first.as_deref()), (2, Some(reason)));
+    }
 }

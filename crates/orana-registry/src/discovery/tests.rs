@@ -202,6 +202,25 @@ async fn a_hanging_metadata_service_delays_only_new_services() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_consumer_starts_without_an_instance_that_hangs() {
+    let server = MemoryDiscovery::named("discovery grace");
+    let connector = Arc::new(TestConnector::default());
+    let [good, hanging, consumer] = [(); 3].map(|()| process(&server, &connector));
+    let of = |port: u16| url(&format!("dubbo://h:{port}/a.Greeter?application=grace"));
+    good.register(&of(1)).await.unwrap();
+    hanging.register(&of(2)).await.unwrap();
+    connector.hanging.lock().insert(2);
+    let start = Instant::now();
+    let mut greeters = consumer.watch(&query("consumer://c/a.Greeter")).await.unwrap();
+    assert!(start.elapsed() < Duration::from_secs(2), "{:?}", start.elapsed());
+    let first = greeters.recv().await.unwrap();
+    assert_eq!(providers(&first), ["1"]);
+    assert!(first.skipped.first.unwrap().contains("wait for revision"));
+    connector.hanging.lock().clear();
+    wait_for(&mut greeters, &["1", "2"]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn rules_and_incomplete_urls_are_refused_and_consumers_need_no_record() {
     let shop = process(&MemoryDiscovery::named("discovery invalid"), &Arc::default());
     for (text, kind) in [

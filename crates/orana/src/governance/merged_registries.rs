@@ -94,11 +94,13 @@ impl MergedRegistries {
             of_kind.filter_map(|(_, notification)| list(notification, Category::Providers))
         };
         let count = |kind| lists(kind).map(|list| list.len()).sum::<usize>();
-        let mut providers = lists(RegistrationKind::Application)
-            .chain(lists(RegistrationKind::Interface))
-            .flat_map(|list| list.iter());
-        let application = providers.find_map(|url| url.parameter("application"));
-        let settings = effective_settings(rule, service, application, &self.migration);
+        let provides = |application: &str| {
+            lists(RegistrationKind::Application)
+                .chain(lists(RegistrationKind::Interface))
+                .flat_map(|list| list.iter())
+                .any(|url| url.parameter("application") == Some(application))
+        };
+        let settings = effective_settings(rule, service, provides, &self.migration);
         used_kinds(
             &settings,
             count(RegistrationKind::Interface),
@@ -247,5 +249,30 @@ mod tests {
         };
         assert_eq!(ports(MigrationStep::ForceInterface), [1, 2]);
         assert_eq!(ports(MigrationStep::ForceApplication), [2, 3]);
+    }
+
+    #[test]
+    fn the_first_migration_entry_that_names_any_providing_application_counts() {
+        let kinds = [RegistrationKind::Interface, RegistrationKind::Application];
+        let mut merged = MergedRegistries::new(kinds, MigrationSettings::default(), 0);
+        merged.update(0, notification(Category::Providers, &["dubbo://h:1/i?application=old"]));
+        merged.update(1, notification(Category::Providers, &["dubbo://h:2/i?application=new"]));
+        let entry = |name: &str, step| {
+            let settings = MigrationSettings {
+                step: Some(step),
+                ..MigrationSettings::default()
+            };
+            (name.into(), settings)
+        };
+        let rule = MigrationRule {
+            applications: vec![
+                entry("other", MigrationStep::ForceApplication),
+                entry("old", MigrationStep::ForceInterface),
+                entry("new", MigrationStep::ForceApplication),
+            ],
+            ..MigrationRule::default()
+        };
+        let providers = merged.providers(Some(&rule), &ServiceKey::new("i", None, None));
+        assert_eq!(texts(providers).unwrap(), ["dubbo://h:1/i?application=old"]);
     }
 }

@@ -12,11 +12,12 @@ pub(crate) enum RegistrationKind {
     Application,
 }
 
-/// The settings for a service that this application provides. Those of the program are the weakest.
+/// The settings for a service. Of the entries for applications, the first one for which `provides` holds
+/// counts. The settings of the program are the weakest.
 pub(crate) fn effective_settings(
     rule: Option<&MigrationRule>,
     service: &ServiceKey,
-    application: Option<&str>,
+    provides: impl Fn(&str) -> bool,
     program: &MigrationSettings,
 ) -> MigrationSettings {
     let version = service.version().unwrap_or_default();
@@ -25,7 +26,7 @@ pub(crate) fn effective_settings(
         None => key == service.interface() && version.is_empty(),
     };
     let of_service = rule.and_then(|rule| rule.services.iter().find(|(key, _)| is_service(key)));
-    let of_application = rule.and_then(|rule| rule.applications.iter().find(|(name, _)| Some(&**name) == application));
+    let of_application = rule.and_then(|rule| rule.applications.iter().find(|(name, _)| provides(name)));
     let specific = [of_service, of_application].into_iter().flatten();
     let levels = specific
         .map(|(_, settings)| settings)
@@ -92,9 +93,9 @@ mod tests {
             proportion: Some(10),
             ..settings(MigrationStep::ForceInterface)
         };
-        let effective = |rule, version, application| {
+        let effective = |rule, version, application: Option<&str>| {
             let service = ServiceKey::new("a.B", None, version);
-            let effective = effective_settings(rule, &service, application, &program);
+            let effective = effective_settings(rule, &service, |name| Some(name) == application, &program);
             (effective.step.unwrap(), effective.threshold, effective.proportion)
         };
         let (half, tenth) = (Some(0.5), Some(10));
