@@ -14,8 +14,8 @@ use super::secret::redacted;
 use super::source::MAX_TEXT;
 use super::spelling::{kebab, strip_prefix_any_case, variable};
 use super::table::{
-    ARGUMENT, ConfigSection, KeyShape, NOT_SUPPORTED, REFERENCE_SECTION, REPEATABLE_SECTIONS, SECTIONS,
-    STANDALONE_KEYS, method_attribute,
+    ARGUMENT, ConfigSection, IGNORED_STANDALONE_KEYS, KeyShape, NOT_SUPPORTED, REFERENCE_SECTION, REPEATABLE_SECTIONS,
+    SECTIONS, STANDALONE_KEYS, method_attribute,
 };
 use super::warning::{ConfigWarning, WarningList};
 
@@ -64,6 +64,10 @@ pub(super) fn check(layers: &[ConfigLayer], warnings: &mut WarningList) -> Resul
 }
 
 fn check_entry(entry: &ConfigEntry, warnings: &mut WarningList) -> Result<(), ConfigError> {
+    if IGNORED_STANDALONE_KEYS.iter().any(|key| entry.matches(key)) {
+        warn_no_effect(entry, warnings, NOT_SUPPORTED);
+        return Ok(());
+    }
     let Some(rest) = strip_prefix_any_case(&entry.key, "dubbo.") else {
         return match entry.is_variable() {
             true => check_variable(entry, warnings),
@@ -173,6 +177,9 @@ fn check_variable(entry: &ConfigEntry, warnings: &mut WarningList) -> Result<(),
             };
             let found = parse_key(section, &rest, &[]).filter(|_| !identified);
             if let Some((_, what)) = found {
+                if matches!(what, KeyKind::Attribute(attribute) if attribute.ignored) {
+                    warn_no_effect(entry, warnings, NOT_SUPPORTED);
+                }
                 return check_value(&what, &prefix, entry);
             }
             let rest = rest.attribute();
@@ -249,7 +256,8 @@ fn nearest_attribute(section: &'static ConfigSection, given: &str) -> &'static s
 fn warn_unknown(entry: &ConfigEntry, warnings: &mut WarningList, near: impl FnOnce() -> String) {
     warnings.add(|| {
         let near = near();
-        let candidates = [&*near].into_iter().chain(STANDALONE_KEYS.iter().copied());
+        let standalone = STANDALONE_KEYS.iter().chain(IGNORED_STANDALONE_KEYS);
+        let candidates = [&*near].into_iter().chain(standalone.copied());
         ConfigWarning::UnknownKey {
             given: entry.key.clone(),
             origin: entry.origin.clone(),

@@ -64,7 +64,13 @@ impl Configuration {
         configuration.check_identifiers(&mut warnings)?;
         configuration.registries(&[])?;
         configuration.config_centers()?;
-        configuration.metadata_reports()?;
+        for report in configuration.metadata_reports()?.into_iter().skip(1) {
+            warnings.add(|| ConfigWarning::NoEffect {
+                given: report.url.address(),
+                origin: report.origin,
+                why: "only the first metadata report is used",
+            });
+        }
         configuration.warnings = warnings.finish();
         Ok(configuration)
     }

@@ -200,13 +200,19 @@ pub(super) const REPEATABLE_SECTIONS: &[&ConfigSection] = &[
 /// Keys that belong to no section: Dubbo looks them up by their full name.
 /// [`Configuration::property`](super::Configuration::property) returns them.
 pub(super) const STANDALONE_KEYS: &[&str] = &[
-    "dubbo.application.manual-register",
-    "dubbo.application.migration.delay",
     "dubbo.application.migration.step",
     "dubbo.application.migration.threshold",
+    "dubbo.application.service-discovery.migration",
+    "dubbo.properties.file",
+    "dubbo.service.shutdown.wait",
+];
+
+/// Standalone keys that Dubbo Java reads and this SDK does not.
+pub(super) const IGNORED_STANDALONE_KEYS: &[&str] = &[
+    "dubbo.application.manual-register",
+    "dubbo.application.migration.delay",
     "dubbo.application.publish-instance",
     "dubbo.application.publish-interface",
-    "dubbo.application.service-discovery.migration",
     "dubbo.config-center.base-path",
     "dubbo.config-center.root-path",
     "dubbo.config.ignore-duplicated-interface",
@@ -223,7 +229,6 @@ pub(super) const STANDALONE_KEYS: &[&str] = &[
     "dubbo.migration.file",
     "dubbo.network.interface.ignored",
     "dubbo.network.interface.preferred",
-    "dubbo.properties.file",
     "dubbo.protocol.default-close-timeout",
     "dubbo.protocol.default-heartbeat",
     "dubbo.reconnect.reconnectTaskPeriod",
@@ -231,7 +236,6 @@ pub(super) const STANDALONE_KEYS: &[&str] = &[
     "dubbo.reselect.count",
     "dubbo.resolve.file",
     "dubbo.router.should-fail-fast",
-    "dubbo.service.shutdown.wait",
     "dubbo.service.shutdown.wait.seconds",
     "dubbo.shutdown.hook",
     "dubbo.shutdownHook.listenIgnore",

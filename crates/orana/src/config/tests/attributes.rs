@@ -78,7 +78,7 @@ fn all_spellings_of_a_key_are_equal() {
     for key in ["qos-port", "qosPort", "qos_port", "QOS_PORT", "qos.port"] {
         let configuration = load(&format!("dubbo.application.{key}=22222"));
         assert_eq!(configuration.application(None).number("qos-port"), Some(22222), "{key}");
-        assert!(configuration.warnings().is_empty());
+        assert!(matches!(configuration.warnings(), [ConfigWarning::NoEffect { .. }]));
     }
     assert_eq!(
         load("Dubbo.Application.name=x").application(None).text("name"),
@@ -124,5 +124,5 @@ fn a_standalone_key_is_found_by_its_full_name() {
     );
     assert_eq!(configuration.property("dubbo.labels").unwrap().0, "region=x");
     assert_eq!(configuration.property("dubbo.env.keys"), None);
-    assert!(configuration.warnings().is_empty());
+    assert!(matches!(configuration.warnings(), [ConfigWarning::NoEffect { given, .. }] if given == "DUBBO_LABELS"));
 }

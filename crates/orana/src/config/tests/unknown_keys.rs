@@ -75,6 +75,31 @@ fn a_known_key_without_effect_is_reported() {
 }
 
 #[test]
+fn standalone_keys_variables_and_further_metadata_reports_without_effect_are_reported() {
+    let layers = file(
+        "dubbo.application.publish-instance=false\ndubbo.application.migration.step=FORCE_INTERFACE\n\
+         dubbo.registry.use-as-metadata-center=false\ndubbo.metadata-report.address=redis://a:1;redis://b:2",
+    );
+    let layers = layers.environment(pairs(&[("DUBBO_APPLICATION_QOS_PORT", "1")]));
+    let mut reported = warnings(&Configuration::load(layers).unwrap());
+    assert!(
+        reported.iter().all(|text| text.contains("has no effect")),
+        "{reported:?}"
+    );
+    reported.sort();
+    let given: Vec<_> = reported.iter().filter_map(|text| text.split('`').nth(1)).collect();
+    assert_eq!(
+        given,
+        [
+            "DUBBO_APPLICATION_QOS_PORT",
+            "b:2",
+            "dubbo.application.publish-instance",
+            "dubbo.registry.use-as-metadata-center"
+        ]
+    );
+}
+
+#[test]
 fn a_text_full_of_errors_is_reported_quickly_and_briefly() {
     let text: String = (0..10_000)
         .map(|n| format!("dubbo.registry.{n}{}=${{x}}\n", "y".repeat(300)))
