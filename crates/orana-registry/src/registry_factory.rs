@@ -1,6 +1,10 @@
 //! Shares one [`Registry`] per address within a program.
 
+use std::sync::{Arc, Weak};
+
 use orana_core::ServiceUrl;
+use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use crate::backend::RegistryBackends;
 use crate::error::RegistryError;
@@ -12,6 +16,8 @@ use crate::weak_cache::WeakCache;
 pub struct RegistryFactory {
     backends: RegistryBackends,
     cache: WeakCache<RegistryHandle>,
+    /// The created registries, and whether their drivers have stopped.
+    drivers: Mutex<Vec<(Weak<RegistryHandle>, watch::Receiver<bool>)>>,
 }
 
 impl RegistryFactory {
@@ -20,6 +26,7 @@ impl RegistryFactory {
         RegistryFactory {
             backends,
             cache: WeakCache::default(),
+            drivers: Mutex::default(),
         }
     }
 
@@ -30,13 +37,31 @@ impl RegistryFactory {
     /// # Errors
     /// The errors of [`RegistryBuilder::build`](crate::RegistryBuilder::build).
     pub fn get(&self, url: &ServiceUrl) -> Result<Registry, RegistryError> {
-        let create = || Ok(Registry::builder(url).backends(self.backends.clone()).build()?.0);
+        let create = || {
+            let handle = Registry::builder(url).backends(self.backends.clone()).build()?.0;
+            let mut drivers = self.drivers.lock();
+            // The channel closes when the registry is freed.
+            drivers.retain(|(_, stopped)| stopped.has_changed().is_ok());
+            drivers.push((Arc::downgrade(&handle), handle.shared.driver_stopped.subscribe()));
+            Ok(handle)
+        };
         self.cache.get_or_create(url, create).map(Registry)
     }
 
     /// Returns the registry at the address of `url` if it is in use.
     pub fn find(&self, url: &ServiceUrl) -> Option<Registry> {
         self.cache.find(url).map(Registry)
+    }
+
+    /// Waits until the registries that have lost their last user have saved their cache files and closed
+    /// their connections. They do that in the background, which ends with the runtime.
+    pub async fn wait_unused_closed(&self) {
+        let drivers = self.drivers.lock().clone();
+        for (handle, mut stopped) in drivers {
+            if handle.strong_count() == 0 {
+                let _ = stopped.wait_for(|stopped| *stopped).await;
+            }
+        }
     }
 
     /// All registries in use.

@@ -325,3 +325,14 @@ async fn a_thousand_services_are_registered_and_watched_together() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_program_can_wait_until_registries_without_users_are_closed() {
+    let server = MemoryRegistry::named("last_user");
+    let registries = RegistryFactory::default();
+    let _used = registries.get(&url("memory://last_user")).unwrap();
+    drop(registries.get(&url("memory://last_user?group=g")).unwrap());
+    assert_eq!(server.sessions(), 2);
+    registries.wait_unused_closed().await;
+    assert_eq!(server.sessions(), 1);
+}

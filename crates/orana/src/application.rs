@@ -314,6 +314,7 @@ impl Application {
                 }
             }
         }
+        self.registries.wait_unused_closed().await;
     }
 
     /// The current configuration, without settings from code.
