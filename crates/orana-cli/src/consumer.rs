@@ -1,9 +1,12 @@
 //! The command-line arguments that describe a consumer, and the reference that this consumer has. `call` and
 //! `explain` share them, so that a call goes where the explanation says.
 
+use std::ffi::OsStr;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::TypedValueParser;
+use clap::error::ErrorKind;
 use orana::config::Layers;
 use orana::{Application, Reference, ReferenceBuilder, ServiceUrl};
 use orana_core::ServiceKey;
@@ -11,7 +14,7 @@ use tokio::time::timeout;
 
 use crate::failure::FailureKind;
 use crate::print;
-use crate::registry::{failure_kind, for_one_command, parse_registry, parse_service};
+use crate::registry::{failure_kind, for_one_command, parse_registry, parse_service, without_credentials};
 
 /// Time for a reference to process the provider list and the rules. Without connections this takes
 /// milliseconds.
@@ -44,7 +47,7 @@ pub(crate) struct ConsumerArgs {
     parameter: Vec<(String, String)>,
     /// Configuration centre with the governance rules, for example zookeeper://127.0.0.1:2181 [default:
     /// the registry]
-    #[arg(long, value_name = "URL", env = "ORANA_CONFIG_CENTER", value_parser = parse_config_center)]
+    #[arg(long, value_name = "URL", env = "ORANA_CONFIG_CENTER", value_parser = ConfigCenterParser)]
     config_center: Option<ServiceUrl>,
 }
 
@@ -72,13 +75,7 @@ impl ConsumerArgs {
         if let Some(url) = &self.config_center {
             application = application.config_center(&url.full_text());
         }
-        let mut layers = Layers::new().filter_external(is_accepted);
-        let service = self.service();
-        for (key, value) in [("group", service.group()), ("version", service.version())] {
-            if let Some(value) = value {
-                layers = layers.property(&format!("dubbo.reference.{}.{key}", service.interface()), value);
-            }
-        }
+        let layers = Layers::new().filter_external(is_accepted);
         let error = match application.clone().configure_from_center(layers).await {
             Ok(configured) => return Ok(configured),
             Err(error) => error,
@@ -129,21 +126,39 @@ pub(crate) async fn settle(reference: &Reference) {
     let _ = timeout(SETTLE_TIMEOUT, reference.settled()).await;
 }
 
-/// Whether a property of the configuration centre applies. Registry, configuration centre and application are
-/// those of the command line.
+/// Whether a property of the configuration centre applies. Registry, configuration centre, application and
+/// service are those of the command line.
 fn is_accepted(key: &str) -> bool {
     let key = key.to_ascii_lowercase().replace('_', "-");
     let sections = ["registry", "registries", "config-center", "config-centers"];
     let section = key.strip_prefix("dubbo.").and_then(|rest| rest.split('.').next());
     let selects_registry = [".registry", ".registry-ids", ".registryids"];
+    let selects_service = matches!(section, Some("consumer" | "consumers" | "reference" | "references"))
+        && [".group", ".version", ".url"].iter().any(|name| key.ends_with(name));
     !section.is_some_and(|section| sections.contains(&section))
+        && !selects_service
         && !selects_registry.iter().any(|name| key.ends_with(name))
         && key != "dubbo.application.name"
 }
 
-fn parse_config_center(text: &str) -> Result<ServiceUrl, String> {
-    let url = parse_registry(text).map_err(|error| error.to_string())?;
-    Ok(for_one_command(&url))
+/// Parses `--config-center`. With a plain function, clap would print an invalid URL with its password.
+#[derive(Clone)]
+struct ConfigCenterParser;
+
+impl TypedValueParser for ConfigCenterParser {
+    type Value = ServiceUrl;
+
+    fn parse_ref(&self, _: &clap::Command, _: Option<&clap::Arg>, text: &OsStr) -> Result<ServiceUrl, clap::Error> {
+        let text = text.to_string_lossy();
+        let url = parse_registry(&text).map_err(|error| {
+            let message = format!(
+                "invalid url `{}` in `--config-center`: {error}\n",
+                without_credentials(&text)
+            );
+            clap::Error::raw(ErrorKind::ValueValidation, message)
+        })?;
+        Ok(for_one_command(&url))
+    }
 }
 
 /// Parses `NAME=TEXT`.

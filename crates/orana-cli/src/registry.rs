@@ -274,9 +274,13 @@ pub(crate) fn for_one_command(url: &ServiceUrl) -> ServiceUrl {
     url.set_if_absent("timeout", DEFAULT_TIMEOUT_MS).build()
 }
 
-/// Parses a service from the command line: `[group/]interface[:version]`. Omitted parts match everything.
+/// Parses a service from the command line: `[group/]interface[:version]`, or `interface:version:group` as the
+/// console shows it. Omitted parts match everything.
 pub(crate) fn parse_service(text: &str) -> Result<ServiceKey, String> {
-    let key = ServiceKey::parse(text);
+    let key = match text.split(':').collect::<Vec<_>>()[..] {
+        [interface, version, group] if !text.contains('/') => ServiceKey::new(interface, Some(group), Some(version)),
+        _ => ServiceKey::parse(text),
+    };
     match key.interface() {
         "" => Err("the interface is missing; expected [GROUP/]INTERFACE[:VERSION]".to_owned()),
         _ => Ok(key),
@@ -351,9 +355,10 @@ pub(crate) fn failure_kind(error: &orana::Error) -> FailureKind {
 }
 
 /// The text of an address without user and password, also if it cannot be parsed.
-fn without_credentials(text: &str) -> String {
+pub(crate) fn without_credentials(text: &str) -> String {
     match (text.split_once("://"), text.rsplit_once('@')) {
         (Some((scheme, _)), Some((_, rest))) => format!("{scheme}://{rest}"),
+        (None, Some((_, rest))) => rest.to_owned(),
         _ => text.to_owned(),
     }
 }
@@ -363,11 +368,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_id_of_the_console_names_a_service() {
+        for (id, usual) in [
+            ("a.B:1.0:pay", "pay/a.B:1.0"),
+            ("a.B::pay", "pay/a.B"),
+            ("a.B::", "a.B"),
+        ] {
+            assert_eq!(parse_service(id), Ok(ServiceKey::parse(usual)));
+        }
+    }
+
+    #[test]
     fn an_invalid_address_is_shown_without_its_password() {
         assert_eq!(
             without_credentials("zookeeper://alice:p#w@rd@10.0.0.1:2181"),
             "zookeeper://10.0.0.1:2181"
         );
+        assert_eq!(without_credentials("alice:p#w@10.0.0.1:2181"), "10.0.0.1:2181");
         assert_eq!(without_credentials("10.0.0.1:2181"), "10.0.0.1:2181");
     }
 }

@@ -318,6 +318,9 @@ fn the_command_line_is_stronger_than_properties_of_the_configuration_centre() {
     let properties = "dubbo.registry.address=zookeeper://127.0.0.1:1\n\
                       dubbo.registries.other.address=zookeeper://127.0.0.1:2\n\
                       dubbo.application.name=other\ndubbo.config-center.address=zookeeper://127.0.0.1:3\n\
+                      dubbo.consumer.group=other\ndubbo.consumer.version=9\n\
+                      dubbo.reference.com.a.Stock.group=other\ndubbo.reference.com.a.Stock.version=9\n\
+                      dubbo.reference.com.a.Stock.url=dubbo://127.0.0.1:4\n\
                       dubbo.reference.com.a.Stock.retries=7\ndubbo.consumer.timeout=4321\n";
     registrations.publish("dubbo", "dubbo.properties", properties);
     let explain = ["explain", "com.a.Stock", "--method", "find", "--application", "shop"];
@@ -327,6 +330,10 @@ fn the_command_line_is_stronger_than_properties_of_the_configuration_centre() {
     assert!(
         head.contains("called by shop at") && head.contains(&registrations.url.replace("zookeeper://", "")),
         "{out}"
+    );
+    assert!(
+        out.contains("10.0.0.1:20880"),
+        "the registered provider is found: {out}"
     );
     assert!(out.contains("4321 ms"), "other properties apply: {out}");
 }

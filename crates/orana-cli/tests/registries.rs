@@ -49,6 +49,19 @@ fn an_unknown_scheme_is_rejected_with_the_supported_ones() {
 }
 
 #[test]
+fn an_invalid_url_is_reported_without_its_password() {
+    for option in ["--registry", "--config-center"] {
+        let url = "zookeeper://alice:p#w0rd@127.0.0.1:1";
+        let (code, _, error) = orana(&["explain", "com.a.B", "--method", "m", option, url]);
+        assert!(
+            code == 2 && error.contains("zookeeper://127.0.0.1:1"),
+            "{option} {error}"
+        );
+        assert!(!error.contains("w0rd"), "{option} {error}");
+    }
+}
+
+#[test]
 fn the_environment_variable_sets_the_registry_for_all_commands() {
     let variables = [("ORANA_REGISTRY", "consul://127.0.0.1:8500")];
     for command in [

@@ -8,13 +8,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use clap::Args;
 use orana::registry::backend::ConnectionStatus;
 use orana::registry::{Notification, Registry, ServiceQuery, Subscription, discovery};
-use orana_core::{ServiceKey, escape_control};
+use orana_core::{Category, ServiceKey, escape_control};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
 use crate::command::stat::utc;
 use crate::failure::{CommandError, FailureKind};
-use crate::instance::ServiceInstance;
+use crate::instance::{ServiceInstance, empty_parameter_note};
 use crate::print;
 use crate::registry::{RegistryArgs, block_on, parse_service, query_url};
 
@@ -200,12 +200,15 @@ impl WatchCommand {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         for event in events {
             let time = utc(i64::try_from(now.as_millis()).unwrap_or(i64::MAX));
-            let registry = registry.clone();
+            let (registry, note) = (registry.clone(), event.note(&self.service));
             if self.json {
                 print::json_line(&WatchLine { time, registry, event })?;
             } else {
                 let place = registry.map(|registry| format!("{registry}  ")).unwrap_or_default();
                 print::text(&escape_control(&format!("{time}  {place}{}", event.describe())))?;
+            }
+            if let Some(note) = note {
+                print::note(format_args!("note: {note}"));
             }
         }
         Ok(())
@@ -286,6 +289,16 @@ fn changed_parameters(before: &ServiceInstance, after: &ServiceInstance) -> Vec<
 }
 
 impl ListingEvent {
+    /// The reason why consumers of `service` do not call a new provider.
+    fn note(&self, service: &ServiceKey) -> Option<String> {
+        match self {
+            ListingEvent::Added { category, entry } if *category == Category::Providers.name() => {
+                empty_parameter_note(&orana::ServiceUrl::parse(&entry.url).ok()?, service)
+            }
+            _ => None,
+        }
+    }
+
     fn describe(&self) -> String {
         let about = |entry: &ServiceInstance| {
             let mut about = entry.address.clone();
@@ -330,7 +343,6 @@ impl ListingEvent {
 mod tests {
     use orana::ServiceUrl;
     use orana::registry::{CategoryList, Freshness, ListStatus, ServiceLists, SkippedEntries};
-    use orana_core::Category;
 
     use super::*;
 
@@ -347,6 +359,20 @@ mod tests {
             })],
             freshness: Freshness::Fresh,
         }
+    }
+
+    #[test]
+    fn a_new_provider_with_an_empty_version_has_a_note() {
+        let urls = ["dubbo://h:1/i?version=", "dubbo://h:2/i"];
+        let events = KnownInstances::default().update(&notification(&urls), None);
+        let notes: Vec<_> = events
+            .iter()
+            .filter_map(|event| event.note(&ServiceKey::parse("i")))
+            .collect();
+        assert!(
+            matches!(&notes[..], [note] if note.starts_with("h:1 is not called")),
+            "{notes:?}"
+        );
     }
 
     #[test]
