@@ -84,7 +84,9 @@ const SCENARIOS: &[Scenario] = &[
     file("dubbo_rules").long_only(),
     file("governance_provider").long_only(),
     file("dubbo_restart"),
-    file("dubbo_swap").long_tests(&["go_applications"]).orana_only(),
+    file("dubbo_swap")
+        .long_tests(&["go_applications", "an_empty_tree"])
+        .orana_only(),
     file("import")
         .long_tests(&["of_nacos"])
         .orana_only()

@@ -207,7 +207,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "host-names",
-        doc: "Host names besides localhost under which browsers may reach an HTTP address on loopback",
+        doc: "Host names besides localhost under which browsers may use the HTTP address; on loopback, all clients",
         field: SettingField::HostNames(|c| &mut c.host_names),
     },
     SettingKey {
