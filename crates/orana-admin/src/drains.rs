@@ -327,7 +327,8 @@ async fn plan(api: &Arc<AdminApi>, request: &ApiRequest) -> Result<DrainRecord, 
         let service: &ServiceSummary = &group[0].0;
         service.check_change(&request.caller)?;
         let listed = group.iter().filter(|(_, provider)| provider.state == "ok").count();
-        emptied.extend((listed > 0 && listed >= service.taking_calls).then_some(&*service.id));
+        // A mapping outlives the providers of an interface, so it is no proof of another instance.
+        emptied.extend((listed > 0 && listed + service.unconfirmed >= service.taking_calls).then_some(&*service.id));
         services.push(service);
     }
     if emptied.is_empty() && !is_forced {

@@ -67,6 +67,19 @@ impl ApiClient {
             .decode(path, status, if body.is_empty() { b"null" } else { &body })
     }
 
+    /// Prints the response: JSON indented, and other formats as they are.
+    pub(crate) fn print_response(&self, method: Method, path: &str, body: Vec<u8>) -> Result<(), CommandError> {
+        let (status, body) = block_on(self.server.request(method, path, body.into(), TIMEOUT))?;
+        // A list in JSON lines is one valid document if it has one row.
+        let is_export = path.contains("format=jsonl") || path.contains("format=csv");
+        let document: &[u8] = if body.is_empty() { b"null" } else { &body };
+        match self.server.decode::<Value>(path, status, document) {
+            Err(refusal) if !status.is_success() => Err(refusal),
+            Ok(answer) if !is_export => print::json(&answer),
+            _ => print::bytes(&body),
+        }
+    }
+
     pub(crate) fn get(&self, path: &str, fields: &Value) -> Result<Value, CommandError> {
         self.send(Method::GET, &with_query(path, fields), "")
     }

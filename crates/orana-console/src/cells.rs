@@ -74,7 +74,7 @@ pub(crate) fn state(words: &ConsoleWords, term: &Value) -> InlineItem {
     let level = match term {
         "ok" | "warming_up" | "current" | "registered" | "renewed" | "restored" | "in_force" | "done" => "ok",
         "no_provider" | "only_drained" | "unhealthy" | "unreachable" | "danger" | "invalid" | "refused" => "down",
-        "drained" | "unused" | "no_consumer" | "disabled" | "closed" | "removed" | "changed" => "idle",
+        "drained" | "unused" | "unknown" | "no_consumer" | "disabled" | "closed" | "removed" | "changed" => "idle",
         _ => "warn",
     };
     InlineItem::State(level, words.label(term).to_owned())

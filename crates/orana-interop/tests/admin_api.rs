@@ -11,6 +11,7 @@ use orana_interop::frontends::{FrontendCluster, FrontendPorts};
 use orana_interop::raw_client::RawClient;
 use orana_interop::scenario::eventually;
 use orana_interop::{TestScenario, TreeClient, requests, run_scenario};
+use orana_wire::discovery::ServiceInstance;
 use orana_wire::zookeeper::{ClientRequest, EventKind};
 use serde_json::{Value, json};
 
@@ -52,6 +53,72 @@ fn a_drain_is_awaited_across_the_loss_of_the_leader() {
             command.join().expect("no panic")?;
             ensure_fields(&api.get("drains/10.0.2.1:80")?, json!({"safe": true}))
         })
+    });
+}
+
+#[test]
+fn rules_of_one_method_are_judged_and_writes_of_clients_are_found() {
+    run_scenario("admin-api-methods", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let (ports, api) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
+        let mut owner = RawClient::connect(ports.zookeeper, 20_000)?;
+        let consumer = registration_path(STOCK, "10.0.1.1", "application=web&release=2.7.23");
+        register_all(&mut owner, &[provider(1), provider(2), consumer])?;
+        keep_alive(owner);
+        let route =
+            |then| json!({"intent": "route", "service": STOCK, "when": "method=reserve", "then": then, "force": true});
+        let tried = api.expect(200, "POST /v1/changes?dry_run=true", route("region=r9"))?;
+        ensure_fields(
+            &tried["effect"]["consumers"],
+            json!({"judged": 1, "affected": 1, "without_provider": 1}),
+        )?;
+        api.expect(201, "POST /v1/changes", route("region=r2"))?;
+        api.expect(409, "POST /v1/drains", json!({"address": "10.0.0.2"}))?;
+
+        let tree = TreeClient::new(format!("127.0.0.1:{}", ports.zookeeper))?;
+        for timeout in [250, 777] {
+            let rule = format!("configVersion: v2.7\nconfigs:\n- parameters:\n    timeout: {timeout}\n");
+            tree.put(&format!("/dubbo/config/dubbo/{STOCK}::.configurators"), &rule)?;
+        }
+        let changes = json!([{"change": "timeout: 250 -> timeout: 777"}, {"change": "(none) -> timeout: 250"}]);
+        wait_for(&api, "audit?q=time-out", json!({"entries": changes}))?;
+        ensure!(api.command("audit timeout")?.contains("250 -> timeout: 777"));
+        Ok(())
+    });
+}
+
+#[test]
+fn providers_that_register_by_application_count_once() {
+    run_scenario("admin-api-mapping", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let (ports, api) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
+        let tree = TreeClient::new(format!("127.0.0.1:{}", ports.zookeeper))?;
+        let mut owner = RawClient::connect(ports.zookeeper, 20_000)?;
+        let consumer = registration_path(STOCK, "10.0.1.1", "application=web&version=9");
+        register_all(&mut owner, &[provider(1), consumer])?;
+        keep_alive(owner);
+        let register = |host: &str, revision: &str| {
+            let mut instance = ServiceInstance::new("stock", host, 20880);
+            instance.set_revision(revision);
+            tree.put(&format!("/services/stock/{host}:20880"), &instance.to_curator_json(0))
+        };
+        let (provided, missing) = (format!("services/{STOCK}::"), format!("services/{STOCK}:9:"));
+        tree.put(&format!("/dubbo/mapping/{STOCK}"), "stock")?;
+        register("10.0.0.1", "a1")?;
+        wait_for(&api, &provided, json!({"providers": 1}))?;
+        wait_for(&api, &missing, json!({"state": "no_provider"}))?;
+        register("10.0.0.2", "a1")?;
+        wait_for(&api, &provided, json!({"providers": 2, "taking_calls": 2}))?;
+        wait_for(&api, &format!("{provided}/instances"), json!({"total": 2}))?;
+        wait_for(&api, &missing, json!({"state": "unknown"}))?;
+
+        let service = json!({"name": STOCK, "path": STOCK, "protocol": "dubbo"});
+        let document = json!({"app": "stock", "revision": "b2", "services": {format!("{STOCK}:dubbo"): service}});
+        tree.put("/dubbo/metadata/stock/b2", &document.to_string())?;
+        register("10.0.0.2", "b2")?;
+        wait_for(&api, &missing, json!({"state": "no_provider"}))?;
+        api.expect(201, "POST /v1/drains", json!({"address": "10.0.0.1"}))?;
+        wait_for(&api, &provided, json!({"providers": 2, "taking_calls": 1}))
     });
 }
 
@@ -166,6 +233,7 @@ fn check_lists(api: &AdminClient) -> Result<()> {
         ("address 10.0.0.1", STOCK),
         ("self-check", "zookeeper"),
         ("api GET /v1/centre", "members"),
+        ("api GET /v1/services?format=csv", STOCK),
     ] {
         let output = api.command(command)?;
         ensure!(output.contains(expected), "orana {command}: {output}");

@@ -225,6 +225,13 @@ fn recorded(state: &State, id: Zxid) -> Result<(AuditEntry, Vec<TextWrite>), Api
     let entry = state
         .audit_entry(id)
         .ok_or_else(|| ApiError::not_found(format!("there is no change {}", id.0)))?;
+    let writes = recorded_writes(state, &entry);
+    Ok((entry, writes))
+}
+
+/// Leaves out the texts whose versions are no longer kept.
+pub(super) fn recorded_writes(state: &State, entry: &AuditEntry) -> Vec<TextWrite> {
+    let id = entry.zxid;
     let read = |path: &Arc<str>| {
         let (place, mut versions) = (
             TextPlace::of_path(path)?,
@@ -242,8 +249,7 @@ fn recorded(state: &State, id: Zxid) -> Result<(AuditEntry, Vec<TextWrite>), Api
             changed: id,
         })
     };
-    let writes = entry.texts.iter().filter_map(read).collect();
-    Ok((entry, writes))
+    entry.texts.iter().filter_map(read).collect()
 }
 
 fn plan_undo(state: &State, id: Zxid) -> Result<PlannedChange, ApiError> {

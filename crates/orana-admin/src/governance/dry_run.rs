@@ -11,12 +11,14 @@ use orana_state::{InstanceAddress, State};
 use serde_json::{Value, json};
 
 use super::text_place::{TextPlace, TextWrite};
+use super::tried_methods::tried_methods;
 use crate::inventory::{ServiceKind, ServiceSummary, find_service, sibling};
 use crate::paging::merge;
 use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
 
 const MAX_CONSUMERS: usize = 1_000;
 const MAX_TIME: Duration = Duration::from_secs(3);
+const LIMIT_REACHED: &str = "a dry run ends after 1,000 consumers or 3 seconds";
 const MAX_LISTED: usize = 20;
 
 type DocumentSource<'a> = dyn Fn(&str) -> Option<Arc<str>> + Sync + 'a;
@@ -62,15 +64,11 @@ fn assumed_consumer(service: &ServiceSummary, name: &str) -> ServiceUrl {
     )
 }
 
-/// Without a method in the request, the first one of the service is explained.
 async fn explain_for(
     snapshot: &RegistrySnapshot<'_>,
     consumer: &ServiceUrl,
-    request: &ApiRequest,
+    method: &str,
 ) -> Result<Explanation, ApiError> {
-    let method = request
-        .text("method")
-        .or_else(|| snapshot.providers.first()?.list("methods").next().map(Into::into));
     // Dubbo changes these parameters when it registers the URL of a consumer.
     let url = consumer
         .edit()
@@ -78,12 +76,10 @@ async fn explain_for(
         .set("side", "consumer")
         .set_if_absent("register.ip", consumer.host().unwrap_or_default())
         .build();
-    snapshot
-        .explain(&url, method.as_deref().unwrap_or("any"))
-        .await
-        .map_err(ApiError::internal)
+    snapshot.explain(&url, method).await.map_err(ApiError::internal)
 }
 
+/// Without a method in the request, the first one of the service is explained.
 pub(crate) async fn explain(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
     let (service, state) = (
         find_service(api, request, &request.required("id")?).await?,
@@ -106,7 +102,11 @@ pub(crate) async fn explain(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiRes
     });
     let wanted = wanted.as_deref().unwrap_or("any");
     let (name, url) = found.unwrap_or_else(|| (wanted.to_owned(), assumed_consumer(&service, wanted)));
-    let explanation = explain_for(&snapshot(&state, &service, &document), &url, request).await?;
+    let snapshot = snapshot(&state, &service, &document);
+    let method = request
+        .text("method")
+        .or_else(|| snapshot.providers.first()?.list("methods").next().map(Into::into));
+    let explanation = explain_for(&snapshot, &url, method.as_deref().unwrap_or("any")).await?;
     Ok(merge(
         json!(explanation),
         json!({
@@ -146,17 +146,20 @@ pub(crate) async fn stranded_without<'a>(
         if consumers.is_empty() {
             consumers.push(assumed_consumer(service, "any"));
         }
-        // Each service gets its share of the time, and at least one consumer.
+        // Each service gets its share of the time, and at least one call.
         let deadline = Instant::now() + MAX_TIME / services.len() as u32;
-        for consumer in &consumers {
-            if explain_for(&after, consumer, request).await?.candidates.is_empty()
-                && !explain_for(&before, consumer, request).await?.candidates.is_empty()
-            {
-                stranded.push(&*service.id);
-                break;
-            }
-            if Instant::now() > deadline {
-                break;
+        let methods = tried_methods(service, &[&before], request);
+        'consumers: for consumer in &consumers {
+            for method in &methods {
+                if explain_for(&after, consumer, method).await?.candidates.is_empty()
+                    && !explain_for(&before, consumer, method).await?.candidates.is_empty()
+                {
+                    stranded.push(&*service.id);
+                    break 'consumers;
+                }
+                if Instant::now() > deadline {
+                    break 'consumers;
+                }
             }
         }
     }
@@ -229,40 +232,47 @@ pub(super) async fn effect(
             consumers.insert(None, assumed_consumer(service, "any"));
         }
         let (mut snapshots, mut shortest) = (None, Vec::new());
-        for (name, url) in consumers {
+        'consumers: for (name, url) in consumers {
             runs += 1;
             if runs > MAX_CONSUMERS || started.elapsed() > MAX_TIME {
-                *not_judged
-                    .entry("a dry run ends after 1,000 consumers or 3 seconds")
-                    .or_default() += 1;
+                *not_judged.entry(LIMIT_REACHED).or_default() += 1;
                 continue;
             }
-            let (before, after) = snapshots
-                .get_or_insert_with(|| (snapshot(state, service, &present), snapshot(state, service, &planned)));
+            let (before, after, methods) = &*snapshots.get_or_insert_with(|| {
+                let (before, after) = (snapshot(state, service, &present), snapshot(state, service, &planned));
+                let methods = tried_methods(service, &[&before, &after], request);
+                (before, after, methods)
+            });
             instances.extend(before.providers.iter().map(ServiceUrl::address));
-            let (before, after) = (
-                explain_for(before, &url, request).await?,
-                explain_for(after, &url, request).await?,
-            );
-            let is_affected = outcome(&before) != outcome(&after);
-            has_effect |= is_affected;
-            affected.extend(name.clone().filter(|_| is_affected));
-            stranded.extend(
-                name.clone()
-                    .filter(|_| after.candidates.is_empty() && !before.candidates.is_empty()),
-            );
+            for (position, method) in methods.iter().enumerate() {
+                if position > 0 && started.elapsed() > MAX_TIME {
+                    *not_judged.entry(LIMIT_REACHED).or_default() += 1;
+                    continue 'consumers;
+                }
+                let (before, after) = (
+                    explain_for(before, &url, method).await?,
+                    explain_for(after, &url, method).await?,
+                );
+                let is_affected = outcome(&before) != outcome(&after);
+                has_effect |= is_affected;
+                affected.extend(name.clone().filter(|_| is_affected));
+                stranded.extend(
+                    name.clone()
+                        .filter(|_| after.candidates.is_empty() && !before.candidates.is_empty()),
+                );
+                if after.loadbalance.value == "consistenthash"
+                    && request
+                        .fields
+                        .keys()
+                        .any(|field| field == "weight" || field == "percent")
+                {
+                    warnings.push("some consumers use `consistenthash`, which ignores weights".to_owned());
+                }
+                if !after.candidates.is_empty() && (shortest.is_empty() || after.candidates.len() < shortest.len()) {
+                    shortest = after.candidates;
+                }
+            }
             judged.extend(name);
-            if after.loadbalance.value == "consistenthash"
-                && request
-                    .fields
-                    .keys()
-                    .any(|field| field == "weight" || field == "percent")
-            {
-                warnings.push("some consumers use `consistenthash`, which ignores weights".to_owned());
-            }
-            if !after.candidates.is_empty() && (shortest.is_empty() || after.candidates.len() < shortest.len()) {
-                shortest = after.candidates;
-            }
         }
         remaining.extend(shortest.iter().map(|candidate| candidate.address.to_string()));
     }

@@ -6,6 +6,7 @@
 //!  undo   ─▶ changes.rs ─────────────────┘
 //! ```
 
+mod changed_lines;
 pub(crate) mod changes;
 pub(crate) mod drafts;
 pub(crate) mod dry_run;
@@ -15,6 +16,8 @@ mod rule_editor;
 pub(crate) mod test_calls;
 mod text_place;
 pub(crate) mod texts;
+mod tried_methods;
 mod validation;
 
+pub(crate) use changed_lines::ChangedLines;
 pub(crate) use text_place::{TextPlace, rule_keys};

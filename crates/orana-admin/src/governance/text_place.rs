@@ -179,12 +179,12 @@ impl TextPlace {
     }
 
     /// Of a rule: the id of its service or the name of its application, and its kind.
-    pub(super) fn subject_and_kind(&self) -> (&str, &str) {
+    pub(crate) fn subject_and_kind(&self) -> (&str, &str) {
         self.key.rsplit_once('.').unwrap_or_default()
     }
 
     /// Whether the providers or consumers of a service read this rule.
-    pub(super) fn governs(&self, service: &ServiceSummary) -> bool {
+    pub(crate) fn governs(&self, service: &ServiceSummary) -> bool {
         let (subject, _) = self.subject_and_kind();
         service.kind == ServiceKind::Interface
             && *service.directory.namespace == *self.namespace

@@ -1,7 +1,8 @@
 //! The index of all services. A write only marks its directory. The background task, or the next request,
 //! reads the marked directories again.
 
-use std::collections::{BTreeMap, HashMap};
+use std::cell::{LazyCell, OnceCell};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -13,7 +14,8 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ServiceDirectory, State};
 use parking_lot::Mutex;
 
-use super::registration::{ServiceKind, name_of_directory, sibling};
+use super::mapping::MappedInstance;
+use super::registration::{name_of_directory, sibling};
 use super::summary::{MAPPINGS, ServiceSummary};
 
 /// A larger directory is read from a copy of the state, so that writes do not wait.
@@ -24,7 +26,22 @@ pub(crate) struct ServiceIndex {
     is_complete: AtomicBool,
     /// By a hash, so that marking a marked directory allocates nothing.
     marked: Mutex<HashMap<u64, ServiceDirectory, RandomState>>,
-    services: Mutex<BTreeMap<IndexKey, Vec<Arc<ServiceSummary>>>>,
+    services: Mutex<BTreeMap<IndexKey, IndexedDirectory>>,
+}
+
+#[derive(Default)]
+struct IndexedDirectory {
+    services: Vec<Arc<ServiceSummary>>,
+    /// Of an interface: its services with the mapped providers. Kept until one of the applications changes.
+    joined: OnceCell<Vec<Arc<ServiceSummary>>>,
+    /// Of an application: its instances, once an interface has needed them.
+    instances: OnceCell<Vec<MappedInstance>>,
+}
+
+impl IndexedDirectory {
+    fn mapped_applications(&self) -> &[String] {
+        self.services.first().map_or(&[], |first| &first.mapped_applications)
+    }
 }
 
 /// The name first, for the order of the list.
@@ -77,12 +94,14 @@ impl ServiceIndex {
             }
         }
         let hashes: Vec<u64> = self.marked.lock().keys().copied().collect();
+        let mut applications = HashSet::with_hasher(RandomState::new());
         for key in hashes
             .iter()
             .filter_map(|hash| self.marked.lock().remove(hash))
             .map(index_key)
         {
-            let previous = services.remove(&key).unwrap_or_default();
+            let previous = services.remove(&key).unwrap_or_default().services;
+            applications.extend(key.1.path.strip_prefix("/services/").map(str::to_owned));
             let read = |state: &State| ServiceSummary::read_all(state, &key.1, &previous);
             let of_small = member.read(|state| {
                 state
@@ -93,10 +112,25 @@ impl ServiceIndex {
             });
             let rows = of_small.unwrap_or_else(|| read(&member.clone_state()));
             if !rows.is_empty() {
-                services.insert(key, rows);
+                let directory = IndexedDirectory {
+                    services: rows,
+                    ..IndexedDirectory::default()
+                };
+                services.insert(key, directory);
             }
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                return;
+                break;
+            }
+        }
+        if !applications.is_empty() {
+            for directory in services.values_mut() {
+                if directory
+                    .mapped_applications()
+                    .iter()
+                    .any(|name| applications.contains(name))
+                {
+                    directory.joined.take();
+                }
             }
         }
     }
@@ -104,24 +138,28 @@ impl ServiceIndex {
     /// All services, sorted by name. Blocks.
     pub(crate) fn services(&self, member: &NodeHandle) -> Vec<Arc<ServiceSummary>> {
         self.update(member, None);
-        let services = self.services.lock();
-        let with_mapped_providers = |service: &Arc<ServiceSummary>| {
-            let mut joined = service.clone();
-            let keys = service
-                .mapped_applications
-                .iter()
-                .map(|name| index_key(ServiceDirectory::new(PUBLIC_NAMESPACE, &format!("/services/{name}"))));
-            for application in keys
-                .filter_map(|key| services.get(&key))
-                .flatten()
-                .filter(|row| row.kind == ServiceKind::Application)
-            {
-                let joined = Arc::make_mut(&mut joined);
-                joined.groups.extend_from_slice(&application.groups);
-                joined.taking_calls += application.taking_calls;
-            }
-            joined
-        };
-        services.values().flatten().map(with_mapped_providers).collect()
+        let (directories, state) = (self.services.lock(), LazyCell::new(|| member.clone_state()));
+        let mut services = Vec::with_capacity(directories.len());
+        for directory in directories.values() {
+            let join = || {
+                let mut instances: Vec<&MappedInstance> = Vec::new();
+                for name in directory.mapped_applications() {
+                    let key = index_key(ServiceDirectory::new(PUBLIC_NAMESPACE, &format!("/services/{name}")));
+                    if let Some(application) = directories.get(&key) {
+                        instances.extend(
+                            application
+                                .instances
+                                .get_or_init(|| MappedInstance::read_all(&state, &key.1)),
+                        );
+                    }
+                }
+                ServiceSummary::join(&directory.services, &instances)
+            };
+            services.extend_from_slice(match directory.mapped_applications() {
+                [] => &directory.services,
+                _ => directory.joined.get_or_init(join),
+            });
+        }
+        services
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod addresses;
 pub(crate) mod applications;
 mod index;
+mod mapping;
 pub(crate) mod overview;
 mod registration;
 pub(crate) mod services;

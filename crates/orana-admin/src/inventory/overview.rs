@@ -72,7 +72,7 @@ pub(crate) async fn now(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult 
             "instances": applications.values().map(|application| application.instances).sum::<usize>(),
             "applications": applications.len(),
             "problems": problems,
-            "changes": changes.iter().map(audit::describe).collect::<Vec<_>>(),
+            "changes": audit::describe_all(api, &request, &changes),
             "ports": api.config.ports.iter().map(|port| (port.frontend.name(), port.address)).collect::<BTreeMap<_, _>>(),
         })
     }).await

@@ -17,12 +17,13 @@ use crate::monitor::{CallRates, GroupBy};
 use crate::paging::merge;
 use crate::{AdminApi, ApiError, ApiRequest, ApiResult, ServiceSubscriber};
 
-const STATES: [&str; 7] = [
+const STATES: [&str; 8] = [
     "ok",
     "no_provider",
     "no_consumer",
     "only_drained",
     "unused",
+    "unknown",
     "under_rule",
     "several_versions",
 ];
@@ -224,6 +225,7 @@ pub(crate) async fn get(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult 
             "revision": api.revision(),
             "methods": methods,
             "mapped_applications": service.mapped_applications,
+            "mapped_providers": service.mapped_providers.len(),
             "provided_elsewhere": others,
             "last_departure": departures.iter().find(|entry| !entry.is_consumer()).map(|entry| entry.to_json()),
         }),

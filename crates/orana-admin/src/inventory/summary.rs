@@ -11,6 +11,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{InstanceAddress, InstanceRef, Permission, ServiceDirectory, State, drain};
 use orana_wire::discovery::ApplicationNames;
 
+use super::mapping::MappedInstance;
 use super::registration::{
     RegisteredProcess, ServiceKind, name_of_directory, read_consumers, read_directory, release_of, sibling, state_of,
 };
@@ -31,9 +32,12 @@ pub(crate) struct ServiceSummary {
     pub(crate) directory: ServiceDirectory,
     pub(crate) taking_calls: usize,
     pub(crate) groups: Vec<ProcessGroup>,
-    /// The applications that Dubbo 3 maps the interface to, if no provider has registered the interface
-    /// itself.
+    /// The applications that Dubbo 3 maps the interface to.
     pub(crate) mapped_applications: Vec<String>,
+    /// Host hash and port of the providers that have registered only their application, sorted.
+    pub(crate) mapped_providers: Vec<(u32, u16)>,
+    /// The part of `taking_calls` for which the mapping is the only evidence.
+    pub(crate) unconfirmed: usize,
     /// Id and applications, in lower case.
     pub(super) search_text: String,
     entries: Vec<IndexEntry>,
@@ -57,6 +61,10 @@ struct IndexEntry {
     host_hash: u32,
     port: u16,
     group: u16,
+}
+
+pub(super) fn host_hash(address: &InstanceAddress<'_>) -> u32 {
+    HASHER.hash_one(&address.host) as u32
 }
 
 /// A parameter of an encoded URL, without the cost of decoding all others.
@@ -123,6 +131,8 @@ impl ServiceSummary {
             taking_calls: 0,
             groups: Vec::new(),
             mapped_applications: Vec::new(),
+            mapped_providers: Vec::new(),
+            unconfirmed: 0,
             search_text: String::new(),
             entries: Vec::new(),
             host_filter: [0; 16],
@@ -183,10 +193,7 @@ impl ServiceSummary {
             }
         }
         let in_tree = |path: &str| state.node(path).filter(|_| *directory.namespace == *PUBLIC_NAMESPACE);
-        let needs_mapping = consumers.is_some()
-            && directory.path.starts_with("/dubbo/")
-            && services.iter().all(|service| service.providers() == 0);
-        let mapping = needs_mapping
+        let mapping = (consumers.is_some() && directory.path.starts_with("/dubbo/"))
             .then(|| in_tree(&format!("{MAPPINGS}/{name}"))?.data())
             .flatten()
             .unwrap_or_default();
@@ -224,7 +231,46 @@ impl ServiceSummary {
         services.into_iter().map(finish).collect()
     }
 
-    fn add(&mut self, group: &ProcessGroup, hash: u64, address: &InstanceAddress<'_>) {
+    /// The services of one interface, with the providers among `instances`. An instance that has registered
+    /// the interface itself provides only the groups and versions that it has registered.
+    pub(super) fn join(services: &[Arc<ServiceSummary>], instances: &[&MappedInstance]) -> Vec<Arc<ServiceSummary>> {
+        let mut registered = BTreeSet::new();
+        for service in services {
+            let entries = service.entries.iter();
+            let providers = entries.filter(|entry| !service.groups[usize::from(entry.group)].is_consumer);
+            registered.extend(providers.map(|entry| (entry.host_hash, entry.port)));
+        }
+        let mut instances = instances.to_vec();
+        instances.retain(|instance| {
+            let mut addresses = instance.ports.iter().map(|port| (instance.address.0, *port));
+            !addresses.any(|address| registered.contains(&address))
+        });
+        instances.sort_by_key(|instance| instance.address);
+        let join = |service: &Arc<ServiceSummary>| {
+            let (mut joined, applications) = (service.clone(), service.applications(false));
+            // A row that only the mapping has created stands for all groups and versions.
+            let is_provided = |keys: &BTreeSet<ServiceKey>| match service.entries.is_empty() {
+                true => keys.iter().any(|key| key.interface() == service.key.interface()),
+                false => keys.contains(&service.key),
+            };
+            for instance in &instances {
+                if instance.services.as_deref().is_none_or(is_provided) {
+                    let is_confirmed =
+                        instance.services.is_some() || applications.contains(&*instance.group.application);
+                    let joined = Arc::make_mut(&mut joined);
+                    joined.count(&instance.group);
+                    joined.mapped_providers.push(instance.address);
+                    joined.taking_calls += usize::from(instance.takes_calls);
+                    joined.unconfirmed += usize::from(instance.takes_calls && !is_confirmed);
+                }
+            }
+            joined
+        };
+        services.iter().map(join).collect()
+    }
+
+    /// Counts a process, and returns the position of its group.
+    fn count(&mut self, group: &ProcessGroup) -> usize {
         let is_same = |known: &ProcessGroup| {
             (known.is_consumer, &known.application, &known.release)
                 == (group.is_consumer, &group.application, &group.release)
@@ -238,7 +284,11 @@ impl ServiceSummary {
             self.groups.len() - 1
         });
         self.groups[position].count += 1;
-        let host_hash = HASHER.hash_one(&address.host) as u32;
+        position
+    }
+
+    fn add(&mut self, group: &ProcessGroup, hash: u64, address: &InstanceAddress<'_>) {
+        let (position, host_hash) = (self.count(group), host_hash(address));
         self.host_filter[host_hash as usize / 64 % 16] |= 1 << (host_hash % 64);
         self.entries.push(IndexEntry {
             hash,
@@ -282,18 +332,30 @@ impl ServiceSummary {
             (0, _) => "no_provider",
             (_, 0) => "only_drained",
             _ if self.kind == ServiceKind::Interface && self.consumers() == 0 => "no_consumer",
+            (_, taking_calls) if taking_calls == self.unconfirmed => "unknown",
             _ => "ok",
         }
     }
 
     /// Can be true for another host, once in billions of comparisons.
     pub(crate) fn may_have(&self, address: &InstanceAddress<'_>) -> bool {
-        let host_hash = HASHER.hash_one(&address.host) as u32;
+        let host_hash = host_hash(address);
         self.host_filter[host_hash as usize / 64 % 16] & (1 << (host_hash % 64)) != 0
             && self
                 .entries
                 .iter()
                 .any(|entry| entry.host_hash == host_hash && (address.port == 0 || entry.port == address.port))
+    }
+
+    /// Like [`may_have`](Self::may_have), for the providers that have registered only their application.
+    pub(crate) fn may_have_mapped(&self, address: &InstanceAddress<'_>) -> bool {
+        let (host, providers) = (host_hash(address), &self.mapped_providers);
+        let from_host = providers
+            .iter()
+            .skip(providers.partition_point(|(other, _)| *other < host));
+        from_host
+            .take_while(|(other, _)| *other == host)
+            .any(|(_, port)| address.port == 0 || *port == address.port)
     }
 
     /// Adds the addresses of the service to `seen`, and returns whether one of them is new.
@@ -348,7 +410,8 @@ impl ServiceSummary {
     pub(crate) fn read_providers(&self, state: &State) -> Vec<RegisteredProcess> {
         let mut providers = read_directory(state, &self.directory);
         providers.retain(|provider| self.contains(&provider.url));
-        for name in &self.mapped_applications {
+        let applications = self.mapped_applications.iter();
+        for name in applications.filter(|_| !self.mapped_providers.is_empty()) {
             let instances = read_directory(
                 state,
                 &ServiceDirectory::new(PUBLIC_NAMESPACE, &format!("/services/{name}")),
@@ -356,7 +419,9 @@ impl ServiceSummary {
             providers.extend(
                 instances
                     .into_iter()
-                    .filter(|instance| instance.kind == ServiceKind::Application)
+                    .filter(|instance| {
+                        instance.kind == ServiceKind::Application && self.may_have_mapped(&instance.address)
+                    })
                     .map(|instance| RegisteredProcess {
                         url: self.name_in(&instance.url),
                         ..instance

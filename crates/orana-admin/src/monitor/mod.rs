@@ -5,6 +5,7 @@
 //!  Prometheus ─▶ prometheus.rs ────────────────────────────────────┴▶ SeriesQuery ─▶ charts and top lists
 //! ```
 
+mod chart_scope;
 mod prometheus;
 mod query;
 mod service;
@@ -17,6 +18,7 @@ use orana_node::unix_ms;
 use orana_state::{InstanceAddress, InstanceEvent};
 use serde_json::{Value, json};
 
+use chart_scope::ChartScope;
 pub(crate) use query::{CallTotals, GroupBy, SeriesQuery};
 use query::{SeriesPoint, minute_of};
 pub use service::serve_monitor;
@@ -227,11 +229,12 @@ pub(crate) async fn series(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResu
             )
         }));
     }
+    let scope = ChartScope::new(&query, visible_services(api, request).await?);
     let changes = audit::search(
         api,
         &ApiRequest::new(request.caller.clone(), json!({"from": from, "to": to})),
         30,
-        |entry| !entry.texts.is_empty() || entry.note.action.ends_with("drain"),
+        move |entry| scope.includes(entry),
     )
     .await?;
     marks.extend(changes.iter().map(|entry| {

@@ -8,7 +8,6 @@ use serde_json::json;
 
 use crate::api_client::{ApiClient, field, items};
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
 
 #[derive(Subcommand)]
 pub(crate) enum OperationsCommand {
@@ -131,7 +130,7 @@ impl OperationsCommand {
                 "audit",
                 history(args, "q"),
                 "/entries",
-                "id at user frontend client action subject result reason",
+                "id at user frontend client action subject change result reason",
             ),
             Self::Monitor { by, side, selection } => {
                 let fields = json!({
@@ -172,11 +171,7 @@ impl OperationsCommand {
                     })?,
                     None => body.clone().unwrap_or_default().into(),
                 };
-                return print::json(&client.send(
-                    method.clone(),
-                    &format!("/{}", path.trim_start_matches('/')),
-                    body,
-                )?);
+                return client.print_response(method.clone(), &format!("/{}", path.trim_start_matches('/')), body);
             }
         };
         let answer = client.get(&format!("/v1/{path}"), &fields)?;

@@ -31,7 +31,7 @@ pub(super) fn table(request: &PageRequest<'_>, entries: &Value) -> DataTable {
         request,
         words.changes,
         entries,
-        labels!(words; subject, action, user, reason, result, at),
+        labels!(words; subject, action, change, user, reason, result, at),
         &|field, row| {
             (field == "subject" && !items(&row["texts"]).is_empty()).then(|| {
                 vec![InlineItem::Link(

@@ -82,11 +82,8 @@ fn diagnosis(request: &PageRequest<'_>, service: &Value) -> Vec<PageBlock> {
         items(&service["provided_elsewhere"]),
     );
     if service["taking_calls"] != 0 {
-        return Vec::from_iter(
-            items(&service["mapped_applications"])
-                .first()
-                .map(|_| notice("idle", words.from_mapping)),
-        );
+        let is_mapped = service["mapped_providers"].as_u64() > Some(0);
+        return Vec::from_iter(is_mapped.then(|| notice("idle", words.from_mapping)));
     }
     let cause = match departure.is_null() {
         true => vec![text(words.never_provided)],

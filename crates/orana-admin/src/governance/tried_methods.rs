@@ -1,0 +1,78 @@
+//! Chooses the methods that a dry run tries. Methods that no rule names have the same providers and settings,
+//! so one of them stands for all.
+
+use std::collections::BTreeSet;
+
+use orana::RegistrySnapshot;
+use orana_core::percent;
+
+use crate::ApiRequest;
+use crate::inventory::ServiceSummary;
+
+/// The method of the request. Without one: the methods that the rules of `snapshots` name, then one other.
+pub(super) fn tried_methods(
+    service: &ServiceSummary,
+    snapshots: &[&RegistrySnapshot<'_>],
+    request: &ApiRequest,
+) -> Vec<String> {
+    if let Some(method) = request.text("method") {
+        return vec![method.into_owned()];
+    }
+    let (id, mut rules) = (service.rule_id(), String::new());
+    let applications = service.groups.iter().map(|group| &*group.application);
+    let subjects: BTreeSet<&str> = applications.chain([&*id]).collect();
+    for snapshot in snapshots {
+        for subject in &subjects {
+            for kind in [".configurators", ".condition-router"] {
+                rules.extend([
+                    &*(snapshot.document)(&format!("{subject}{kind}")).unwrap_or_default(),
+                    "\n",
+                ]);
+            }
+        }
+        for (name, value) in snapshot.rule_urls.iter().flat_map(|url| url.parameters()) {
+            rules.extend([name, " ", &*percent::decode(value).unwrap_or_default(), "\n"]);
+        }
+    }
+    let providers = snapshots.iter().flat_map(|snapshot| &snapshot.providers);
+    select(providers.flat_map(|url| url.list("methods")).collect(), &rules)
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_alphanumeric() && !matches!(letter, '_' | '$' | '*'))
+        .filter(|word| !matches!(*word, "" | "*"))
+}
+
+fn select<'a>(mut methods: BTreeSet<&'a str>, rules: &'a str) -> Vec<String> {
+    // Providers that register by application do not list their methods.
+    methods.remove("*");
+    if methods.is_empty() {
+        let conditions = rules.split("method").skip(1);
+        let values = conditions.filter_map(|rest| rest.split(['&', '>', '\n']).next());
+        methods.extend(values.flat_map(words).chain(["any"]));
+    }
+    let (patterns, names): (BTreeSet<&str>, BTreeSet<&str>) = words(rules).partition(|word| word.contains('*'));
+    let is_named = |method: &&str| {
+        let mut patterns = patterns.iter().filter_map(|pattern| pattern.split_once('*'));
+        names.contains(*method) || patterns.any(|(start, end)| method.starts_with(start) && method.ends_with(end))
+    };
+    let (named, others): (Vec<&str>, Vec<&str>) = methods.into_iter().partition(is_named);
+    let tried = named.into_iter().chain(others.first().copied());
+    tried.map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::select;
+
+    #[test]
+    fn the_methods_of_the_rules_and_one_other_are_tried() {
+        let methods = || ["add", "find", "list", "reserve"].into();
+        assert_eq!(select(methods(), ""), ["add"]);
+        assert_eq!(
+            select(methods(), "- method=res* => region=west\nlist.timeout: 5"),
+            ["list", "reserve", "add"]
+        );
+        assert_eq!(select([].into(), "- method = a,b => region=west"), ["a", "b", "any"]);
+    }
+}

@@ -1,0 +1,117 @@
+//! Decides which entries of the audit log a chart marks.
+
+use std::sync::Arc;
+
+use orana_state::InstanceAddress;
+use orana_state::audit::AuditEntry;
+
+use super::SeriesQuery;
+use crate::governance::TextPlace;
+use crate::inventory::ServiceSummary;
+
+/// The service, host or application of a chart, with the services that it involves now.
+pub(super) struct ChartScope {
+    query: SeriesQuery,
+    services: Vec<Arc<ServiceSummary>>,
+}
+
+fn runs_at(service: &ServiceSummary, address: &InstanceAddress<'_>) -> bool {
+    service.may_have(address) || service.may_have_mapped(address)
+}
+
+impl ChartScope {
+    pub(super) fn new(query: &SeriesQuery, mut services: Vec<Arc<ServiceSummary>>) -> ChartScope {
+        let host = query.host.as_deref().map(InstanceAddress::parse);
+        services.retain(|service| {
+            query.service.as_ref().is_none_or(|id| service.rule_id() == *id)
+                && query.application.as_ref().is_none_or(|name| service.involves(name))
+                && host.as_ref().is_none_or(|host| runs_at(service, host))
+        });
+        ChartScope {
+            query: query.clone(),
+            services,
+        }
+    }
+
+    pub(super) fn includes(&self, entry: &AuditEntry) -> bool {
+        let (query, is_drain) = (&self.query, entry.note.action.ends_with("drain"));
+        if entry.note.is_refusal || (!is_drain && entry.texts.is_empty()) {
+            return false;
+        }
+        if query.service.is_none() && query.application.is_none() && query.host.is_none() {
+            return true;
+        }
+        if is_drain {
+            let drained = InstanceAddress::parse(&entry.note.subject);
+            return match query.host.as_deref().map(InstanceAddress::parse) {
+                Some(host) => host.covers(&drained) || drained.covers(&host),
+                None => self.services.iter().any(|service| runs_at(service, &drained)),
+            };
+        }
+        let mut places = entry.texts.iter().filter_map(|path| TextPlace::of_path(path));
+        places.any(|place| self.is_affected_by(&place))
+    }
+
+    fn is_affected_by(&self, place: &TextPlace) -> bool {
+        // Statistics outlive their services, so the names of the chart count as well.
+        let is_named =
+            |name: &str| [self.query.service.as_deref(), self.query.application.as_deref()].contains(&Some(name));
+        let is_involved = |name: &str| is_named(name) || self.services.iter().any(|service| service.involves(name));
+        let (subject, _) = place.subject_and_kind();
+        if place.is_rule() {
+            return is_named(subject) || self.services.iter().any(|service| place.governs(service));
+        }
+        // Dubbo reads the groups `dubbo` and APPLICATION; Spring reads the key APPLICATION.TYPE.
+        (place.group == "dubbo" && place.key == "dubbo.properties")
+            || [&*place.group, subject, &*place.key].into_iter().any(is_involved)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::Zxid;
+    use orana_state::audit::AuditNote;
+
+    use super::*;
+
+    fn entry(action: &str, subject: &str, is_refusal: bool) -> AuditEntry {
+        AuditEntry {
+            zxid: Zxid(1),
+            at: 0,
+            user: String::new(),
+            frontend: String::new(),
+            address: String::new(),
+            session: None,
+            note: AuditNote {
+                action: action.to_owned(),
+                subject: subject.to_owned(),
+                reason: String::new(),
+                is_refusal,
+            },
+            texts: Vec::from_iter((action == "write").then(|| format!("/dubbo/config/dubbo/{subject}").into())),
+        }
+    }
+
+    #[test]
+    fn a_chart_marks_only_the_changes_of_its_subject() {
+        let entries = [
+            entry("write", "a.B::.configurators", false),
+            entry("write", "a.C::.configurators", false),
+            entry("drain", "10.0.0.1:20880", false),
+            entry("drain", "10.0.0.2", false),
+            entry("drain", "10.0.0.1", true),
+        ];
+        let marked = |service: Option<&str>, host: Option<&str>| {
+            let query = SeriesQuery {
+                service: service.map(str::to_owned),
+                host: host.map(str::to_owned),
+                ..SeriesQuery::default()
+            };
+            let scope = ChartScope::new(&query, Vec::new());
+            entries.each_ref().map(|entry| scope.includes(entry))
+        };
+        assert_eq!(marked(None, None), [true, true, true, true, false]);
+        assert_eq!(marked(Some("a.B::"), None), [true, false, false, false, false]);
+        assert_eq!(marked(None, Some("10.0.0.1")), [false, false, true, false, false]);
+    }
+}
