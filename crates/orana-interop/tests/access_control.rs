@@ -249,6 +249,24 @@ fn only_its_author_reads_a_draft() {
 }
 
 #[test]
+fn a_viewer_can_neither_read_nor_guess_a_secret_in_the_list_of_changes() {
+    run_scenario("access-changes", 0, |scenario| {
+        let (_cluster, _, root) = start(scenario, 1)?;
+        let request = "PUT /v1/configs/public/dubbo/shop.properties";
+        root.with("If-None-Match: *").expect(201, request, "password=hunter2")?;
+        let viewer = token(&root, "viewer", &[])?;
+        ensure!(root.get("audit?q=hunter2")?.to_string().contains("password=hunter2"));
+        let shown = viewer.get("audit?q=shop.properties")?.to_string();
+        ensure!(
+            shown.contains("password=******") && !shown.contains("hunter2"),
+            "{shown}"
+        );
+        ensure!(!viewer.get("audit?q=hunter2")?.to_string().contains("shop.properties"));
+        Ok(())
+    });
+}
+
+#[test]
 fn patterns_limit_reads_and_writes_on_all_members() {
     run_scenario("access-patterns", 0, |scenario| {
         let (_cluster, ports, root) = start(scenario, 3)?;

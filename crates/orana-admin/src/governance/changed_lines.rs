@@ -36,7 +36,8 @@ fn surplus<'a>(text: &'a str, other: &str) -> Vec<&'a str> {
 }
 
 impl ChangedLines {
-    /// Only what the client may read, of the versions that are still kept. The entry must be visible to it.
+    /// Reads the kept versions, without the texts and secrets that the client may not see. The entry must be
+    /// visible to the client.
     pub(crate) fn read(state: &State, entry: &AuditEntry, request: &ApiRequest) -> ChangedLines {
         let mut changed = ChangedLines::default();
         for write in recorded_writes(state, entry) {
