@@ -44,6 +44,7 @@ mod request;
 mod request_handler;
 mod response;
 mod response_reader;
+mod self_wake;
 mod send_budget;
 mod served_messages;
 mod server_connection;

@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use super::batched_socket::BatchedSocket;
 use super::incoming_messages::ReceiveBudget;
 use super::request_handler::handle_request;
+use super::self_wake::absorb_self_wakes;
 use super::send_budget::SendBudget;
 use crate::dubbo::next_connection_id;
 use crate::dubbo::server::{ServerConnectionControl, ServerState};
@@ -94,6 +95,11 @@ impl Drop for ActiveRequest {
 
 /// Serves a connection until the caller or the server closes it. Running calls are completed.
 pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
+    // On the heap, because the wrapper would hold a second copy of the future.
+    absorb_self_wakes(Box::pin(serve_requests(shared, socket, peer))).await;
+}
+
+async fn serve_requests(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
     let socket = BatchedSocket::new(socket);
     let handshake = h2::server::Builder::new()
         .initial_window_size(STREAM_WINDOW)
