@@ -16,7 +16,8 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<ExitCode> {
     if package.contains("orana-interop") || package.contains("bench-zookeeper") {
         install::packages(&mut io::stdout())?;
     }
-    let chosen = |scheme| !arguments.contains(&"--only") || arguments.contains(&scheme);
+    let words = arguments.iter().flat_map(|argument| argument.split(','));
+    let chosen = |part| !arguments.contains(&"--only") || words.clone().any(|word| word == part);
     if name == "registries" && chosen("nacos") {
         install::rnacos(&mut io::stdout())?;
     }
@@ -36,7 +37,8 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<ExitCode> {
     command
         .args(["run", "--profile", "dist", "--quiet", "-p", &package, "--"])
         .args(arguments);
-    if name == "clients" {
+    // The other parts measure Orana alone, and the optimised r-nacos takes a quarter of an hour to build.
+    if name == "clients" && ["registrations", "lists", "beats", "pushes"].into_iter().any(chosen) {
         command.env("RNACOS_BIN", install::optimised_rnacos(&mut io::stdout())?);
     }
     let status = command.status().context("cannot start cargo")?;

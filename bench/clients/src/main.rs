@@ -25,7 +25,7 @@ use http_load::HttpTarget;
 #[derive(Parser)]
 #[command(name = "bench-clients", about = "Compares Orana with r-nacos")]
 struct Arguments {
-    /// Run only these benchmarks: registrations, lists, beats, pushes, memory, console, idle.
+    /// Run only these benchmarks: registrations, lists, beats, pushes, memory, console, index, idle.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Rounds of each comparison.
@@ -95,6 +95,15 @@ const BENCHMARKS: &[BenchmarkRow] = &[
         ],
     ),
     (
+        "index",
+        "10,000 services × 100 instances; creates at full speed",
+        &[
+            ("that the index ignores, k/s", FigureGoal::None),
+            ("that the index follows, k/s", FigureGoal::None),
+            ("loss, %", FigureGoal::AtMost(5.0)),
+        ],
+    ),
+    (
         "idle",
         "server with all front-ends",
         &[
@@ -124,7 +133,7 @@ fn main() -> Result<()> {
             continue;
         }
         let (mut theirs, mut ours) = (Vec::new(), vec![measure_orana(name)?]);
-        for round in (0..arguments.rounds).filter(|_| !matches!(*name, "memory" | "console" | "idle")) {
+        for round in (0..arguments.rounds).filter(|_| !matches!(*name, "memory" | "console" | "index" | "idle")) {
             if round > 0 {
                 ours.push(measure_orana(name)?);
             }
@@ -161,6 +170,7 @@ fn measure_orana(name: &str) -> Result<Vec<f64>> {
     let process = server.process()?.id();
     match name {
         "console" => console_load::run(ports),
+        "index" => console_load::index_cost(ports),
         "idle" => workload::idle(process, &server.log().text_from(0)),
         "memory" => workload::run(
             name,
