@@ -28,6 +28,9 @@ impl ClusterMember {
     /// # Errors
     /// The reason to refuse the change, or for which it has failed.
     pub(crate) async fn change(&self, change: ChangeRequest) -> Result<(), String> {
+        // After a hand-over, the previous leader can know its successor before the successor itself does.
+        let mut leadership = self.raft.leadership();
+        let _ = tokio::time::timeout(CALL_TIMEOUT, leadership.wait_for(|leader| leader.is_known())).await;
         match self.raft.leader() {
             Leadership::Own { .. } => {}
             Leadership::Other { leader, .. } => {

@@ -11,7 +11,8 @@
 //! Each world has a process of its own, because tokio counts the runtimes of a process for its random
 //! numbers.
 //!
-//! `SEEDS=10000 cargo test --release -p orana-node --lib simulation` tries more seeds.
+//! `SEEDS=10000 cargo test --release -p orana-node --lib simulation` tries more seeds. With
+//! `FIRST_SEED=4000`, it continues an earlier run.
 //! `SEED=7 cargo test -p orana-node --lib one_world -- --nocapture` repeats one and prints its faults.
 
 mod clients;
@@ -193,7 +194,9 @@ fn one_world() {
 
 #[test]
 fn a_cluster_keeps_its_promises_in_every_world() {
-    if let Some((seed, promise)) = find_failure(0..number("SEEDS").unwrap_or(10), None) {
+    let seeds = number("FIRST_SEED").unwrap_or(0)..number("SEEDS").unwrap_or(10);
+    assert!(!seeds.is_empty(), "`FIRST_SEED` must be below `SEEDS`");
+    if let Some((seed, promise)) = find_failure(seeds, None) {
         panic!(
             "seed {seed}: {promise}\nrepeat it with: SEED={seed} cargo test -p orana-node --lib one_world -- --nocapture"
         );
