@@ -7,14 +7,15 @@ use crate::failure::CommandError;
 use crate::print;
 
 const IDLE_BYTES: f64 = 25e6;
-/// Without its template, with its entry in the index of services.
-const NODE_BYTES: f64 = 300.0;
+/// Without its template, with its share of the index of services and of the log in memory.
+const NODE_BYTES: f64 = 550.0;
 const SNAPSHOT_NODE_BYTES: f64 = 140.0;
 const WATCH_BYTES: f64 = 60.0;
 const CONNECTION_BYTES: f64 = 5_300.0;
 /// For the log of a burst, unsent responses and cached lists.
 const RESERVE_BYTES: f64 = 1e9;
-const HEARTBEAT_SECONDS: f64 = 32e-6;
+/// With the wake-up of an idle thread.
+const HEARTBEAT_SECONDS: f64 = 90e-6;
 const HEARTBEAT_INTERVAL_SECONDS: f64 = 5.0;
 const WRITE_SECONDS: f64 = 25e-6;
 const SECONDS_PER_SENT_BYTE: f64 = 0.36e-9;
@@ -124,17 +125,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_estimate_covers_the_measured_fleet() {
-        let fleet = CapacityCommand {
-            applications: 1_000,
-            interfaces: 100,
-            instances: 50,
-            consumers: 0,
-            url_bytes: 2_000,
-            json: false,
-        };
-        let [(.., nodes), _, (.., resident), ..] = fleet.estimate();
-        // `bench fleet`: 1.58 GB for the nodes, and 0.26 GB for 50,000 connections.
-        assert!(nodes == 5e6 && (1.84..2.1).contains(&resident), "{resident}");
+    fn the_estimates_are_close_to_the_measured_fleets() {
+        // `bench fleet sizes`. It has a third of the connections, so the estimate is a little higher.
+        for ([applications, interfaces, instances], measured) in [([200, 30, 10], 0.185), ([1_000, 100, 50], 4.23)] {
+            let fleet = CapacityCommand {
+                applications,
+                interfaces,
+                instances,
+                consumers: 20,
+                url_bytes: 2_000,
+                json: false,
+            };
+            let [_, _, (.., resident), ..] = fleet.estimate();
+            assert!((0.95..1.2).contains(&(resident / measured)), "{resident}");
+        }
     }
 }
