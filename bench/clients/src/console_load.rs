@@ -15,6 +15,8 @@ const CHANGES_PER_BATCH: usize = 20;
 /// Each writer of a burst adds one provider to each service.
 const WRITERS: usize = 4;
 const BURSTS: usize = 25;
+/// The same before each burst, and longer than the index needs to catch up.
+const BURST_PAUSE: Duration = Duration::from_millis(1200);
 /// The index and the journal ignore a directory with this name. It is as long as `providers`.
 const UNINDEXED: &str = "unindexed";
 
@@ -104,11 +106,17 @@ pub(crate) fn index_cost(ports: FrontendPorts) -> Result<Vec<f64>> {
     for burst in 0..BURSTS {
         let measure = |directory| {
             // Index and log catch up, so that the work for one burst does not slow the next one.
+            let start = Instant::now();
             api.get("services")?;
-            std::thread::sleep(Duration::from_millis(200));
+            std::thread::sleep(BURST_PAUSE.saturating_sub(start.elapsed()));
             write_burst(ports.zookeeper, directory, burst)
         };
-        let (without, with) = (measure(UNINDEXED)?, measure("providers")?);
+        let (without, with) = if burst % 2 == 0 {
+            (measure(UNINDEXED)?, measure("providers")?)
+        } else {
+            let with = measure("providers")?;
+            (measure(UNINDEXED)?, with)
+        };
         rounds.push(vec![without, with, 100.0 * (1.0 - with / without)]);
     }
     Ok((0..3).map(|figure| crate::median(&rounds, figure)).collect())

@@ -22,7 +22,7 @@ use crate::{ApiError, ApiRequest, ConfigListener, ListReads, ServiceSubscriber, 
 
 /// The shortest time between two rounds of the index and the journal.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(50);
-/// Above this number of commands per millisecond, the index takes 2 % of a processor, and requests update it.
+/// Above this number of commands per millisecond, only requests update the index, so that writes do not wait.
 const BUSY_RATE: u128 = 5;
 
 /// The settings of the API.
@@ -155,24 +155,25 @@ impl AdminApi {
     }
 
     async fn update_views(self: &Arc<Self>) {
-        let mut index_due = Instant::now();
         loop {
             let (before, started) = (self.revision(), Instant::now());
             tokio::time::sleep(UPDATE_INTERVAL).await;
             let is_busy = u128::from(self.revision().abs_diff(before)) > BUSY_RATE * started.elapsed().as_millis();
-            let updates_index = self.views.index.is_stale() && (!is_busy || index_due <= started);
+            let updates_index = !is_busy && self.views.index.is_stale();
             if !updates_index && !self.views.journal.is_due(unix_ms()) {
                 continue;
             }
             let round = self.blocking(move |api| {
                 api.views.journal.flush();
-                let (started, limit) = (Instant::now(), if is_busy { Duration::ZERO } else { UPDATE_INTERVAL });
                 if updates_index {
-                    api.views.index.update(&api.member, Some(started + limit));
+                    api.views
+                        .index
+                        .update(&api.member, Some(Instant::now() + UPDATE_INTERVAL));
                 }
-                started.elapsed()
             });
-            index_due = index_due.max(Instant::now() + round.await.unwrap_or_default() * 50);
+            if let Err(error) = round.await {
+                tracing::warn!(?error, "cannot update the index of services and the journal");
+            }
         }
     }
 
