@@ -183,9 +183,22 @@ async fn look_up_interface(
     let mut exists = false;
     for (category, names, path) in try_join_all(requests).await? {
         exists |= names.is_some();
-        let mut list = ChildList::new(Arc::clone(pool));
-        list.replace_all(names.iter().flatten().map(String::as_str));
-        snapshot.set(category, list.urls());
+        let (mut list, names) = (ChildList::new(Arc::clone(pool)), names.unwrap_or_default());
+        let is_parallel = query.any_interface() && !names.is_empty();
+        let parse = async move {
+            list.replace_all(names.iter().map(String::as_str));
+            let urls = list.urls();
+            (list, urls)
+        };
+        // Parsing takes half of the time of a query for all interfaces, so it uses all threads.
+        let (list, urls) = match is_parallel {
+            true => tokio::spawn(parse).await.map_err(|error| {
+                let message = format!("cannot parse the list: {error}");
+                RegistryError::new(RegistryErrorKind::Failed, settings.address.clone(), message).with_path(path.clone())
+            })?,
+            false => parse.await,
+        };
+        snapshot.set(category, urls);
         list.add_skipped(&mut snapshot.skipped, || path);
     }
     Ok((snapshot, exists))
