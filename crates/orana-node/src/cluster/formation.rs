@@ -332,7 +332,13 @@ impl ClusterMember {
 pub(super) async fn announce_addresses(member: Arc<ClusterMember>, peers: Vec<String>) {
     loop {
         if member.formation.lock().addresses.peer.is_empty() {
-            member.ask_peers(&peers).await;
+            let asked = member.ask_peers(&peers).await;
+            let is_missing = |peer: &ExpectedPeer| matches!(peer.answer, PeerAnswer::Missing(_));
+            // The name of this member may not resolve yet.
+            if member.formation.lock().addresses.peer.is_empty() && asked.iter().any(is_missing) {
+                tokio::time::sleep(ANNOUNCEMENT_INTERVAL).await;
+                continue;
+            }
         }
         let addresses = member.formation.lock().addresses.clone();
         if addresses.peer.is_empty() || member.addresses_of(member.member).as_ref() == Some(&addresses) {

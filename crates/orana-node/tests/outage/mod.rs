@@ -201,6 +201,21 @@ fn leaders_are_removed_and_an_empty_member_joins_although_they_are_first_in_its_
 }
 
 #[test]
+fn a_member_announces_a_new_address_that_it_cannot_reach_at_first() {
+    let mut members = start_all(3);
+    members[2].kill();
+    members[2].address = Member::new().address;
+    let peers = addresses(&members);
+    members[2].cable.cut();
+    let wait = members[2].start(&peers);
+    // Without a majority, the start takes three seconds. Then the first attempt to connect times out.
+    wait(&mut members[2]);
+    std::thread::sleep(Duration::from_secs(3));
+    members[2].cable.repair();
+    assert!(members[2].create("/moved").result.is_ok());
+}
+
+#[test]
 fn a_member_with_a_full_disk_does_not_lead() {
     let mut members: Vec<_> = (0..3).map(|_| Member::new()).collect();
     members[0].disk_reserve = u64::MAX / 4;
