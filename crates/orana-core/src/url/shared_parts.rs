@@ -174,7 +174,12 @@ impl SharedUrlParts {
     pub(super) fn find<'a>(&'a self, pieces: &[&str], instance: &'a str) -> Option<&'a str> {
         let key = || pieces.iter().flat_map(|piece| piece.bytes());
         let found = match pieces {
-            [key] => self.entries.binary_search_by(|entry| self.key(entry).cmp(key)),
+            [key] => self.entries.binary_search_by(|entry| {
+                let range = entry.start as usize..entry.middle as usize;
+                let (own, key) = (self.text.as_bytes().get(range).unwrap_or_default(), key.as_bytes());
+                // Most keys differ in their first byte, which saves a call of `memcmp`.
+                own.first().cmp(&key.first()).then_with(|| own.cmp(key))
+            }),
             _ => self
                 .entries
                 .binary_search_by(|entry| self.key(entry).bytes().cmp(key())),
