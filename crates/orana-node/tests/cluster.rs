@@ -282,8 +282,18 @@ fn acknowledged_writes_survive_the_end_of_all_members_and_a_returned_member_catc
 
 #[test]
 fn a_member_with_an_empty_disk_takes_its_old_place() {
+    wipe_and_return(|address| address.to_owned());
+}
+
+#[test]
+fn a_wiped_member_finds_its_place_under_another_name() {
+    wipe_and_return(|address| address.replace("127.0.0.1", "localhost"));
+}
+
+/// `rename` returns the new spelling of an address.
+fn wipe_and_return(rename: fn(&str) -> String) {
     let mut members = start_all(3);
-    let peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();
+    let peers: Vec<_> = members.iter().map(|member| rename(&member.address)).collect();
     assert!(members[0].create("/kept").result.is_ok());
     let wiped = members
         .iter()

@@ -109,6 +109,12 @@ impl ClusterMember {
         join_all(asked).await
     }
 
+    /// Whether `member` answers at `address`. One place can have several names.
+    async fn answers_at(&self, member: MemberId, address: &str) -> bool {
+        let connection = self.links.open_address(address).await;
+        connection.is_ok_and(|connection| connection.peer().member == member)
+    }
+
     /// If this member leads, makes another one the leader, so that writes do not have to wait for an
     /// election.
     pub(crate) async fn hand_over(&self, timeout: Duration) {
@@ -196,8 +202,8 @@ pub(super) async fn complete_changes(member: Arc<ClusterMember>) {
     }
 }
 
-/// Makes learners voters once they have received the log. A learner takes the place of a voter that is lost
-/// and had the same address, because its disk was wiped.
+/// Makes learners voters once they have received the log. A learner that answers at the address of a lost
+/// voter takes its place, because the disk of that voter was wiped.
 pub(super) async fn promote_learners(member: Arc<ClusterMember>) {
     let mut timer = tokio::time::interval(PROMOTION_INTERVAL);
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -213,13 +219,16 @@ pub(super) async fn promote_learners(member: Arc<ClusterMember>) {
         let Some((learner, addresses)) = learners.find(|(one, _)| is_ready(one)) else {
             continue;
         };
-        let previous = members
-            .iter()
-            .find(|(one, other)| one.role != MemberRole::Learner && other.peer == addresses.peer);
-        let change = match previous {
+        let voters = members.iter().filter(|(one, _)| one.role != MemberRole::Learner);
+        let previous = join_all(voters.map(async |(voter, other)| {
+            let is_same_place = other.peer == addresses.peer
+                || (voter.member != member.member && member.answers_at(learner.member, &other.peer).await);
+            is_same_place.then_some(voter)
+        }));
+        let change = match previous.await.into_iter().flatten().next() {
             // It was reachable a moment ago. Two members never have one address for long.
-            Some((previous, _)) if previous.is_reachable => continue,
-            Some((previous, _)) => ChangeRequest::Replace(previous.member, learner.member),
+            Some(previous) if previous.is_reachable => continue,
+            Some(previous) => ChangeRequest::Replace(previous.member, learner.member),
             None => ChangeRequest::Promote(learner.member),
         };
         match member.change(change).await {
