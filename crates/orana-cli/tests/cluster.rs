@@ -187,6 +187,13 @@ fn members_are_listed_transferred_removed_and_added() {
         .split(' ')
         .collect();
     let added = Server::start("cluster-added", &[&options[..], &["--admin", "127.0.0.1:0"]].concat());
+    let (code, text, error) = cluster(&servers[1], &["add", fourth]);
+    assert!(
+        code == 0 && text.contains(&format!("at {fourth} has a vote")),
+        "{text}{error}"
+    );
+    assert_eq!(member_at(&document(&servers[1]), fourth)["role"], "follower");
+    assert_eq!(cluster(&servers[1], &["add", "no-port"]).0, 2);
     let joined = wait_for(&added, "a voter, and all are reachable", |document| {
         let mut members = members(document).iter();
         document["leader"].is_string()

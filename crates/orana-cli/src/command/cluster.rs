@@ -2,8 +2,6 @@
 
 mod recover;
 
-use std::net::IpAddr;
-
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +26,7 @@ pub(crate) struct ClusterCommand {
 
 #[derive(Subcommand)]
 enum ClusterChange {
-    /// Print the command line that starts a new member
+    /// Add a member. If none runs at the address yet, print the command line that starts it
     Add {
         /// Address under which the other members will reach the new one
         #[arg(value_name = "HOST:PORT")]
@@ -103,6 +101,23 @@ struct ChangeBody<'a> {
     replacement: Option<&'a str>,
 }
 
+/// The body of `add`.
+#[derive(Serialize)]
+struct AdditionBody<'a> {
+    address: &'a str,
+}
+
+/// The answer to `add`.
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum AdditionDocument {
+    /// No member runs at the address. `command` starts one.
+    Pending {
+        command: String,
+    },
+    Complete(ClusterDocument),
+}
+
 impl ClusterCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         // The only one that needs no running server.
@@ -119,7 +134,7 @@ impl ClusterCommand {
         };
         let (changed, result): (ClusterDocument, String) = match &self.change {
             None | Some(ClusterChange::Recover(_)) => return self.print_members(&cluster),
-            Some(ClusterChange::Add { address }) => return print::text(&cluster.explain_joining(address)?),
+            Some(ClusterChange::Add { address }) => return self.add(address),
             Some(ClusterChange::Remove { member }) => {
                 let member = cluster.find(member)?;
                 let result = format!("{member} was removed; stop its process if it still runs");
@@ -142,6 +157,18 @@ impl ClusterCommand {
         match self.json {
             true => print::json(&changed),
             false => print::text(&result),
+        }
+    }
+
+    fn add(&self, address: &str) -> Result<(), CommandError> {
+        let added: AdditionDocument = self.server.post("/v1/cluster/add", &AdditionBody { address })?;
+        match &added {
+            _ if self.json => print::json(&added),
+            AdditionDocument::Pending { command } => print::text(&format!(
+                "Start the new member with an empty data directory. It gets a vote once it has received the log.\n\n  \
+                 {command}"
+            )),
+            AdditionDocument::Complete(cluster) => print::text(&format!("{} has a vote", cluster.find(address)?)),
         }
     }
 
@@ -246,44 +273,6 @@ impl ClusterDocument {
             )),
         }
     }
-
-    /// Says how to start a member that the others reach at `address`.
-    fn explain_joining(&self, address: &str) -> Result<String, CommandError> {
-        let usage = |problem| CommandError::new(FailureKind::Usage, format_args!("`{address}` {problem}"));
-        let (host, port) = address.rsplit_once(':').ok_or(usage("has no port"))?;
-        if port.parse::<u16>().is_err() || host.is_empty() {
-            return Err(usage("is no address; for example `orana-4.example.com:7711`"));
-        }
-        if self.members.iter().any(|member| member.address == address) {
-            return Err(usage("belongs to a member already"));
-        }
-        let known = self
-            .members
-            .iter()
-            .filter(|member| !member.address.is_empty() && member.reachable != Some(false));
-        let known = known.max_by_key(|member| self.leader.as_ref() == Some(&member.id));
-        let Some(known) = known else {
-            return Err(CommandError::new(
-                FailureKind::Failed,
-                "this server has no address for other members; restart it with `--peer` and `--peers`",
-            ));
-        };
-        let ip = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-        let listening = match ip {
-            Ok(ip) if ip.is_loopback() => format!("--peer {address}"),
-            _ if host == "localhost" => format!("--peer 127.0.0.1:{port}"),
-            Ok(IpAddr::V6(_)) => format!("--peer [::]:{port} --certificates DIRECTORY"),
-            _ => format!("--peer 0.0.0.0:{port} --certificates DIRECTORY"),
-        };
-        // Clients no longer learn the members if one of them has no address for clients.
-        let client_port = known.client_address.as_ref().and_then(|client| client.rsplit_once(':'));
-        let for_clients = client_port.map_or_else(String::new, |(_, port)| format!(" --client-address {host}:{port}"));
-        Ok(format!(
-            "Start the new member with an empty data directory. It gets a vote once it has received the log.\n\n  \
-             orana server {listening} --peer-address {address}{for_clients} --join {}",
-            known.address
-        ))
-    }
 }
 
 impl std::fmt::Display for MemberDocument {
@@ -337,38 +326,5 @@ mod tests {
             (find("2"), find("")),
             (Err(FailureKind::NotFound), Err(FailureKind::NotFound))
         );
-    }
-
-    #[test]
-    fn the_command_line_of_a_new_member_fits_its_address() {
-        let cluster = cluster(&[("1", ""), ("1ab", "b:7711"), ("1ac", "c:7711")]);
-        for (address, options) in [
-            (
-                "d:7711",
-                "--peer 0.0.0.0:7711 --certificates DIRECTORY --peer-address d:7711",
-            ),
-            (
-                "[fd00::4]:9",
-                "--peer [::]:9 --certificates DIRECTORY --peer-address [fd00::4]:9",
-            ),
-            ("127.0.0.1:9", "--peer 127.0.0.1:9 --peer-address 127.0.0.1:9"),
-            ("localhost:9", "--peer 127.0.0.1:9 --peer-address localhost:9"),
-        ] {
-            let text = cluster.explain_joining(address).unwrap();
-            assert!(
-                text.ends_with(&format!("orana server {options} --join b:7711")),
-                "{text}"
-            );
-        }
-        let mut cluster = cluster;
-        cluster.members[1].client_address = Some("clients-b:2182".to_owned());
-        let text = cluster.explain_joining("d:7711").unwrap();
-        assert!(
-            text.ends_with(" --peer-address d:7711 --client-address d:2182 --join b:7711"),
-            "{text}"
-        );
-        for address in ["d", "d:", ":7711", "b:7711"] {
-            assert!(cluster.explain_joining(address).is_err(), "{address}");
-        }
     }
 }
