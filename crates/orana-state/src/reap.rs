@@ -34,6 +34,7 @@ impl State {
         if !is_reapable(self.tree.node(slot), self.at) || self.has_registrations(path) {
             return Err(RefusalReason::NotEmpty);
         }
+        self.keep_revision(path, self.tree.node(slot).pzxid);
         self.remove_node(slot, path.clone(), changes);
         Ok(CommandEffect::Deleted)
     }

@@ -533,6 +533,20 @@ impl State {
         slot
     }
 
+    /// Called before an empty container is reaped. If it is the directory of a service, as Curator creates
+    /// them, the service stays known and keeps its `revision`.
+    pub(crate) fn keep_revision(&mut self, directory: &str, revision: Zxid) {
+        let known = self.registrations_changed(PUBLIC_NAMESPACE, directory);
+        if known.is_some() || path::parent(directory) == "/services" {
+            let (slot, zxid) = (
+                self.create_registration_directory(PUBLIC_NAMESPACE, directory),
+                self.zxid,
+            );
+            let node = self.tree.node_mut(slot);
+            (node.pzxid, node.mzxid) = (known.map_or(revision, |known| known.max(revision)), zxid);
+        }
+    }
+
     /// The kinds of the instances that ZooKeeper clients have created in a directory.
     fn tree_kinds(&self, directory: &str) -> KindSet {
         let Some(directory) = self.tree.find(directory) else {

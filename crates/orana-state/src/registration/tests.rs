@@ -176,6 +176,34 @@ fn zookeeper_clients_see_a_registration_as_an_ephemeral_node() {
 }
 
 #[test]
+fn a_service_keeps_its_revision_when_its_container_is_reaped() {
+    let mut registry = Registry::new();
+    for path in ["/services", "/services/shop"] {
+        let CommandAction::Write(WriteOp::Create { path, data, acl, .. }) = create(path, b"") else {
+            panic!("no create");
+        };
+        let container = WriteOp::Create {
+            path,
+            data,
+            acl,
+            lifetime: NodeLifetime::Container,
+            sequential: false,
+        };
+        assert!(registry.apply(None, CommandAction::Write(container)).0.is_ok());
+    }
+    let session = registry.session();
+    registry.create(session, "a1", b"{}");
+    assert!(registry.apply(None, CommandAction::Revoke(session)).0.is_ok());
+    let emptied = registry.state.zxid();
+    for path in ["/services/shop", "/services"] {
+        let (_, changes) = registry.apply(None, CommandAction::Reap(path.into()));
+        assert_eq!(describe(&changes), [format!("Deleted {path}")]);
+    }
+    let revision = registry.state.registrations_changed(PUBLIC_NAMESPACE, "/services/shop");
+    assert_eq!(revision, Some(emptied));
+}
+
+#[test]
 fn an_instance_that_is_registered_twice_stays_until_the_last_lease_ends() {
     let mut registry = Registry::new();
     let session = registry.session();

@@ -114,6 +114,8 @@ impl State {
         let directory = parts.and_then(|(directory, _)| self.registration_directory(PUBLIC_NAMESPACE, directory));
         if change.kind == ChangeKind::Deleted
             && let Some(own) = self.registration_directory(PUBLIC_NAMESPACE, &path)
+            // Unless `keep_revision` has marked it in this command.
+            && self.tree.node(own).mzxid != self.zxid
         {
             // It has no children, because a ZooKeeper client cannot delete a directory with registrations.
             self.forget_system_node(own);
