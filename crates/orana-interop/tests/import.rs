@@ -369,20 +369,41 @@ fn a_node_is_still_followed_after_a_lost_connection() {
 }
 
 #[test]
-fn disabled_instances_of_nacos_are_reported() {
+fn disabled_instances_of_nacos_are_copied_or_reported() {
     run_scenario("import-disabled", 0, |scenario| {
-        let nacos = NacosServer::start_product(scenario, NacosProduct::Orana)?;
-        let orana = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
-        for (service, enabled) in [("cart", "true"), ("database", "false")] {
-            let address = [("ip", "127.0.0.1"), ("port", "1"), ("ephemeral", "false")];
-            let fields = [&address[..], &[("serviceName", service), ("enabled", enabled)]].concat();
-            ensure!(nacos.request("POST", "/nacos/v1/ns/instance", &fields)?.0 == 200);
+        for product in [NacosProduct::Orana, NacosProduct::Rnacos] {
+            let nacos = NacosServer::start_product(scenario, product)?;
+            let orana = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
+            for (service, enabled) in [("cart", "true"), ("database", "false")] {
+                let address = [("ip", "127.0.0.1"), ("port", "1"), ("clusterName", "west")];
+                let state = [("serviceName", service), ("enabled", enabled), ("ephemeral", "false")];
+                ensure!(
+                    nacos
+                        .request("POST", "/nacos/v1/ns/instance", &[address, state].concat())?
+                        .0
+                        == 200
+                );
+            }
+            let import = || {
+                let mut command = Command::new(paths::orana_binary()?);
+                command.args(["import", "--from", &format!("nacos://{}", nacos.address())]);
+                run_import(command.args(["--http", &orana.admin().to_string()]))
+            };
+            let (code, _, messages) = import()?;
+            ensure!(code == Some(0) && !messages.contains("cart"), "{messages}");
+            if product == NacosProduct::Rnacos {
+                ensure_contains(&messages, "`/public/DEFAULT_GROUP/database` has 1 disabled instances")?;
+                continue;
+            }
+            let path = "/nacos/v1/ns/catalog/instances?serviceName=database&clusterName=west";
+            let copied = orana_interop::http::request(orana.admin().port(), "GET", path, "", "")?;
+            ensure_contains(&copied.1, r#""enabled":false"#)?;
+            ensure_contains(&import()?.1, "2 unchanged")?;
+            let disable = "/nacos/v1/ns/instance?serviceName=cart&ip=127.0.0.1&port=1&clusterName=west&enabled=false";
+            ensure!(orana_interop::http::request(nacos.port(), "PATCH", disable, "", "")?.0 == 200);
+            ensure_contains(&import()?.1, "1 updated")?;
         }
-        let mut command = Command::new(paths::orana_binary()?);
-        command.args(["import", "--from", &format!("nacos://{}", nacos.address())]);
-        let (code, _, messages) = run_import(command.args(["--http", &orana.admin().to_string()]))?;
-        ensure!(code == Some(0) && !messages.contains("cart"), "{messages}");
-        ensure_contains(&messages, "`/public/DEFAULT_GROUP/database` has 1 disabled instances")
+        Ok(())
     });
 }
 

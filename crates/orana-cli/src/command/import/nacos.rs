@@ -145,8 +145,8 @@ async fn copy_configurations(
     }
 }
 
-/// Adds the ephemeral instances of a namespace to `live` and returns the persistent ones. Lists leave
-/// out disabled instances, but the catalog counts them.
+/// Adds the ephemeral instances of a namespace to `live` and returns the persistent ones. r-nacos counts
+/// disabled instances but lists them nowhere; they go to `unlisted`.
 async fn read_instances(
     source: &NacosApi<'_>,
     namespace: &str,
@@ -161,10 +161,10 @@ async fn read_instances(
             ("healthyOnly", "false"),
         ];
         let list = source.get("/nacos/v1/ns/instance/list", &fields).await?;
-        let hosts = list
-            .get("hosts")
-            .and_then(Value::as_array)
-            .map_or(&[][..], Vec::as_slice);
+        let mut hosts = list.get("hosts").and_then(Value::as_array).cloned().unwrap_or_default();
+        if count > hosts.len() as u64 {
+            hosts.extend(source.disabled_instances(namespace, &service, count).await?);
+        }
         if count > hosts.len() as u64 {
             let namespace = DocumentId::Namespace(namespace.to_owned()).path();
             let path = format!("{namespace}/{}", service.replacen("@@", "/", 1));

@@ -116,6 +116,45 @@ impl NacosApi<'_> {
         self.get(path, &fields).await
     }
 
+    /// The names of the clusters of a service. Empty if the server does not report them, like r-nacos.
+    pub(super) async fn clusters(&self, namespace: &str, service: &str) -> Result<Vec<String>, CommandError> {
+        let fields = [("namespaceId", namespace), ("serviceName", service)];
+        let found = match self.find("/nacos/v1/ns/catalog/service", &fields).await {
+            Err(error @ CommandError::Message(FailureKind::Unreachable, _)) => return Err(error),
+            // The status for an unknown service depends on the version.
+            found => found.ok().flatten().unwrap_or_default(),
+        };
+        let found: Value = serde_json::from_slice(&found).unwrap_or_default();
+        let clusters = found.get("clusters").and_then(Value::as_array).into_iter().flatten();
+        Ok(clusters.map(|cluster| text(cluster, "name").to_owned()).collect())
+    }
+
+    /// The instances that the list of a service leaves out. `count` is the number of all its instances.
+    pub(super) async fn disabled_instances(
+        &self,
+        namespace: &str,
+        service: &str,
+        count: u64,
+    ) -> Result<Vec<Value>, CommandError> {
+        let (mut disabled, size) = (Vec::new(), count.to_string());
+        for cluster in self.clusters(namespace, service).await? {
+            let fields = [
+                ("namespaceId", namespace),
+                ("serviceName", service),
+                ("clusterName", &cluster),
+                ("pageNo", "1"),
+                ("pageSize", &size),
+            ];
+            let found = self.get("/nacos/v1/ns/catalog/instances", &fields).await?;
+            let all = found.get("list").and_then(Value::as_array).into_iter().flatten();
+            disabled.extend(
+                all.filter(|one| one.get("enabled") == Some(&Value::Bool(false)))
+                    .cloned(),
+            );
+        }
+        Ok(disabled)
+    }
+
     /// The services of a namespace as `GROUP@@NAME`, each with the number of its instances.
     pub(super) async fn services(&self, namespace: &str) -> Result<Vec<(String, u64)>, CommandError> {
         let mut services = Vec::new();

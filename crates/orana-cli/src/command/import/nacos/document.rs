@@ -175,9 +175,15 @@ impl DocumentId {
         }
         let fields = self.fields();
         let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        let Some(body) = server.find(self.api_path(), &fields).await? else {
-            return Ok(None);
-        };
+        let mut found = server.find(self.api_path(), &fields).await?;
+        // The request finds only instances of the cluster that it names.
+        if let (None, DocumentId::Instance { namespace, service, .. }) = (&found, self) {
+            for cluster in server.clusters(namespace, service).await? {
+                let fields = [&fields[..], &[("clusterName", &cluster)]].concat();
+                found = found.or(server.find(self.api_path(), &fields).await?);
+            }
+        }
+        let Some(body) = found else { return Ok(None) };
         Ok(Some(match self {
             DocumentId::Instance { .. } => {
                 let instance: Value = serde_json::from_slice(&body).unwrap_or_default();
@@ -198,7 +204,12 @@ fn instance_content(instance: &Value) -> u64 {
     let weight = instance.get("weight").and_then(Value::as_f64).unwrap_or(1.0);
     // The keys of an object are sorted.
     let metadata = instance.get("metadata").map(Value::to_string).unwrap_or_default();
-    hash((weight.to_bits(), metadata, text(instance, "clusterName")))
+    let content = hash((weight.to_bits(), metadata, text(instance, "clusterName")));
+    // Journals of earlier imports have the hashes of enabled instances without this field.
+    match instance.get("enabled") {
+        Some(Value::Bool(false)) => hash((content, false)),
+        _ => content,
+    }
 }
 
 impl NacosDocument {
