@@ -167,6 +167,8 @@ fn members_are_listed_transferred_removed_and_added() {
     let (code, _, error) = cluster(&servers[0], &["remove", &addresses[1]]);
     assert_eq!(code, 1);
     assert!(error.contains("only 1 of 2 voters would be reachable"), "{error}");
+    let (code, _, error) = cluster(&servers[0], &["add", lost]);
+    assert!(code == 1 && error.contains("is not reachable"), "{error}");
     let (code, _, error) = cluster(&servers[0], &["transfer", lost]);
     assert_eq!(code, 1);
     assert!(error.contains("cannot lead"), "{error}");

@@ -26,7 +26,7 @@ pub(crate) struct ClusterCommand {
 
 #[derive(Subcommand)]
 enum ClusterChange {
-    /// Add a member. If none runs at the address yet, print the command line that starts it
+    /// Add a member. If no member has the address yet, print the command line that starts it
     Add {
         /// Address under which the other members will reach the new one
         #[arg(value_name = "HOST:PORT")]

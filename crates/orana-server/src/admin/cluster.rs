@@ -92,6 +92,10 @@ async fn add(server: RunningServer, Json(AdditionBody { address }): Json<Additio
     // A member with a wiped disk shares the address with its lost predecessor for a moment.
     let added = match at_address.max_by_key(|one| one.role == MemberRole::Learner) {
         Some(one) if one.role == MemberRole::Learner => wait_for_vote(&server, one.member).await,
+        Some(one) if one.is_reachable == Some(false) => Err(format!(
+            "member {} at {address} is not reachable; start it, or remove it before you add another one",
+            one.member
+        )),
         Some(_) => Ok(()),
         None => match joining_command(&report, &address, parts) {
             Some(command) => return (StatusCode::ACCEPTED, Json(json!({"command": command}))).into_response(),
