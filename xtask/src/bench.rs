@@ -38,7 +38,11 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<ExitCode> {
         .args(["run", "--profile", "dist", "--quiet", "-p", &package, "--"])
         .args(arguments);
     // The other parts measure Orana alone, and the optimised r-nacos takes a quarter of an hour to build.
-    if name == "clients" && ["registrations", "lists", "beats", "pushes"].into_iter().any(chosen) {
+    if name == "clients"
+        && ["registrations", "lists", "plain-lists", "beats", "pushes"]
+            .into_iter()
+            .any(chosen)
+    {
         command.env("RNACOS_BIN", install::optimised_rnacos(&mut io::stdout())?);
     }
     let status = command.status().context("cannot start cargo")?;

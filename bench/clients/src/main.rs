@@ -22,10 +22,15 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use http_load::HttpTarget;
 
+/// The load generator shares the processors with the servers, so it should need little of them.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[derive(Parser)]
 #[command(name = "bench-clients", about = "Compares Orana with r-nacos")]
 struct Arguments {
-    /// Run only these benchmarks: registrations, lists, beats, pushes, memory, console, index, idle.
+    /// Run only these benchmarks: registrations, lists, plain-lists, beats, pushes, memory, console, index,
+    /// idle.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Rounds of each comparison.
@@ -58,9 +63,18 @@ const BENCHMARKS: &[BenchmarkRow] = &[
     ),
     (
         "lists",
-        "list of 50 instances, 256 connections",
+        "list of 50 instances, 256 connections, gzip offered as by the Java client",
         &[
             ("k/s", FigureGoal::RatioAtLeast(5.0)),
+            ("server CPU each, µs", FigureGoal::None),
+            ("loader CPU each, µs", FigureGoal::None),
+        ],
+    ),
+    (
+        "plain-lists",
+        "the same list without this offer",
+        &[
+            ("k/s", FigureGoal::None),
             ("server CPU each, µs", FigureGoal::None),
             ("loader CPU each, µs", FigureGoal::None),
         ],

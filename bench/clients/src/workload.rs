@@ -4,14 +4,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use bench_zookeeper::usage::ResourceUsage;
-use futures_util::future::join_all;
 use orana::Application;
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::http_load::{HttpLoad, HttpTarget, request};
 
 const INSTANCES: usize = 100_000;
 const INSTANCES_PER_SERVICE: usize = 50;
+/// Number of changes that each subscriber learns of.
+const CHANGES: usize = 5;
 /// `{"zone":"east","version":"1.0"}`
 const METADATA: &str = "%7B%22zone%22%3A%22east%22%2C%22version%22%3A%221.0%22%7D";
 
@@ -27,20 +29,44 @@ const REGISTRATIONS: HttpLoad = HttpLoad {
     is_right: |body| body == b"ok",
 };
 
+const LIST_LINE: &str = "GET /nacos/v1/ns/instance/list?serviceName=service-0";
+
+const PLAIN_LISTS: HttpLoad = HttpLoad {
+    count: 200_000,
+    rate: None,
+    request: |_| request(LIST_LINE, ""),
+    is_right: is_whole_list,
+};
+
+/// nacos-client 1.4 offers these encodings with each request.
+const JAVA_LISTS: HttpLoad = HttpLoad {
+    request: |_| {
+        [
+            LIST_LINE,
+            " HTTP/1.1\r\nHost: 127.0.0.1\r\nAccept-Encoding: gzip,deflate,sdch\r\n\r\n",
+        ]
+        .concat()
+    },
+    ..PLAIN_LISTS
+};
+
 pub(crate) fn run(name: &str, target: HttpTarget) -> Result<Vec<f64>> {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?
-        .block_on(async {
-            match name {
-                "registrations" => throughput(REGISTRATIONS, target).await,
-                "lists" => lists(target).await,
-                "beats" => beats(target).await,
-                "pushes" => pushes(target).await,
-                "memory" => memory(target).await,
-                _ => bail!("unknown benchmark `{name}`"),
-            }
-        })
+    let mut runtime = match name {
+        // A thousand applications need more time to decode a list than the server needs to send it.
+        "pushes" => tokio::runtime::Builder::new_multi_thread(),
+        _ => tokio::runtime::Builder::new_current_thread(),
+    };
+    runtime.enable_all().build()?.block_on(async {
+        match name {
+            "registrations" => throughput(REGISTRATIONS, target).await,
+            "lists" => lists(JAVA_LISTS, target).await,
+            "plain-lists" => lists(PLAIN_LISTS, target).await,
+            "beats" => beats(target).await,
+            "pushes" => pushes(target).await,
+            "memory" => memory(target).await,
+            _ => bail!("unknown benchmark `{name}`"),
+        }
+    })
 }
 
 pub(crate) fn idle(process: u32, log: &str) -> Result<Vec<f64>> {
@@ -67,20 +93,23 @@ async fn throughput(load: HttpLoad, target: HttpTarget) -> Result<Vec<f64>> {
     Ok(vec![1000.0 / each(usage.wall), each(usage.server), each(usage.loader)])
 }
 
-async fn lists(target: HttpTarget) -> Result<Vec<f64>> {
+async fn lists(load: HttpLoad, target: HttpTarget) -> Result<Vec<f64>> {
     HttpLoad {
         count: INSTANCES_PER_SERVICE,
         ..REGISTRATIONS
     }
     .run(target)
     .await?;
-    let load = HttpLoad {
-        count: 50_000,
-        rate: None,
-        request: |_| request("GET /nacos/v1/ns/instance/list?serviceName=service-0", ""),
-        is_right: |body| body.len() > 200 * INSTANCES_PER_SERVICE,
-    };
     throughput(load, target).await
+}
+
+/// Whether a body has the size of the list. The last field of the format gzip is the size of its content.
+fn is_whole_list(body: &[u8]) -> bool {
+    let size = match body {
+        [0x1f, 0x8b, .., a, b, c, d] => u32::from_le_bytes([*a, *b, *c, *d]) as usize,
+        _ => body.len(),
+    };
+    size > 200 * INSTANCES_PER_SERVICE
 }
 
 async fn beats(target: HttpTarget) -> Result<Vec<f64>> {
@@ -100,23 +129,38 @@ async fn beats(target: HttpTarget) -> Result<Vec<f64>> {
 
 /// From the start of a registration until each subscriber has decoded the new list.
 async fn pushes(target: HttpTarget) -> Result<Vec<f64>> {
-    let mut watches = Vec::new();
+    let mut subscribers = JoinSet::new();
     for _ in 0..1000 {
         let application = Application::new("subscriber").registry(&format!("nacos://127.0.0.1:{}", target.port));
-        watches.push(application.instances("service-0").await?);
+        let mut watch = application.instances("service-0").await?;
+        subscribers.spawn(async move {
+            let (mut times, mut known) = ([Instant::now(); CHANGES], 0);
+            for (number, time) in times.iter_mut().enumerate() {
+                // One message can contain two changes.
+                while known <= number {
+                    known = watch.changed().await.len();
+                }
+                *time = Instant::now();
+            }
+            // The watch stays, because its end would delay the other subscribers.
+            (times, watch)
+        });
+    }
+    let mut starts = Vec::new();
+    for number in 0..CHANGES {
+        sleep(Duration::from_millis(1200)).await;
+        starts.push(Instant::now());
+        let path = format!("/nacos/v1/ns/instance?{}", instance(number));
+        tokio::task::spawn_blocking(move || orana_interop::http::request(target.port, "POST", &path, "", "")).await??;
     }
     let mut delays = Vec::new();
-    for number in 0..5 {
-        sleep(Duration::from_millis(600)).await;
-        let (start, path) = (Instant::now(), format!("/nacos/v1/ns/instance?{}", instance(number)));
-        let registered =
-            tokio::task::spawn_blocking(move || orana_interop::http::request(target.port, "POST", &path, "", ""));
-        let received = watches.iter_mut().map(async |watch| {
-            while watch.changed().await.len() <= number {}
-            start.elapsed().as_secs_f64() * 1000.0
-        });
-        delays.extend(timeout(Duration::from_secs(10), join_all(received)).await?);
-        registered.await??;
+    for (times, _watch) in timeout(Duration::from_secs(10), subscribers.join_all()).await? {
+        delays.extend(
+            times
+                .iter()
+                .zip(&starts)
+                .map(|(time, start)| (*time - *start).as_secs_f64() * 1000.0),
+        );
     }
     delays.sort_by(f64::total_cmp);
     Ok(vec![delays[delays.len() / 2], delays[delays.len() * 99 / 100]])

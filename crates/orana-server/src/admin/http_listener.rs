@@ -4,9 +4,9 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use orana_core::LogThrottle;
@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
+use tokio::task::coop::unconstrained;
 use tokio::time::Sleep;
 
 /// Maximum number of connections, with their handshakes. Further ones are closed immediately. Each client
@@ -24,6 +25,10 @@ const MAX_CONNECTIONS: usize = 20_000;
 /// Time after which a connection without traffic is closed. Longer than each request takes, and than the
 /// minute between two requests of Prometheus.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(150);
+
+/// Maximum size of an answer whose parts are copied together. `send` costs less than `writev`, which passes
+/// the layer of the file systems.
+const MAX_JOINED_BYTES: usize = 1536;
 
 /// Delay after a failed `accept`, for example when no file descriptors are left.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -61,7 +66,11 @@ pub(crate) struct HttpConnection {
 pub(crate) struct HttpStream {
     stream: AcceptedStream,
     pub(super) ends: HttpConnection,
+    /// Moved only when it expires, because most connections send far more often.
     idle: Pin<Box<Sleep>>,
+    /// The task that `idle` wakes.
+    idle_waker: Option<Waker>,
+    last_write: tokio::time::Instant,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -91,7 +100,9 @@ impl HttpListener {
         let accepted = move |stream| HttpStream {
             stream,
             ends: HttpConnection { client, server },
+            last_write: tokio::time::Instant::now(),
             idle: Box::pin(tokio::time::sleep(IDLE_TIMEOUT)),
+            idle_waker: None,
             _permit: permit,
         };
         let Some(tls) = self.tls.clone() else {
@@ -157,14 +168,23 @@ impl HttpStream {
     }
 
     fn or_timeout<T>(&mut self, context: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        match polled {
-            Poll::Pending => self
-                .idle
-                .as_mut()
-                .poll(context)
-                .map(|()| Err(io::ErrorKind::TimedOut.into())),
-            ready => ready,
+        let is_registered = self
+            .idle_waker
+            .as_ref()
+            .is_some_and(|waker| waker.will_wake(context.waker()));
+        if polled.is_ready() || (is_registered && !self.idle.is_elapsed()) {
+            return polled;
         }
+        // Without a budget, the timer would not register the waker.
+        while pin!(unconstrained(self.idle.as_mut())).poll(context).is_ready() {
+            let deadline = self.last_write + IDLE_TIMEOUT;
+            if deadline <= self.idle.deadline() {
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
+            self.idle.as_mut().reset(deadline);
+        }
+        self.idle_waker = Some(context.waker().clone());
+        Poll::Pending
     }
 }
 
@@ -194,9 +214,17 @@ impl AsyncWrite for HttpStream {
         context: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
+        let stream = Pin::new(&mut self.stream);
+        let written = match slices.iter().map(|slice| slice.len()).sum() {
+            length @ ..=MAX_JOINED_BYTES => {
+                let mut joined = [0; MAX_JOINED_BYTES];
+                io::Write::write_vectored(&mut &mut joined[..], slices)?;
+                stream.poll_write(context, &joined[..length])
+            }
+            _ => stream.poll_write_vectored(context, slices),
+        };
         if written.is_ready() {
-            self.idle.as_mut().reset(tokio::time::Instant::now() + IDLE_TIMEOUT);
+            self.last_write = tokio::time::Instant::now();
         }
         self.or_timeout(context, written)
     }
@@ -207,5 +235,31 @@ impl AsyncWrite for HttpStream {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncReadExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_connection_ends_after_the_idle_time_since_its_last_answer() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut stream = HttpListener::new(listener, None).accept().await;
+        stream.write_all(b"first").await.unwrap();
+        tokio::time::pause();
+        let mut byte = [0];
+        let waited = tokio::time::timeout(IDLE_TIMEOUT / 2, stream.read(&mut byte)).await;
+        assert!(waited.is_err());
+        stream.write_all(b"second").await.unwrap();
+        let answered = tokio::time::Instant::now();
+        assert_eq!(
+            stream.read(&mut byte).await.unwrap_err().kind(),
+            io::ErrorKind::TimedOut
+        );
+        assert_eq!(answered.elapsed().as_secs(), IDLE_TIMEOUT.as_secs());
     }
 }

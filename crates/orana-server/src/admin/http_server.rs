@@ -2,8 +2,10 @@
 //! routes.
 
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use axum::Router;
@@ -117,11 +119,12 @@ impl ConnectionHandler {
         if self.serves_nacos
             && let Some(route) = nacos::FrequentRoute::of(request.method(), request.uri().path())
         {
-            let answer = pin!(route.answer(request.map(axum::body::Body::new), self.ends.client.ip(), &self.admin));
+            let answer = pin!(route.answer(request, self.ends.client.ip(), &self.admin));
             return Ok(caller.scope(answer).await);
         }
         request.extensions_mut().insert(ConnectInfo(self.ends));
-        caller.scope(self.router.call(request)).await
+        // On the heap, because hyper moves the state of each request.
+        Box::pin(caller.scope(self.router.call(request))).await
     }
 }
 
@@ -132,10 +135,20 @@ async fn serve_connection(stream: HttpStream, client: Arc<ConnectionHandler>) {
     builder.http1().max_buf_size(MAX_HEAD_BYTES);
     builder.http2().max_header_list_size(MAX_HEAD_BYTES as u32);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let mut stop = pin!(stopped(stopping.clone()));
+    let mut is_registered = false;
+    let stop = poll_fn(|context| {
+        // After its first poll, `stop` wakes this task. Each further poll would take a lock that connections
+        // share.
+        match std::mem::replace(&mut is_registered, true) && stopping.has_changed().is_ok_and(|changed| !changed) {
+            true => Poll::Pending,
+            false => stop.as_mut().poll(context),
+        }
+    });
     let served = tokio::select! {
         biased;
         served = &mut connection => served,
-        () = stopped(stopping) => {
+        () = stop => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }

@@ -3,6 +3,7 @@
 
 pub mod dubbo;
 pub(crate) mod eureka;
+mod gzip;
 pub(crate) mod nacos;
 mod reports;
 pub mod zookeeper;

@@ -207,6 +207,21 @@ impl ServiceInstances {
         }
         bytes
     }
+
+    /// As [`ServiceInstances::encoded`], but `None` if there is no room to keep a new encoding.
+    pub(crate) fn encoded_if_shared(
+        &self,
+        key: &str,
+        encode: impl FnOnce(&ServiceInstances) -> Bytes,
+    ) -> Option<Bytes> {
+        let encoded = self.encoded.lock();
+        if let found @ Some(_) = encoded.get(key) {
+            return found.cloned();
+        }
+        let has_room = encoded.len() < MAX_ENCODINGS;
+        drop(encoded);
+        has_room.then(|| self.encoded(key, encode))
+    }
 }
 
 /// Equal if an instance was registered twice. A Dubbo application has one address for all versions and groups

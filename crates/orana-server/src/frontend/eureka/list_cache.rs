@@ -5,14 +5,11 @@
 //! tenth of the time of one processor core.
 
 use std::collections::HashMap;
-use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use ahash::RandomState;
 use bytes::Bytes;
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use orana_node::NodeHandle;
 use orana_wire::eureka::{DocumentFormat, InstanceDetail};
 use parking_lot::Mutex;
@@ -21,6 +18,7 @@ use tokio::sync::{OwnedMutexGuard, watch};
 use super::application_list::ApplicationList;
 use super::error::EurekaError;
 use super::service_index::ServiceIndex;
+use crate::frontend::gzip::compress;
 
 /// Answers that took less are never reused after a change, so that clients read what they have written.
 const MIN_REUSED_COST: Duration = Duration::from_millis(5);
@@ -148,13 +146,6 @@ impl ListKey {
             false => text.into(),
         }
     }
-}
-
-fn compress(bytes: &[u8]) -> Vec<u8> {
-    let mut encoder = GzEncoder::new(Vec::with_capacity(bytes.len() / 8), Compression::fast());
-    // Writing to memory does not fail.
-    let _ = encoder.write_all(bytes);
-    encoder.finish().unwrap_or_default()
 }
 
 /// Runs a function that takes longer than a task may block its thread.

@@ -128,7 +128,7 @@ impl ClientOptions {
                 true => InstanceDetail::Compact,
                 false => InstanceDetail::Full,
             },
-            accepts_gzip: contains(header::ACCEPT_ENCODING, "gzip"),
+            accepts_gzip: crate::frontend::gzip::is_accepted(headers),
             sends: match contains(header::CONTENT_TYPE, "xml") {
                 true => DocumentFormat::Xml,
                 false => DocumentFormat::Json,

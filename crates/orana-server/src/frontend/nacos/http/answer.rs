@@ -9,7 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 
-use super::parameters::RequestParameters;
+use super::parameters::{RequestBody, RequestParameters};
 use crate::admin::{AdminState, HttpConnection, shorten};
 use crate::app::RunningServer;
 use crate::frontend::nacos::naming::{NamingError, NamingService, ServiceId};
@@ -50,7 +50,11 @@ impl FromRequest<AdminState> for NamingRequest {
 }
 
 impl NamingRequest {
-    pub(super) async fn read(request: Request, client: IpAddr, admin: &AdminState) -> Result<NamingRequest, Response> {
+    pub(super) async fn read(
+        request: Request<impl RequestBody>,
+        client: IpAddr,
+        admin: &AdminState,
+    ) -> Result<NamingRequest, Response> {
         let server = running_server(admin).map_err(IntoResponse::into_response)?;
         let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
         let parameters = parameters.map_err(|error| plain(Err(error)))?;
@@ -125,6 +129,14 @@ pub(super) fn enveloped(answered: Answered) -> Response {
             (error.status(), axum::Json(body)).into_response()
         }
     }
+}
+
+/// JSON in the format gzip.
+pub(super) fn compressed(json: bytes::Bytes) -> Response {
+    let mut response = encoded(json);
+    let encoding = const { header::HeaderValue::from_static("gzip") };
+    response.headers_mut().insert(header::CONTENT_ENCODING, encoding);
+    response
 }
 
 fn encoded(json: bytes::Bytes) -> Response {

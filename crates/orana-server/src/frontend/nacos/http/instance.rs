@@ -1,13 +1,17 @@
 //! Registers, renews, changes and lists instances.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use axum::http::header;
+use axum::response::Response;
 use orana_wire::nacos::Instance;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest};
+use super::answer::{Answer, Answered, NamingRequest, compressed, plain};
 use super::parameters::RequestParameters;
+use crate::frontend::gzip;
 use crate::frontend::nacos::naming::{
     BeatResult, DEFAULT_CLUSTER, InstanceFilter, InstanceOverride, NameStyle, NamedInstance, NamingError, ServiceId,
     ServiceSettings, instance_id, override_key,
@@ -24,7 +28,9 @@ const OVERRIDE_MS: i64 = 60_000;
 
 pub(super) async fn register(request: NamingRequest) -> Answered {
     let (service, instance) = (request.service()?, instance(&request.parameters)?);
-    request.naming().register(&service, &instance).await?;
+    // The headers are a part of the read buffer, which the connection can use again without them.
+    drop(request.parameters);
+    request.server.naming.register(&service, &instance).await?;
     Ok(Answer::Done)
 }
 
@@ -53,7 +59,7 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
         "" => None,
         beat => Some(beat),
     };
-    let (name, instance) = match complete {
+    let (name, instance): (Cow<'_, str>, _) = match complete {
         Some(beat) => {
             let invalid = |error: serde_json::Error| NamingError::illegal("beat", &error.to_string());
             let instance: Instance = serde_json::from_str(beat).map_err(invalid)?;
@@ -63,12 +69,13 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
                     .get("serviceName")
                     .and_then(Value::as_str)
                     .unwrap_or_default()
-                    .to_owned(),
-                name => name.to_owned(),
+                    .to_owned()
+                    .into(),
+                name => name.into(),
             };
             (name, instance)
         }
-        None => (parameters.text("serviceName").to_owned(), instance(parameters)?),
+        None => (parameters.text("serviceName").into(), instance(parameters)?),
     };
     if name.is_empty() {
         return Err(NamingError::MissingParameter("serviceName"));
@@ -78,16 +85,39 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
         BeatResult::Renewed { interval_ms } => (BEAT_ACCEPTED, interval_ms),
         BeatResult::UnknownInstance => (BEAT_UNKNOWN, 5000),
     };
-    let answer = format!(r#"{{"clientBeatInterval":{interval_ms},"code":{code},"lightBeatEnabled":true}}"#);
-    Ok(Answer::Encoded(answer.into()))
+    Ok(Answer::Encoded(match (interval_ms, code) {
+        (5000, BEAT_ACCEPTED) => r#"{"clientBeatInterval":5000,"code":10200,"lightBeatEnabled":true}"#.into(),
+        _ => format!(r#"{{"clientBeatInterval":{interval_ms},"code":{code},"lightBeatEnabled":true}}"#).into(),
+    }))
+}
+
+/// The object `ServiceInfo`, compressed if the client accepts that. The Java client does, and a list shrinks
+/// to about a twentieth.
+pub(super) fn list_v1(request: &NamingRequest) -> Response {
+    let (service, filter, style) = match list_query(request) {
+        Ok(query) => query,
+        Err(error) => return plain(Err(error)),
+    };
+    if gzip::is_accepted(&request.parameters.headers)
+        && let Some(list) = request.naming().query_compressed(&service, &filter, style)
+    {
+        return compressed(list);
+    }
+    plain(Ok(Answer::Encoded(request.naming().query(&service, &filter, style))))
 }
 
 /// The object `ServiceInfo`.
 pub(super) async fn list(request: NamingRequest) -> Answered {
+    let (service, filter, style) = list_query(&request)?;
+    Ok(Answer::Encoded(request.naming().query(&service, &filter, style)))
+}
+
+/// Reads the request for a list, and subscribes its client to pushes if it asks for them.
+fn list_query(request: &NamingRequest) -> Result<(ServiceId, InstanceFilter, NameStyle), NamingError> {
     let service = request.service()?;
     let filter = filter(&request.parameters);
     let port = request.parameters.number("udpPort")?.unwrap_or(0);
-    let agent = request.parameters.header("User-Agent");
+    let agent = request.parameters.header(header::USER_AGENT);
     // Client libraries poll their lists, unlike a script.
     if request.parameters.find(&["udpPort", "clientIP"]).is_some() {
         let api = &request.server.api;
@@ -104,7 +134,7 @@ pub(super) async fn list(request: NamingRequest) -> Answered {
         true => NameStyle::GroupedWithPushes,
         false => NameStyle::Grouped,
     };
-    Ok(Answer::Encoded(request.naming().query(&service, &filter, style)))
+    Ok((service, filter, style))
 }
 
 /// Version 3: an array of instances.
@@ -148,6 +178,8 @@ pub(super) async fn get(request: NamingRequest) -> Answered {
             "clusterName": found.cluster,
             "weight": found.weight,
             "healthy": found.healthy,
+            // Nacos lacks this field; `orana import` compares it.
+            "enabled": found.enabled,
             "instanceId": instance_id(found, &service.grouped_name()),
             "metadata": found.metadata,
         })))

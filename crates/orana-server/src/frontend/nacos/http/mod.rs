@@ -18,6 +18,7 @@ use axum::extract::Request;
 use axum::http::Method;
 use axum::response::Response;
 use axum::routing::{any, get, post, put};
+use hyper::body::Incoming;
 
 use crate::admin::AdminState;
 use answer::{NamingRequest, enveloped, plain};
@@ -56,16 +57,22 @@ impl FrequentRoute {
         }
     }
 
-    pub(crate) async fn answer(self, request: Request, client: std::net::IpAddr, admin: &AdminState) -> Response {
+    pub(crate) async fn answer(
+        self,
+        request: Request<Incoming>,
+        client: std::net::IpAddr,
+        admin: &AdminState,
+    ) -> Response {
         let request = match NamingRequest::read(request, client, admin).await {
             Ok(request) => request,
             Err(refusal) => return refusal,
         };
-        plain(match self {
-            FrequentRoute::Register => instance::register(request).await,
-            FrequentRoute::List => instance::list(request).await,
-            FrequentRoute::Beat => instance::beat(request).await,
-        })
+        match self {
+            // On the heap, because it would enlarge the state of the other requests several times.
+            FrequentRoute::Register => plain(Box::pin(instance::register(request)).await),
+            FrequentRoute::List => instance::list_v1(&request),
+            FrequentRoute::Beat => plain(instance::beat(request).await),
+        }
     }
 }
 
@@ -101,7 +108,10 @@ fn naming_v1() -> Router<AdminState> {
     let metadata = put(v1!(instance::add_metadata)).delete(v1!(instance::remove_metadata));
     Router::new()
         .route("/nacos/v1/ns/instance", instance)
-        .route("/nacos/v1/ns/instance/list", get(v1!(instance::list)))
+        .route(
+            "/nacos/v1/ns/instance/list",
+            get(async |request| instance::list_v1(&request)),
+        )
         .route("/nacos/v1/ns/instance/beat", put(v1!(instance::beat)))
         .route("/nacos/v1/ns/instance/statuses", get(v1!(instance::statuses)))
         .route("/nacos/v1/ns/instance/metadata/batch", metadata)

@@ -4,7 +4,8 @@ use std::ops::Range;
 use std::str::FromStr;
 use std::time::Duration;
 
-use axum::body::{HttpBody, to_bytes};
+use axum::BoxError;
+use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::Request;
 use axum::http::{HeaderMap, header};
 use orana_core::percent;
@@ -16,40 +17,53 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of parameters.
 const MAX_PARAMETERS: usize = 200;
 
+/// The body of a request, from the router or directly from the connection.
+pub(crate) trait RequestBody: HttpBody<Data = bytes::Bytes, Error: Into<BoxError>> + Send + 'static {}
+
+impl<B: HttpBody<Data = bytes::Bytes, Error: Into<BoxError>> + Send + 'static> RequestBody for B {}
+
 /// The parameters and headers of a request.
 #[derive(Debug, Default)]
 pub(crate) struct RequestParameters {
     /// The positions of each name and value in `decoded`.
-    values: Vec<[Range<usize>; 2]>,
+    values: Vec<[Range<u32>; 2]>,
     decoded: String,
     pub(crate) headers: HeaderMap,
 }
 
 impl RequestParameters {
     /// Reads the query and a form of at most `max_bytes`.
-    pub(crate) async fn read(request: Request, max_bytes: usize) -> Result<RequestParameters, NamingError> {
+    pub(crate) async fn read<B: RequestBody>(
+        request: Request<B>,
+        max_bytes: usize,
+    ) -> Result<RequestParameters, NamingError> {
         let (parts, body) = request.into_parts();
         let mut parameters = RequestParameters {
-            values: Vec::with_capacity(16),
+            values: Vec::with_capacity(8),
             decoded: String::new(),
             headers: parts.headers,
         };
         parameters.add(parts.uri.query().unwrap_or_default())?;
-        let content_type = parameters.header(header::CONTENT_TYPE.as_str());
-        if body.is_end_stream()
-            || ["application/json", "multipart/"]
-                .iter()
-                .any(|other| content_type.starts_with(other))
+        if !body.is_end_stream() {
+            // On the heap, because the frequent requests have no body.
+            Box::pin(parameters.add_form(Body::new(body), max_bytes)).await?;
+        }
+        Ok(parameters)
+    }
+
+    async fn add_form(&mut self, body: Body, max_bytes: usize) -> Result<(), NamingError> {
+        let content_type = self.header(header::CONTENT_TYPE);
+        if ["application/json", "multipart/"]
+            .iter()
+            .any(|other| content_type.starts_with(other))
         {
-            return Ok(parameters);
+            return Ok(());
         }
         let invalid = |reason: String| NamingError::InvalidParameter(format!("cannot read the body: {reason}"));
         let body = tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, max_bytes)).await;
         let body = body.map_err(|_| invalid("it did not arrive in time".to_owned()))?;
         let body = body.map_err(|error| invalid(error.to_string()))?;
-        let form = std::str::from_utf8(&body).map_err(|error| invalid(error.to_string()))?;
-        parameters.add(form)?;
-        Ok(parameters)
+        self.add(std::str::from_utf8(&body).map_err(|error| invalid(error.to_string()))?)
     }
 
     fn add(&mut self, encoded: &str) -> Result<(), NamingError> {
@@ -65,8 +79,10 @@ impl RequestParameters {
                 return Err(NamingError::InvalidParameter("too many params".to_owned()));
             }
             self.values.push([name, value].map(|text| {
+                // Query and body are far below 4 GiB.
+                let start = self.decoded.len() as u32;
                 self.decoded.push_str(&text);
-                self.decoded.len() - text.len()..self.decoded.len()
+                start..self.decoded.len() as u32
             }));
         }
         Ok(())
@@ -74,10 +90,12 @@ impl RequestParameters {
 
     /// The first value with one of these names; `None` if there is none.
     pub(crate) fn find(&self, names: &[&str]) -> Option<&str> {
-        let text = |range: &Range<usize>| self.decoded.get(range.clone());
-        let [_, value] = names
-            .iter()
-            .find_map(|name| self.values.iter().find(|[key, _]| text(key) == Some(name)))?;
+        let text = |range: &Range<u32>| self.decoded.get(range.start as usize..range.end as usize);
+        let find = |name: &&str| {
+            let mut values = self.values.iter();
+            values.find(|[key, _]| key.len() == name.len() && text(key) == Some(name))
+        };
+        let [_, value] = names.iter().find_map(find)?;
         text(value)
     }
 
@@ -115,7 +133,7 @@ impl RequestParameters {
     }
 
     /// A header as text; empty if it is missing.
-    pub(crate) fn header(&self, name: &str) -> &str {
+    pub(crate) fn header(&self, name: impl header::AsHeaderName) -> &str {
         let value = self.headers.get(name).and_then(|value| value.to_str().ok());
         value.unwrap_or_default()
     }
@@ -123,8 +141,6 @@ impl RequestParameters {
 
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
-
     use super::*;
 
     async fn read(query: &str, content_type: &str, body: &str) -> Result<RequestParameters, NamingError> {

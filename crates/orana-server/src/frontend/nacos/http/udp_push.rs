@@ -3,7 +3,6 @@
 //! that.
 
 use std::collections::HashMap;
-use std::io::Write;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
@@ -11,8 +10,6 @@ use std::time::Duration;
 
 use ahash::RandomState;
 use bytes::Bytes;
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -21,6 +18,7 @@ use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::frontend::gzip;
 use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingService, NamingSubscription, ServiceId};
 
 /// A subscription ends this time after the last question. Clients ask every 10 s.
@@ -231,9 +229,7 @@ fn encode(list: &[u8]) -> Option<Vec<u8>> {
     };
     let mut packet = serde_json::to_vec(&packet).ok()?;
     if packet.len() >= MAX_PLAIN_BYTES {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(&packet).ok()?;
-        packet = encoder.finish().ok()?;
+        packet = gzip::compress(&packet);
     }
     (packet.len() <= MAX_PACKET_BYTES).then_some(packet)
 }

@@ -1,8 +1,10 @@
 //! The beats of HTTP clients, which keep their instances alive. Each one only renews a lease in memory.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
+use memchr::memmem::Finder;
 use orana_wire::nacos::Instance;
 
 use super::{NamingError, NamingService, ServiceId, registration};
@@ -32,6 +34,9 @@ pub(crate) enum BeatResult {
 const MAX_MS: u32 = 24 * 60 * 60 * 1000;
 /// Below this, delays on the way would remove instances that are alive.
 const MIN_REMOVAL_MS: u32 = 1000;
+
+/// Finds the beginning of the keys with which an instance sets its times.
+static SCHEDULE_KEYS: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("preserved."));
 
 impl BeatSchedule {
     pub(super) fn of_metadata(metadata: &BTreeMap<String, String>) -> Result<BeatSchedule, NamingError> {
@@ -73,7 +78,7 @@ impl NamingService {
         let renewed = self.member.read(|state| {
             let registration = registration::find(state, service, &instance.ip, instance.port)?;
             // Few instances have their own schedule, and the other records need no decoding.
-            let record = Some(registration.record).filter(|record| record.windows(10).any(|key| key == b"preserved."));
+            let record = Some(registration.record).filter(|record| SCHEDULE_KEYS.find(record).is_some());
             let metadata = record.and_then(InstanceRecord::decode).map(|record| record.metadata);
             let schedule = BeatSchedule::of_metadata(&metadata.unwrap_or_default()).ok()?;
             Some((registration.lease, schedule.interval_ms))
@@ -83,7 +88,8 @@ impl NamingService {
                 Ok(BeatResult::Renewed { interval_ms })
             }
             _ if is_complete => {
-                self.register(service, instance).await?;
+                // On the heap, because few beats need its state.
+                Box::pin(self.register(service, instance)).await?;
                 let schedule = BeatSchedule::of_metadata(&instance.metadata)?;
                 Ok(BeatResult::Renewed {
                     interval_ms: schedule.interval_ms,

@@ -26,6 +26,7 @@ use orana_state::{ClientProtocol, CommandAction, LeaseId, RefusalReason, Registr
 use orana_wire::nacos::Instance;
 use tokio::sync::broadcast;
 
+use crate::frontend::gzip;
 use crate::instances::{InstanceCatalog, ServiceInstances, ServiceSubscription};
 
 pub(crate) use beat::{BeatResult, beat_interval};
@@ -41,6 +42,9 @@ use service_id::group_or_default;
 
 /// Changes of settings that a slow subscription can miss before it reads its service again in any case.
 const MAX_PENDING_CHANGES: usize = 256;
+
+/// A list with fewer instances fits into one packet.
+const MIN_COMPRESSED_INSTANCES: usize = 5;
 
 /// The service. One for all clients of this member.
 pub(crate) struct NamingService {
@@ -100,7 +104,8 @@ impl NamingService {
         let previous = previous.filter(|previous| *previous != registration.key);
         self.write(service, registration).await?;
         match previous {
-            Some(previous) => self.remove(previous, true).await,
+            // On the heap, because few registrations need its state.
+            Some(previous) => Box::pin(self.remove(previous, true)).await,
             None => Ok(()),
         }
     }
@@ -177,9 +182,35 @@ impl NamingService {
         self.encode(service, &self.instances.instances(service.path()), filter, style)
     }
 
+    /// The same in the format gzip, compressed once for all clients. `None` for a short list, and if clients
+    /// use too many filters: each of their requests would pay for the compression.
+    pub(crate) fn query_compressed(
+        &self,
+        service: &ServiceId,
+        filter: &InstanceFilter,
+        style: NameStyle,
+    ) -> Option<Bytes> {
+        let list = self.instances.instances(service.path());
+        if list.instances.len() < MIN_COMPRESSED_INSTANCES {
+            return None;
+        }
+        let version = self.member.read(|state| ServiceSettings::version(state, service));
+        let key = filter.cache_key(service, style, version.0, "gzip");
+        list.encoded_if_shared(&key, |list| {
+            gzip::compress(&service_list::encode(
+                service,
+                list,
+                &self.settings(service),
+                filter,
+                style,
+            ))
+            .into()
+        })
+    }
+
     fn encode(&self, service: &ServiceId, list: &ServiceInstances, filter: &InstanceFilter, style: NameStyle) -> Bytes {
         let version = self.member.read(|state| ServiceSettings::version(state, service));
-        list.encoded(&filter.cache_key(service, style, version.0), |list| {
+        list.encoded(&filter.cache_key(service, style, version.0, "json"), |list| {
             service_list::encode(service, list, &self.settings(service), filter, style)
         })
     }

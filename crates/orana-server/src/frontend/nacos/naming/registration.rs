@@ -109,7 +109,7 @@ pub(super) fn registration(
 /// The name of the node of an instance. As in Nacos 2, the cluster is no part of the identity: the Python
 /// client registers an instance in one cluster and renews it in another.
 fn instance_id(ip: &str, port: u16) -> String {
-    [ip, &port.to_string()].join(":")
+    [ip, ":", itoa::Buffer::new().format(port)].concat()
 }
 
 fn cluster_of(instance: &Instance) -> Result<&str, NamingError> {

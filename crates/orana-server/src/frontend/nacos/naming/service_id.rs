@@ -83,7 +83,7 @@ impl ServiceId {
     pub(crate) fn new(namespace: &str, group: &str, name: &str) -> Result<ServiceId, NamingError> {
         let namespace = check_namespace(namespace)?;
         let name = name.trim();
-        let (group, name) = match name.split_once(SEPARATOR) {
+        let (group, name) = match split_group(name) {
             Some((group, name)) if !group.is_empty() => (group, name),
             Some(_) => {
                 return Err(NamingError::illegal(
@@ -98,7 +98,7 @@ impl ServiceId {
             return Err(NamingError::MissingParameter("serviceName"));
         }
         let is_legal = |letter: char| !(letter.is_whitespace() || letter.is_control() || is_ideograph(letter));
-        if name.starts_with('@') || name.contains(SEPARATOR) || !name.chars().all(is_legal) {
+        if name.starts_with('@') || split_group(name).is_some() || !name.chars().all(is_legal) {
             let reason = "illegal characters should not appear in the param.";
             return Err(NamingError::illegal("serviceName", reason));
         }
@@ -112,10 +112,11 @@ impl ServiceId {
             Some(provider) => provider_directory(group, &provider.interface).map(|path| (path, Some(provider))),
             None => application_directory(group, name).map(|path| (path, None)),
         };
+        let namespace = Arc::<str>::from(namespace);
         let (path, provider) = match place.filter(|(directory, _)| path::is_valid(directory)) {
             Some((directory, provider)) => {
                 let path = ServicePath {
-                    namespace: namespace.into(),
+                    namespace: namespace.clone(),
                     directory: directory.into(),
                 };
                 (path, provider)
@@ -129,7 +130,7 @@ impl ServiceId {
             }
         };
         Ok(ServiceId {
-            namespace: namespace.into(),
+            namespace,
             group: group.into(),
             name: name.into(),
             path,
@@ -182,7 +183,7 @@ impl ServiceId {
 
     /// `GROUP@@NAME`.
     pub(crate) fn grouped_name(&self) -> String {
-        format!("{}{SEPARATOR}{}", self.group, self.name)
+        [&self.group, SEPARATOR, &self.name].concat()
     }
 
     /// Set if the instances are the providers of a Dubbo interface.
@@ -248,12 +249,21 @@ pub(crate) fn check_group(group: &str) -> Result<(), NamingError> {
 }
 
 /// The directory of a group. `None` if it has another meaning.
-fn group_root(group: &str, default: &str) -> Option<String> {
+fn group_root(group: &str, default: &'static str) -> Option<Cow<'static, str>> {
     match group {
-        DEFAULT_GROUP => Some(default.to_owned()),
+        DEFAULT_GROUP => Some(default.into()),
         group if RESERVED_GROUPS.contains(&group) => None,
-        group => Some(format!("/{group}")),
+        group => Some(format!("/{group}").into()),
     }
+}
+
+/// Splits at the first [`SEPARATOR`]. A search for a text would take longer to prepare than to run.
+fn split_group(name: &str) -> Option<(&str, &str)> {
+    let at = name
+        .as_bytes()
+        .windows(SEPARATOR.len())
+        .position(|pair| pair == SEPARATOR.as_bytes())?;
+    Some((name.get(..at)?, name.get(at + SEPARATOR.len()..)?))
 }
 
 fn provider_directory(group: &str, interface: &str) -> Option<String> {
@@ -264,7 +274,7 @@ fn provider_directory(group: &str, interface: &str) -> Option<String> {
 fn application_directory(group: &str, name: &str) -> Option<String> {
     let root = group_root(group, SERVICES_ROOT)?;
     let is_reserved = group != DEFAULT_GROUP && RESERVED_NAMES.contains(&name);
-    (!name.contains('/') && !is_reserved).then(|| [&root, name].join("/"))
+    (!name.contains('/') && !is_reserved).then(|| [&root, "/", name].concat())
 }
 
 /// Escapes a name so that every one is a valid node.

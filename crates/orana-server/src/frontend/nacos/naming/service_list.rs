@@ -61,14 +61,27 @@ impl InstanceFilter {
     }
 
     /// Identifies the answer to this filter.
-    pub(super) fn cache_key(&self, service: &ServiceId, style: NameStyle, version: i64) -> String {
+    pub(super) fn cache_key(&self, service: &ServiceId, style: NameStyle, version: i64, format: &str) -> String {
         let style = match style {
-            NameStyle::Grouped => 'g',
-            NameStyle::GroupedWithPushes => 'u',
-            NameStyle::Plain => 'p',
+            NameStyle::Grouped => "g",
+            NameStyle::GroupedWithPushes => "u",
+            NameStyle::Plain => "p",
         };
-        let healthy = if self.healthy_only { 'h' } else { 'a' };
-        format!("nacos {style}{healthy} {version} {} {}", service.name, self.clusters)
+        let healthy = if self.healthy_only { "h" } else { "a" };
+        let mut digits = itoa::Buffer::new();
+        let version = digits.format(version);
+        [
+            "nacos ",
+            format,
+            style,
+            healthy,
+            version,
+            " ",
+            &service.name,
+            " ",
+            &self.clusters,
+        ]
+        .concat()
     }
 }
 
