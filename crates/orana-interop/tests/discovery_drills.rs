@@ -1,9 +1,10 @@
 //! Application-level discovery under 500 calls per second without retries. Each drill prints its failed
 //! calls, and the required number is 0.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
@@ -75,12 +76,14 @@ fn run_drills(protocol: &str) {
             .parameter("timeout", 10_000);
         let stock = runtime.block_on(consumer.refer::<StockClient>().into_future())?;
         let counts = Arc::<[AtomicUsize; 2]>::default();
+        let (started, all_calls) = (Instant::now(), Cell::new(0));
         runtime.spawn(call_forever(stock.clone(), Arc::clone(&counts)));
         let finish = |drill: &str, providers: &[Provider]| {
             wait_for_providers(&stock, providers).context(drill.to_owned())?;
             std::thread::sleep(Duration::from_millis(300));
             let [ok, failed] = [0, 1].map(|index| counts[index].swap(0, Ordering::SeqCst));
             eprintln!("    {protocol}: {drill}: {ok} calls succeeded, {failed} failed");
+            all_calls.set(all_calls.get() + ok);
             ensure!(ok > 0 && failed == 0, "{drill}: {failed} calls failed");
             Ok(())
         };
@@ -141,6 +144,9 @@ fn run_drills(protocol: &str) {
             tree.put("/dubbo/config/DUBBO_SERVICEDISCOVERY_MIGRATION/web.migration", &rule)?;
             finish(step, &providers[first..])?;
         }
+        let rate = all_calls.get() as f64 / started.elapsed().as_secs_f64();
+        eprintln!("    {protocol}: {rate:.0} calls/s");
+        ensure!(rate >= 450.0, "only {rate:.0} of 500 calls/s were made");
         Ok(())
     });
 }
@@ -150,8 +156,12 @@ async fn call_forever(stock: StockClient, counts: Arc<[AtomicUsize; 2]>) {
     let mut tick = tokio::time::interval(Duration::from_millis(2));
     loop {
         tick.tick().await;
-        let outcome = stock.count().await.inspect_err(|error| eprintln!("    {error}"));
-        counts[usize::from(outcome.is_err())].fetch_add(1, Ordering::SeqCst);
+        let (stock, counts) = (stock.clone(), Arc::clone(&counts));
+        // A slow call must not lower the rate.
+        tokio::spawn(async move {
+            let outcome = stock.count().await.inspect_err(|error| eprintln!("    {error}"));
+            counts[usize::from(outcome.is_err())].fetch_add(1, Ordering::SeqCst);
+        });
     }
 }
 

@@ -64,7 +64,39 @@ pub async fn refer(application: &Application) -> orana::Result<EchoClient<TonicC
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
     use super::*;
+
+    #[tokio::test]
+    async fn an_http_client_calls_a_method_with_json() -> Result<(), Box<dyn std::error::Error>> {
+        let provider = provide(&Application::new("notes").registry("memory://json")).await?;
+        for (method, body, status, expected) in [
+            ("One", r#"{"text":"a"}"#, 200, r#"{"text":"a"}"#),
+            ("one", r#"[{"text":"b"}]"#, 200, r#"{"text":"b"}"#),
+            ("One", "{}", 400, "the note is empty"),
+            (
+                "One",
+                r#"{"text":7}"#,
+                400,
+                "the body is not a valid `org.example.Note`",
+            ),
+            ("Many", "{}", 400, "call it with gRPC"),
+        ] {
+            let mut stream = tokio::net::TcpStream::connect(provider.address().to_string()).await?;
+            let request = format!(
+                "POST /org.example.Echo/{method} HTTP/1.1\r\nconnection: close\r\ncontent-type: application/json\r\n\
+                 content-length: {}\r\n\r\n{body}",
+                body.len()
+            );
+            stream.write_all(request.as_bytes()).await?;
+            let mut response = String::new();
+            stream.read_to_string(&mut response).await?;
+            let has_status = response.starts_with(&format!("HTTP/1.1 {status}"));
+            assert!(has_status && response.contains(expected), "{response}");
+        }
+        Ok(())
+    }
 
     #[tokio::test]
     async fn a_generated_client_follows_generated_servers_through_the_registry()

@@ -40,6 +40,8 @@ mod invoker;
 mod message_format;
 mod outgoing_messages;
 mod plain_http;
+#[cfg(feature = "protobuf-json")]
+mod protobuf_json;
 mod request;
 mod request_handler;
 mod response;

@@ -3,6 +3,7 @@
 //!
 //! The body has the arguments as an array, or as an object with the names of the parameters. A single
 //! argument can also stand alone. Requests with `GET` have them as parameters of the query, in their order.
+//! For a protobuf method, the body is its message.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use http::{HeaderValue, Method, Response, StatusCode};
-use orana_core::{EncodedArguments, GrpcStatus, RpcError, RpcErrorCode, percent};
+use orana_core::{EncodedArguments, GrpcStatus, RpcError, RpcErrorCode, RpcReply, percent};
 use orana_wire::hessian::Value;
 use orana_wire::triple;
 use serde_json::Value as Json;
@@ -79,12 +80,38 @@ async fn perform(
         _ => HttpFailure::Call(error),
     })?;
     let arguments = read_arguments(parts, body)?;
-    let (method, arguments) = select_method(&head, &arguments)?;
+    let limit = shared.options.max_payload;
+    #[cfg(feature = "protobuf-json")]
+    if let (Some(number), JsonArguments::Body(body)) = (head.find_triple_method(), &arguments)
+        && let Some(method) = head.export.definition.methods.get(number)
+        && method.kind == orana_core::MethodKind::Unary
+    {
+        let refused = |message| HttpFailure::Status(StatusCode::BAD_REQUEST, message);
+        let messages = super::protobuf_json::JsonMessages::of(&head.export.definition, method).map_err(refused)?;
+        let request = EncodedArguments::protobuf(messages.encode_request(body).map_err(refused)?);
+        let to_text = |reply: &RpcReply| messages.decode_response(reply.bytes().clone());
+        return call(head, (number, request), peer, limit, to_text).await;
+    }
+    let selected = select_method(&head, &arguments)?;
+    let to_text = |reply: &RpcReply| {
+        let value: Value = decode_reply(reply).map_err(|error| error.message().to_owned())?;
+        json::to_text(&value, limit).map_err(|error| error.to_string())
+    };
+    call(head, selected, peer, limit, to_text).await
+}
+
+/// Calls the method with this number. `to_text` converts its reply to JSON.
+async fn call(
+    head: RequestHead,
+    (method, arguments): (usize, EncodedArguments),
+    peer: SocketAddr,
+    limit: usize,
+    to_text: impl FnOnce(&RpcReply) -> Result<String, String>,
+) -> Result<Response<Bytes>, HttpFailure> {
     let deadline = head.deadline;
     let TripleTarget::Call(call) = head.into_call(method, arguments, None)? else {
         return Err(RpcError::new(RpcErrorCode::MethodNotFound, "no such method").into());
     };
-    let limit = shared.options.max_payload;
     let task = RequestTask::new(*call, limit, |invocation, _| Context::new(invocation, Some(peer)));
     let (result, attachments) = run(task).await;
     // A gRPC client watches its deadline itself.
@@ -98,9 +125,7 @@ async fn perform(
             false => HttpFailure::Call(error),
         }
     })?;
-    let value: Value = decode_reply(&reply)?;
-    let text =
-        json::to_text(&value, limit).map_err(|error| RpcError::new(RpcErrorCode::Serialization, error.to_string()))?;
+    let text = to_text(&reply).map_err(|reason| RpcError::new(RpcErrorCode::Serialization, reason))?;
     let mut response = Response::new(Bytes::from(text));
     let headers = response.headers_mut();
     triple::write_attachments(&attachments, |name, value| insert(headers, name, value));
