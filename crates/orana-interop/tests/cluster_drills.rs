@@ -4,6 +4,7 @@
 //! `KILLS` is how often the leader is killed (default 3, 50 in the long form, which needs an idle machine).
 
 use std::{
+    net::TcpStream,
     thread,
     time::{Duration, Instant},
 };
@@ -12,7 +13,7 @@ use anyhow::{Context, Result, ensure};
 use orana_interop::{
     ServerProduct, TestCluster, TestScenario,
     cluster_drill::{self, SESSION_MS, WRITE_TIME, finish, kills, wait_for_new_voters, writers},
-    health,
+    health, http,
     node_writer::{NodeWriter, WriterGroup},
     requests::{self, NodeMode},
     scenario::eventually,
@@ -31,6 +32,35 @@ const LONG_FORM: usize = 50;
 /// Runs a scenario with three members.
 fn run_cluster(name: &str, measures: bool, test: impl FnOnce(&TestScenario, &mut TestCluster) -> Result<()>) {
     cluster_drill::run_cluster(name, ServerProduct::Orana, measures, test);
+}
+
+#[test]
+fn a_stopping_leader_hands_over_first_and_lets_a_busy_client_finish() {
+    run_cluster("cluster-drain", false, |_, cluster| {
+        let (followers, leader) = cluster.roles()?;
+        let others: Vec<u16> = followers.iter().map(|at| cluster.server(*at).admin().port()).collect();
+        let mut writer = writers(cluster, "drain", &[leader], 1)?.remove(0);
+        let port = cluster.ports()[leader].number;
+        let writing = thread::spawn(move || {
+            while TcpStream::connect(("127.0.0.1", port)).is_ok() {
+                writer.write()?;
+            }
+            writer.write()?;
+            let leads = |port| {
+                http::request(port, "GET", "/v1/status", "", "")
+                    .map(|(_, status)| status.contains(r#""role":"leader""#))
+            };
+            ensure!(
+                leads(others[0])? || leads(others[1])?,
+                "the port has closed before the hand-over"
+            );
+            anyhow::Ok(writer)
+        });
+        cluster.terminate(leader)?;
+        let writer = writing.join().expect("no panic")?;
+        ensure!(writer.moves() == 0, "a write has failed with a lost connection");
+        finish(cluster, vec![writer]).map(drop)
+    });
 }
 
 #[test]

@@ -278,6 +278,11 @@ impl NodeHandle {
         self.node.raft.wait_for_fault().await
     }
 
+    /// If this member leads, makes another one the leader, and waits up to `timeout` for that.
+    pub async fn hand_over(&self, timeout: Duration) {
+        self.node.cluster.hand_over(timeout).await;
+    }
+
     /// Refuses new commands, waits up to `timeout` for the submitted commands, and closes the store.
     pub async fn stop(&self, timeout: Duration) {
         self.node.stop(timeout).await;

@@ -3,23 +3,26 @@
 //! ```text
 //!  start:  file descriptor limit ─▶ bind all addresses ─▶ serve `/health` ─▶ member (store, log, state)
 //!          ─▶ accept clients ─▶ `ready` line
-//!  stop:   stop accepting ─▶ close connections ─▶ finish accepted writes ─▶ close the store
+//!  stop:   hand over the leadership ─▶ stop accepting ─▶ close connections ─▶ finish accepted writes
+//!          ─▶ close the store
 //! ```
+
+mod ports;
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use futures_util::future::LocalBoxFuture;
 use orana_access::{AccessControl, Frontend};
 use orana_admin::{AdminApi, AdminConfig, ClientPort};
 use orana_node::peer::{PeerListener, PeerTransport, TcpTransport};
 use orana_node::{ClusterConfig, MassExpiryConfig, NodeConfig, NodeHandle, StartError, StartProgress};
 use orana_tls::{TlsError, TlsIdentity, TlsPolicy};
-use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 
+use self::ports::{ACCEPT_BACKLOG, bind, bind_http, bind_nacos, bind_socket};
 use crate::admin;
 use crate::config::{ServerConfig, TlsMode, is_loopback};
 use crate::frontend::{ConnectedFrontends, dubbo, eureka, nacos, zookeeper};
@@ -28,14 +31,6 @@ use crate::peer_transport::{TlsPeerListener, TlsTransport};
 
 /// Maximum time for connections to close, and then again for accepted writes to finish.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Time to wait for addresses that are in use. The system frees the addresses of a killed process only when
-/// the process has ended, which takes a second if it has much memory and many connections.
-const BIND_TIMEOUT: Duration = Duration::from_secs(5);
-const BIND_RETRY_DELAY: Duration = Duration::from_millis(50);
-
-/// Maximum number of connections that wait to be accepted.
-const ACCEPT_BACKLOG: u32 = 4096;
 
 /// Why the server did not start, or stopped by itself.
 #[derive(Debug, thiserror::Error)]
@@ -99,11 +94,17 @@ pub(crate) struct ServerParts {
 
 /// Runs the server until `shutdown` completes or the member fails. Writes the line `ready …` to standard
 /// error once the server accepts connections.
-pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send) -> Result<(), ServerError> {
+///
+/// The futures are boxed so that the server is compiled in this crate, with its level of optimisation.
+#[inline(never)]
+pub fn run(config: ServerConfig, shutdown: LocalBoxFuture<'_, ()>) -> LocalBoxFuture<'_, Result<(), ServerError>> {
+    Box::pin(serve(config, shutdown))
+}
+
+async fn serve(config: ServerConfig, mut shutdown: LocalBoxFuture<'_, ()>) -> Result<(), ServerError> {
     let (started, config) = (Instant::now(), Arc::new(config));
     raise_descriptor_limit();
     let mut member_runtime = MemberRuntime::default();
-    let mut shutdown = pin!(shutdown);
     let (stop, stopping) = watch::channel(false);
     let mut tasks = tokio::task::JoinSet::new();
 
@@ -286,6 +287,9 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()> + Send
         () = shutdown => None,
         reason = member.wait_for_failure() => Some(reason),
     };
+    if failed.is_none() {
+        member.hand_over(SHUTDOWN_TIMEOUT).await;
+    }
     let _ = stop.send(true);
     if let Some(reason) = failed {
         tracing::error!(%reason, "server stops because of a fault in its Raft engine");
@@ -401,120 +405,6 @@ async fn cluster_config(
             .ok()
             .filter(|format| *format > 0),
     }))
-}
-
-/// Listens for HTTP clients. Returns nothing if the address is a default that another process uses.
-async fn bind_http(
-    config: &ServerConfig,
-    key: &'static str,
-    address: Option<SocketAddr>,
-) -> Result<Option<(TcpListener, BoundAddress)>, ServerError> {
-    let listen = |address| bind_socket(address)?.listen(ACCEPT_BACKLOG);
-    if let Some(address) = address.filter(|_| config.optional_ports.contains(&key)) {
-        return match listen(address) {
-            Ok(listener) => Ok(Some((listener, BoundAddress { key, address }))),
-            Err(error) => {
-                warn_of_missing_port(key, address, &error);
-                Ok(None)
-            }
-        };
-    }
-    bind(key, address, async |address| listen(address)).await
-}
-
-fn warn_of_missing_port(key: &str, address: SocketAddr, error: &io::Error) {
-    tracing::warn!(
-        %address,
-        %error,
-        "this server starts without its port for {key} clients; set `{key}` to another address, or to `off`"
-    );
-}
-
-type BoundHttpPort = (TcpListener, BoundAddress);
-type BoundGrpcPort = (orana_rpc::dubbo::ReservedPort, BoundAddress);
-
-/// Listens for Nacos clients over HTTP and reserves the port for those over gRPC. Clients derive one from the
-/// other, so the front-end has both or none.
-async fn bind_nacos(
-    config: &ServerConfig,
-    tls: Option<Arc<TlsPolicy>>,
-) -> Result<Option<(BoundHttpPort, BoundGrpcPort)>, ServerError> {
-    let Some((listener, bound)) = bind_http(config, "nacos", config.nacos).await? else {
-        return Ok(None);
-    };
-    let address = listener.local_addr().map_err(|source| bound.error(source))?;
-    let grpc_address = nacos::grpc::grpc_address(address).map_err(|source| bound.error(source))?;
-    let reserve = async |address| nacos::grpc::NacosGrpcListener::reserve(address, config, tls.clone()).await;
-    let port = if config.optional_ports.contains(&"nacos") {
-        match reserve(grpc_address).await {
-            Ok(port) => Some((
-                port,
-                BoundAddress {
-                    key: "nacos",
-                    address: grpc_address,
-                },
-            )),
-            Err(error) => {
-                warn_of_missing_port("nacos", grpc_address, &error);
-                None
-            }
-        }
-    } else {
-        bind("nacos", Some(grpc_address), reserve).await?
-    };
-    Ok(port.map(|port| ((listener, bound), port)))
-}
-
-/// A setting with an address that was bound, for errors that occur later.
-struct BoundAddress {
-    key: &'static str,
-    address: SocketAddr,
-}
-
-impl BoundAddress {
-    fn error(&self, source: io::Error) -> ServerError {
-        ServerError::Bind {
-            key: self.key,
-            address: self.address,
-            source,
-        }
-    }
-}
-
-/// Binds the address of a setting, if it is not `off`. Waits up to [`BIND_TIMEOUT`] while it is in use.
-async fn bind<T>(
-    key: &'static str,
-    address: Option<SocketAddr>,
-    attempt: impl AsyncFn(SocketAddr) -> io::Result<T>,
-) -> Result<Option<(T, BoundAddress)>, ServerError> {
-    let Some(address) = address else { return Ok(None) };
-    let bound = BoundAddress { key, address };
-    let deadline = Instant::now() + BIND_TIMEOUT;
-    let mut logged = false;
-    loop {
-        match attempt(address).await {
-            Ok(socket) => return Ok(Some((socket, bound))),
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse && Instant::now() < deadline => {}
-            Err(error) => return Err(bound.error(error)),
-        }
-        if !std::mem::replace(&mut logged, true) {
-            tracing::info!(key, %address, timeout = ?BIND_TIMEOUT, "waiting for an address that another process uses");
-        }
-        tokio::time::sleep(BIND_RETRY_DELAY).await;
-    }
-}
-
-/// Binds a socket. `SO_REUSEADDR` allows a restart while connections of the previous process are in
-/// `TIME_WAIT`.
-fn bind_socket(address: SocketAddr) -> io::Result<TcpSocket> {
-    let socket = if address.is_ipv4() {
-        TcpSocket::new_v4()?
-    } else {
-        TcpSocket::new_v6()?
-    };
-    socket.set_reuseaddr(true)?;
-    socket.bind(address)?;
-    Ok(socket)
 }
 
 /// `http_ports` are the ports that are really open, because a default port can be in use.

@@ -38,6 +38,8 @@ const TIME_SLICE: Duration = Duration::from_millis(1);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for which a closed connection waits for the client to close its side, too.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time without a reply after which a client is not in the middle of a series of requests.
+const DRAIN_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Time after which a new client gets its session although there is no majority. Most elections take less.
 const MAX_GRANT_WAIT: Duration = Duration::from_millis(500);
 /// The same if the others are frozen or cut off. This member needs more than a second to notice that.
@@ -186,7 +188,7 @@ impl ConnectionTask {
             if status.backlogged && self.connection.queue.lock().queued_bytes <= READ_PAUSE_BYTES {
                 continue;
             }
-            let stopping = self.frontend.is_stopping();
+            let stopping = self.stop_time().is_some_and(|time| time <= Instant::now());
             if stopping && flushed && status.no_deferred {
                 return CloseReason::Stopping;
             }
@@ -202,6 +204,13 @@ impl ConnectionTask {
                 return reason;
             }
         }
+    }
+
+    /// The time at which a stopping server reads no further requests. The protocol has no shutdown message,
+    /// so a request that crosses the end of the connection fails. A pause of the client is the safest moment.
+    fn stop_time(&self) -> Option<Instant> {
+        let deadline = self.frontend.stop_deadline()?;
+        Some(deadline.min(self.progress + DRAIN_IDLE_TIMEOUT))
     }
 
     /// Sends the replies to the valid requests that came before the error, as far as the socket accepts
@@ -248,7 +257,8 @@ impl ConnectionTask {
         let mut capacity =
             (has_capacity && !member.has_capacity()).then(|| Box::pin(async move { member.wait_for_capacity().await }));
         let reading = has_capacity && capacity.is_none() && status.close_state == CloseState::Open;
-        self.set_timer(self.deadline(status));
+        let stop_time = self.stop_time().filter(|_| !stopping);
+        self.set_timer(self.deadline(status).into_iter().chain(stop_time).min());
         std::future::poll_fn(|context| {
             if self.connection.wakeup.poll_notified(context).is_ready() {
                 return Poll::Ready(None);

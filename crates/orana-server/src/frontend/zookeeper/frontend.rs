@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use orana_core::LogThrottle;
@@ -32,7 +32,8 @@ pub struct ZooKeeperFrontend {
     /// True while a connection is closing to free queued output.
     evicting: AtomicBool,
     pub(super) started: Instant,
-    stopping: AtomicBool,
+    /// Set when the server stops: the time after which no connection reads further requests.
+    stop_deadline: OnceLock<Instant>,
     next_id: AtomicU64,
 }
 
@@ -69,7 +70,7 @@ impl ZooKeeperFrontend {
             log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
             partial_request_bytes: AtomicUsize::new(0),
             started: Instant::now(),
-            stopping: AtomicBool::new(false),
+            stop_deadline: OnceLock::new(),
             next_id: AtomicU64::new(1),
         })
     }
@@ -78,9 +79,10 @@ impl ZooKeeperFrontend {
         self.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Tells all connections to finish their pending requests and close.
-    pub(super) fn stop(&self) {
-        self.stopping.store(true, Ordering::SeqCst);
+    /// Tells all connections to close when their client pauses, and at the latest after `drain_timeout`. Each
+    /// one answers the requests that it has read.
+    pub(super) fn stop(&self, drain_timeout: Duration) {
+        self.stop_deadline.get_or_init(|| Instant::now() + drain_timeout);
         for connection in self.connections.lock().values() {
             connection.wakeup.notify();
         }
@@ -153,9 +155,10 @@ impl ZooKeeperFrontend {
         }
     }
 
-    pub(super) fn is_stopping(&self) -> bool {
-        self.stopping.load(Ordering::SeqCst)
+    pub(super) fn stop_deadline(&self) -> Option<Instant> {
+        self.stop_deadline.get().copied()
     }
+
     /// Number of open connections.
     pub(crate) fn connection_count(&self) -> usize {
         self.connections.lock().len()

@@ -19,6 +19,9 @@ use super::frontend::ZooKeeperFrontend;
 /// Delay after a failed `accept`, for example when no file descriptors are left.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
+/// Maximum time for which a stopping member serves clients that make no pause.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The listening socket with its connection limits.
 pub struct ZooKeeperListener {
     listener: TcpListener,
@@ -43,8 +46,8 @@ impl ZooKeeperListener {
         }
     }
 
-    /// Accepts connections until `stopping` becomes true, then waits up to `timeout` for all connections
-    /// to close.
+    /// Accepts connections until `stopping` becomes true, then lets busy clients finish, and waits up to
+    /// `timeout` for all connections to close.
     pub async fn run(self, mut stopping: watch::Receiver<bool>, timeout: Duration) {
         let mut connections = JoinSet::new();
         loop {
@@ -61,9 +64,14 @@ impl ZooKeeperListener {
             }
         }
         drop(self.listener);
-        self.frontend.stop();
+        // The clients of a single server have no other place to continue.
+        let drain_timeout = match self.frontend.member.has_other_members() {
+            true => DRAIN_TIMEOUT,
+            false => Duration::ZERO,
+        };
+        self.frontend.stop(drain_timeout);
         let all = async { while connections.join_next().await.is_some() {} };
-        if tokio::time::timeout(timeout, all).await.is_err() {
+        if tokio::time::timeout(drain_timeout + timeout, all).await.is_err() {
             tracing::warn!("some ZooKeeper connections did not close in time; they are aborted");
         }
     }
