@@ -22,6 +22,10 @@ use crate::connection::{Connection, IncomingFrame, READ_SIZE, RequestQueue};
 /// Maximum time without any reply.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Without a pause, the server would wake this process for each socket, which costs both sides more than the
+/// rest of the work.
+const ARRIVAL_POLL_INTERVAL: Duration = Duration::from_micros(200);
+
 /// A reply to a request of the workload.
 pub(crate) struct Reply<'a> {
     /// Index of the connection.
@@ -59,8 +63,32 @@ pub(crate) struct LoadGenerator {
     /// For each connection, whether its socket accepts no more data at the moment.
     blocked: Vec<bool>,
     scratch: Vec<u8>,
-    /// Pause between two polls of the sockets.
-    poll_interval: Duration,
+}
+
+/// Measures when data arrive at many connections, without reading them. Real clients read on machines of
+/// their own. Here, reading would take a third of the processor time from the servers.
+pub(crate) struct ArrivalTimer {
+    epoll: OwnedFd,
+    count: usize,
+}
+
+impl ArrivalTimer {
+    /// Returns the times of arrival in their order. Each is late by up to [`ARRIVAL_POLL_INTERVAL`].
+    pub(crate) fn wait(self) -> Result<Vec<Instant>> {
+        let timeout = Timespec::try_from(REPLY_TIMEOUT)?;
+        let (mut ready, mut arrivals) = (Vec::with_capacity(self.count), Vec::with_capacity(self.count));
+        while arrivals.len() < self.count {
+            ready.clear();
+            std::thread::sleep(ARRIVAL_POLL_INTERVAL);
+            match epoll::wait(&self.epoll, spare_capacity(&mut ready), Some(&timeout)) {
+                Ok(count) => ensure!(count > 0, "no data from the server for {REPLY_TIMEOUT:?}"),
+                Err(Errno::INTR) => continue,
+                Err(error) => return Err(error.into()),
+            }
+            arrivals.resize(arrivals.len() + ready.len(), Instant::now());
+        }
+        Ok(arrivals)
+    }
 }
 
 impl LoadGenerator {
@@ -83,15 +111,17 @@ impl LoadGenerator {
             blocked: vec![false; count],
             connections,
             scratch: Vec::with_capacity(READ_SIZE),
-            poll_interval: Duration::ZERO,
         })
     }
 
-    /// Polls the sockets only at this interval. Otherwise, a server that writes to many sockets would
-    /// wake this process for each of them, which costs both sides more than the rest of the work. Data is
-    /// received later by up to this interval.
-    pub(crate) fn with_poll_interval(self, poll_interval: Duration) -> LoadGenerator {
-        LoadGenerator { poll_interval, ..self }
+    /// Prepares to measure when the next data arrive on each of these connections.
+    pub(crate) fn arrival_timer(&self, connections: std::ops::Range<usize>) -> Result<ArrivalTimer> {
+        let (epoll, count) = (epoll::create(CreateFlags::CLOEXEC)?, connections.len());
+        let flags = EventFlags::IN | EventFlags::ONESHOT;
+        for connection in &self.connections[connections] {
+            epoll::add(&epoll, &connection.stream, EventData::new_u64(0), flags)?;
+        }
+        Ok(ArrivalTimer { epoll, count })
     }
 
     /// Bytes received on these connections so far.
@@ -119,9 +149,6 @@ impl LoadGenerator {
         let mut ready = Vec::with_capacity(256);
         while !workload.done() {
             ready.clear();
-            if !self.poll_interval.is_zero() {
-                std::thread::sleep(self.poll_interval);
-            }
             match epoll::wait(&self.epoll, spare_capacity(&mut ready), Some(&timeout)) {
                 Ok(count) => ensure!(count > 0, "no reply from the server for {REPLY_TIMEOUT:?}"),
                 Err(Errno::INTR) => continue,

@@ -25,15 +25,11 @@ const CLIENTS: usize = 1_000;
 /// Changes per round. The median of their times counts.
 const CHANGES: usize = 11;
 
-/// The poll interval of the load generator. Real clients on separate machines would not slow down each
-/// other; see [`LoadGenerator::with_poll_interval`].
-const POLL_INTERVAL: Duration = Duration::from_micros(200);
-
 /// Waits for a number of replies and events.
 #[derive(Default)]
 struct NotificationWorkload {
     replies: usize,
-    events: Vec<Instant>,
+    events: usize,
     expect_replies: usize,
     expect_events: usize,
 }
@@ -49,7 +45,7 @@ pub fn run(product: &mut MeasuredProduct) -> Result<RoundResult> {
         setup::create_nodes(&server.ports, &[WATCHED.to_owned()], b"0")?;
     }
     // The last connection writes.
-    let mut load = LoadGenerator::open(&server.ports, CLIENTS + 1)?.with_poll_interval(POLL_INTERVAL);
+    let mut load = LoadGenerator::open(&server.ports, CLIENTS + 1)?;
     let (mut last, mut half, mut first) = (Vec::new(), Vec::new(), Vec::new());
     let (mut server_time, mut loader_time) = (Duration::ZERO, Duration::ZERO);
     let round = UsageMeter::start(&server.processes)?;
@@ -65,14 +61,17 @@ pub fn run(product: &mut MeasuredProduct) -> Result<RoundResult> {
             ..NotificationWorkload::default()
         };
         let data = change.to_string();
+        let timer = load.arrival_timer(0..CLIENTS)?;
         let watch = UsageMeter::start(&server.processes)?;
         let started_at = Instant::now();
         load.queue_requests(CLIENTS..CLIENTS + 1, |_, requests, now| {
             requests.queue(&write(data.as_bytes()), now);
         })?;
-        load.run(&mut notified)?;
+        let arrivals = timer.wait()?;
         let usage = watch.stop()?;
-        let times: Vec<Duration> = notified.events.iter().map(|at| *at - started_at).collect();
+        // The clients have no pending requests, so the data must be the events.
+        load.run(&mut notified)?;
+        let times: Vec<Duration> = arrivals.iter().map(|at| *at - started_at).collect();
         first.extend(times.first());
         half.extend(times.get(CLIENTS / 2));
         last.extend(times.last());
@@ -120,17 +119,17 @@ impl Workload for NotificationWorkload {
         Ok(())
     }
 
-    fn event(&mut self, _: usize, event: &WatchedEvent<'_>, _: &mut RequestQueue, now: Instant) -> Result<()> {
+    fn event(&mut self, _: usize, event: &WatchedEvent<'_>, _: &mut RequestQueue, _: Instant) -> Result<()> {
         if event.kind != EventKind::NodeDataChanged {
             bail!("an unexpected event: {event:?}");
         }
         ensure!(event.path == WATCHED, "an event for the wrong path {}", event.path);
-        self.events.push(now);
-        ensure!(self.events.len() <= self.expect_events, "too many events");
+        self.events += 1;
+        ensure!(self.events <= self.expect_events, "too many events");
         Ok(())
     }
 
     fn done(&self) -> bool {
-        self.replies == self.expect_replies && self.events.len() == self.expect_events
+        self.replies == self.expect_replies && self.events == self.expect_events
     }
 }
