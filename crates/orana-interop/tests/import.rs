@@ -398,7 +398,7 @@ fn disabled_instances_of_nacos_are_copied_or_reported() {
             let path = "/nacos/v1/ns/catalog/instances?serviceName=database&clusterName=west";
             let copied = orana_interop::http::request(orana.admin().port(), "GET", path, "", "")?;
             ensure_contains(&copied.1, r#""enabled":false"#)?;
-            ensure_contains(&import()?.1, "2 unchanged")?;
+            ensure_contains(&import()?.1, ": 0 created, 0 updated")?;
             let disable = "/nacos/v1/ns/instance?serviceName=cart&ip=127.0.0.1&port=1&clusterName=west&enabled=false";
             ensure!(orana_interop::http::request(nacos.port(), "PATCH", disable, "", "")?.0 == 200);
             ensure_contains(&import()?.1, "1 updated")?;
