@@ -8,7 +8,7 @@
 //!  the whole process was paused ─▶ every deadline is extended by the pause
 //! ```
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
@@ -201,7 +201,8 @@ type LostConnection = (Weak<dyn LeaseHolder>, Instant);
 /// All lease deadlines of a node.
 #[derive(Default)]
 pub(crate) struct LeaseDeadlines {
-    deadlines: Mutex<HashMap<LeaseId, Arc<LeaseDeadline>, ahash::RandomState>>,
+    /// Sorted, so that a sweep reads the deadlines in the order of their allocation, and no insertion moves all.
+    deadlines: Mutex<BTreeMap<LeaseId, Arc<LeaseDeadline>>>,
     /// Number of leases with an unwritten secret.
     unwritten: AtomicUsize,
     lost_connections: Mutex<BTreeMap<LeaseId, LostConnection>>,
@@ -378,12 +379,8 @@ impl LeaseDeadlines {
         let expired = deadlines.iter().filter(|(_, deadline)| {
             deadline.is_expired(now_ms) && !deadline.is_suspect() && deadline.unwritten_secret().is_none()
         });
-        let mut expired: Vec<_> = expired
-            .filter(|(_, deadline)| !deadline.revoking.swap(true, Ordering::AcqRel))
-            .map(|(id, _)| *id)
-            .collect();
-        expired.sort_unstable();
-        expired
+        let started = expired.filter(|(_, deadline)| !deadline.revoking.swap(true, Ordering::AcqRel));
+        started.map(|(id, _)| *id).collect()
     }
 
     /// Marks a suspect as being revoked, if it was not renewed for `hold`.
@@ -434,11 +431,8 @@ impl LeaseDeadlines {
         let now_ms = millis(now);
         let deadlines = self.deadlines.lock();
         let live = deadlines.iter().filter(|(_, deadline)| !deadline.is_revoking());
-        let mut changed: Vec<_> = live
-            .filter_map(|(id, deadline)| Some((*id, deadline.changed_silence(now_ms)?)))
-            .collect();
-        changed.sort_unstable();
-        changed
+        live.filter_map(|(id, deadline)| Some((*id, deadline.changed_silence(now_ms)?)))
+            .collect()
     }
 
     /// The revocation could not be proposed. The lease will be returned as expired again.

@@ -41,7 +41,7 @@ pub use error::{NodeError, StartError};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use local_node::{NodeConfig, NodeStatus};
 pub use mass_expiry::{ClientDescription, MassExpiryConfig};
-pub use node_handle::NodeHandle;
+pub use node_handle::{NodeHandle, PendingOutcome};
 pub use replica::Completion;
 pub use resident_memory::release_startup_code;
 pub use restore::StartProgress;

@@ -1,6 +1,8 @@
 //! The public interface of a node: submit commands, read the state, watch paths, renew leases.
 
+use std::pin::Pin;
 use std::sync::{Arc, Weak};
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
@@ -57,11 +59,16 @@ impl NodeHandle {
     /// [`NodeError`] if the node could not process the command. A refusal by the state machine is part of
     /// the outcome.
     pub async fn propose(&self, command: Command) -> Result<CommandOutcome, NodeError> {
+        self.start_proposal(command).await
+    }
+
+    /// Like [`NodeHandle::propose`], but submits the command at once, so that the future does not contain it.
+    pub fn start_proposal(&self, command: Command) -> PendingOutcome {
         let (sender, outcome) = oneshot::channel();
         let completion = Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender))));
         let bytes = 256 + command.data_len();
         self.submit(command, bytes, completion, 0);
-        outcome.await.unwrap_or(Err(NodeError::Stopping))
+        PendingOutcome(outcome)
     }
 
     /// Submits a command without waiting. `completion` is called with `tag` when the outcome is known.
@@ -196,7 +203,7 @@ impl NodeHandle {
     pub async fn catch_up(&self) -> Result<(), NodeError> {
         let (sender, outcome) = oneshot::channel();
         self.synchronize(Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender)))), 0);
-        outcome.await.unwrap_or(Err(NodeError::Stopping)).map(drop)
+        PendingOutcome(outcome).await.map(drop)
     }
 
     /// Whether the cluster has more than one member.
@@ -286,6 +293,18 @@ impl NodeHandle {
     /// Refuses new commands, waits up to `timeout` for the submitted commands, and closes the store.
     pub async fn stop(&self, timeout: Duration) {
         self.node.stop(timeout).await;
+    }
+}
+
+/// The outcome of a submitted command. The command takes effect even if this future is dropped.
+pub struct PendingOutcome(oneshot::Receiver<Result<CommandOutcome, NodeError>>);
+
+impl Future for PendingOutcome {
+    type Output = Result<CommandOutcome, NodeError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let received = Pin::new(&mut self.0).poll(context);
+        received.map(|outcome| outcome.unwrap_or(Err(NodeError::Stopping)))
     }
 }
 

@@ -34,7 +34,7 @@ const MAX_BATCH_COMMANDS: usize = 2048;
 /// A batch exceeds this size only if it holds a single command.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 /// One batch is being written, one is being applied, and one is between the two.
-const MAX_UNAPPLIED_BATCHES: usize = 3;
+pub(crate) const MAX_UNAPPLIED_BATCHES: usize = 3;
 /// In a cluster each entry costs messages and a flush at every member, so fewer and larger ones are faster.
 const MAX_UNCOMMITTED_PROPOSALS: usize = 2;
 /// Maximum number of batches of other members that wait for the next entry.
@@ -226,7 +226,7 @@ impl Proposer {
 
     /// Waits until [`Proposer::has_capacity`] is true.
     pub(crate) async fn wait_for_capacity(&self) {
-        loop {
+        while !self.has_capacity() {
             let drained = self.drained.notified();
             if self.has_capacity() {
                 return;

@@ -37,9 +37,10 @@ pub fn applies_to(directory: &str) -> bool {
     // Consumers that use Nacos register as the service `consumers:INTERFACE:VERSION:GROUP`.
     directory.ends_with("/providers")
         || (has_two_levels(directory)
-            && !["/consumers:", "/consumers%3A"]
-                .iter()
-                .any(|name| directory.contains(name)))
+            && !directory
+                .split('/')
+                .skip(1)
+                .any(|name| name.starts_with("consumers:") || name.starts_with("consumers%3A")))
 }
 
 /// The address of the drain that a write starts or ends.

@@ -87,7 +87,8 @@ impl<'a> InstanceAddress<'a> {
 
     /// Reads only the beginning of an encoded URL, because this runs for each write.
     fn of_url(name: &'a str) -> Option<InstanceAddress<'a>> {
-        let rest = name.split_once('%')?.1.strip_prefix("3A%2F%2F")?;
+        let protocol = name.bytes().position(|byte| byte == b'%')?;
+        let rest = name.get(protocol..)?.strip_prefix("%3A%2F%2F")?;
         let (mut start, mut colon, mut end) = (0, None, rest.len());
         for (at, escape) in rest.as_bytes().windows(3).enumerate() {
             match escape {

@@ -77,8 +77,19 @@ impl InstanceRecord {
 
     /// Whether an encoded record is enabled and healthy. Faster than [`InstanceRecord::decode`].
     pub fn takes_calls(bytes: &[u8]) -> bool {
-        type Fields<'a> = (u8, &'a [u8], u16, Vec<[&'a [u8]; 2]>, f64, bool, bool);
-        matches!(postcard::from_bytes::<Fields<'_>>(bytes), Ok((FORMAT, .., true, true)))
+        let fields = visit_metadata(bytes, |_| {}).and_then(|rest| postcard::from_bytes(rest).ok());
+        matches!(fields, Some::<(f64, _, _)>((_, true, true)))
+    }
+
+    /// [`kind_of_metadata`] of an encoded record. Faster than [`InstanceRecord::decode`].
+    pub fn decode_kind(bytes: &[u8]) -> Option<InstanceKind> {
+        let mut kind = InstanceKind::Plain;
+        visit_metadata(bytes, |key| {
+            if DUBBO_APPLICATION_KEYS.iter().any(|dubbo| dubbo.as_bytes() == key) {
+                kind = InstanceKind::DubboApplication;
+            }
+        })?;
+        Some(kind)
     }
 
     /// `HOST:PORT`, with brackets around IPv6 addresses.
@@ -88,6 +99,18 @@ impl InstanceRecord {
             false => format!("{}:{}", self.host, self.port),
         }
     }
+}
+
+/// Passes each key of the metadata of an encoded record to `visit`. Returns the fields after the metadata.
+fn visit_metadata(record: &[u8], mut visit: impl FnMut(&[u8])) -> Option<&[u8]> {
+    let fields = record.strip_prefix(&[FORMAT])?;
+    let ((_host, _port, entries), mut rest) = postcard::take_from_bytes::<(&[u8], u16, usize)>(fields).ok()?;
+    for _ in 0..entries {
+        let entry: (&[u8], &[u8]);
+        (entry, rest) = postcard::take_from_bytes(rest).ok()?;
+        visit(entry.0);
+    }
+    Some(rest)
 }
 
 #[cfg(test)]
@@ -108,6 +131,12 @@ mod tests {
             }
             .encode()
         ));
+        let mut dubbo = record.clone();
+        dubbo.metadata.insert("dubbo.endpoints".to_owned(), "[]".to_owned());
+        assert_eq!(
+            [&bytes, &dubbo.encode(), &bytes[..20]].map(InstanceRecord::decode_kind),
+            [Some(InstanceKind::Plain), Some(InstanceKind::DubboApplication), None]
+        );
         assert_eq!(InstanceRecord::decode(&bytes), Some(record));
         assert!(bytes.len() <= 48, "{}", bytes.len());
         assert_eq!(InstanceRecord::decode(&[FORMAT + 1, 0]), None);

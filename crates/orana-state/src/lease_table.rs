@@ -29,6 +29,13 @@ impl<V> Default for LeaseTable<V> {
 impl<V: Clone> LeaseTable<V> {
     /// The chunk of an id, and its position there or the place for it.
     fn locate(&self, id: &LeaseId) -> (usize, Result<usize, usize>) {
+        // A new lease has the highest id, and its command looks it up many times.
+        let last = self.bounds.len();
+        match &self.chunks[last][..] {
+            [lower @ .., (highest, _)] if id == highest => return (last, Ok(lower.len())),
+            all @ [.., (highest, _)] if id > highest => return (last, Err(all.len())),
+            _ => {}
+        }
         let chunk = self.bounds.partition_point(|bound| bound <= id);
         (chunk, self.chunks[chunk].binary_search_by_key(id, |(id, _)| *id))
     }

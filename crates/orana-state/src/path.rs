@@ -7,29 +7,29 @@ pub fn is_valid(path: &str) -> bool {
     let Some(rest) = path.strip_prefix('/') else {
         return false;
     };
-    if rest.is_empty() {
-        return true;
-    }
-    if has_forbidden(path) {
-        return false;
-    }
-    // Only the last component is long.
-    split(rest).map_or(is_component(rest), |(parent, name)| {
-        is_component(name) && parent.split('/').all(is_component)
-    })
+    rest.is_empty() || is_plain_path(path) || (!has_forbidden(path) && rest.split('/').all(is_component))
+}
+
+/// True for almost all valid paths: printable ASCII, without a component that is empty or starts with a dot.
+fn is_plain_path(path: &str) -> bool {
+    let bytes = path.as_bytes();
+    // Without an early exit, the compiler checks many bytes at once.
+    let pairs = bytes.iter().zip(bytes.get(1..).unwrap_or_default());
+    let is_plain = pairs.fold(true, |is_plain, (before, byte)| {
+        is_plain & (0x20..0x7f).contains(byte) & !((*before == b'/') & matches!(byte, b'.' | b'/'))
+    });
+    is_plain && !path.ends_with('/')
 }
 
 /// Returns true if `name` is a valid last component of a path.
-pub(crate) fn is_valid_name(name: &str) -> bool {
-    is_component(name) && split(name).is_none() && !has_forbidden(name)
+pub fn is_valid_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| (0x20..0x7f).contains(&byte) & (byte != b'/');
+    let is_plain = name.bytes().fold(true, |is_plain, byte| is_plain & is_allowed(byte));
+    is_component(name) && (is_plain || !(name.contains('/') || has_forbidden(name)))
 }
 
 fn has_forbidden(text: &str) -> bool {
-    // Almost all paths are printable ASCII. Without an early exit, the compiler checks many bytes at once.
-    let is_plain = text
-        .bytes()
-        .fold(true, |is_plain, byte| is_plain & (0x20..0x7f).contains(&byte));
-    !is_plain && text.chars().any(is_forbidden)
+    text.chars().any(is_forbidden)
 }
 
 fn is_component(part: &str) -> bool {
@@ -62,7 +62,16 @@ mod tests {
 
     #[test]
     fn paths_are_validated_like_in_zookeeper() {
-        for good in ["/", "/a", "/a/b", "/a/...", "/ä/日本", "/a b", "/dubbo/%3A%2F%2F"] {
+        for good in [
+            "/",
+            "/a",
+            "/a/b",
+            "/a/...",
+            "/ä/日本",
+            "/a b",
+            "/.a/b.",
+            "/dubbo/%3A%2F%2F",
+        ] {
             assert!(is_valid(good), "{good:?}");
         }
         for bad in [

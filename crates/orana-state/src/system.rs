@@ -187,8 +187,9 @@ impl State {
         let slot = self.tree.insert(self.tree.index_key(parent, name.as_bytes()), node);
         self.tree.node_mut(parent).pzxid = self.zxid;
         self.add_to_owner(slot);
-        self.bytes += (self.tree.path_len(slot) + data.len()) as u64;
-        changes.push(self.change_of(slot, ChangeKind::Created));
+        let change = self.change_of(slot, ChangeKind::Created);
+        self.bytes += (change.path.len() + data.len()) as u64;
+        changes.push(change);
     }
 
     pub(crate) fn set_system_data(&mut self, slot: NodeSlot, data: &[u8], changes: &mut Vec<TreeChange>) {

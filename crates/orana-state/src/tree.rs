@@ -126,14 +126,16 @@ impl NodeTree {
         if path.is_empty() || path == "/" {
             return Some(NodeSlot::ROOT);
         }
-        let mut slot = NodeSlot::ROOT;
-        for name in path.strip_prefix('/')?.split('/') {
-            slot = self.child(slot, name.as_bytes())?;
+        let (mut slot, mut rest) = (NodeSlot::ROOT, path.as_bytes().strip_prefix(b"/")?);
+        while let Some(end) = memchr::memchr(b'/', rest) {
+            (slot, rest) = (self.child(slot, &rest[..end])?, &rest[end + 1..]);
         }
-        Some(slot)
+        self.child(slot, rest)
     }
 
     pub(crate) fn child(&self, parent: NodeSlot, name: &[u8]) -> Option<NodeSlot> {
+        // A node without children needs no look-up in the index, which often misses the processor's cache.
+        self.node(parent).first_child.some()?;
         self.find_in_index(self.index_key(parent, name), name)
     }
 
@@ -154,24 +156,27 @@ impl NodeTree {
         }
     }
 
-    /// The children with this hash, in an order that differs between members.
-    fn candidates(&self, key: IndexKey) -> impl Iterator<Item = NodeSlot> + '_ {
-        let entries = self.index[key.shard].iter_hash(spread(key.hash));
-        let matches = move |entry: &&IndexEntry| entry.hash == key.hash && self.node(entry.slot).parent == key.parent;
-        entries.filter(matches).map(|entry| entry.slot)
+    /// The node of an entry, if it is a child with this hash.
+    fn candidate(&self, key: IndexKey, entry: &IndexEntry) -> Option<&TreeNode> {
+        let node = (entry.hash == key.hash).then(|| self.node(entry.slot));
+        node.filter(|node| node.parent == key.parent)
     }
 
     /// Finds a child by name. `key` must be the index key of the same name.
     pub(crate) fn find_in_index(&self, key: IndexKey, name: &[u8]) -> Option<NodeSlot> {
-        self.candidates(key)
-            .find(|slot| self.templates.expand(&self.node(*slot).name) == name)
+        let has_name = |node: &TreeNode| *node.name == *name || self.templates.expand(&node.name) == name;
+        let is_wanted = |entry: &IndexEntry| self.candidate(key, entry).is_some_and(has_name);
+        Some(self.index[key.shard].find(spread(key.hash), is_wanted)?.slot)
     }
 
     /// The registrations of an instance in a directory of the system part, in an order that differs between
     /// members.
     pub(crate) fn registrations_named(&self, directory: NodeSlot, name: &str) -> impl Iterator<Item = NodeSlot> {
-        let candidates = self.candidates(self.key_of_stem(directory, name.as_bytes()));
-        candidates.filter(move |slot| without_symbols(&self.node(*slot).name) == name.as_bytes())
+        let key = self.key_of_stem(directory, name.as_bytes());
+        let has_name = |node: &TreeNode| without_symbols(&node.name) == name.as_bytes();
+        let entries = self.index[key.shard].iter_hash(spread(key.hash));
+        let entries = entries.filter(move |entry| self.candidate(key, entry).is_some_and(has_name));
+        entries.map(|entry| entry.slot)
     }
 
     /// The children in the order of creation.

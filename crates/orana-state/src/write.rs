@@ -15,6 +15,30 @@ use undo::{SavedData, SavedParent, UndoRecord};
 
 mod undo;
 
+/// The arguments of a creation.
+struct NewNode<'a> {
+    path: &'a Arc<str>,
+    data: Option<&'a [u8]>,
+    acl: &'a [acl::AclEntry],
+    lifetime: NodeLifetime,
+    sequential: bool,
+    /// The parent, if the caller has found it already.
+    parent: Option<NodeSlot>,
+}
+
+impl<'a> NewNode<'a> {
+    fn new(path: &'a Arc<str>, data: Option<&'a [u8]>, acl: &'a [acl::AclEntry], lifetime: NodeLifetime) -> Self {
+        NewNode {
+            path,
+            data,
+            acl,
+            lifetime,
+            sequential: false,
+            parent: None,
+        }
+    }
+}
+
 impl State {
     pub(crate) fn write(
         &mut self,
@@ -91,7 +115,13 @@ impl State {
                 acl,
                 lifetime,
                 sequential,
-            } => self.create(by, path, data.as_deref(), acl, *lifetime, *sequential, changes),
+            } => {
+                let node = NewNode {
+                    sequential: *sequential,
+                    ..NewNode::new(path, data.as_deref(), acl, *lifetime)
+                };
+                self.create(by, node, changes)
+            }
             WriteOp::Delete { path, version } => self.delete(by, path, *version, changes),
             WriteOp::SetData { path, data, version } => self.set_data(by, path, data.as_deref(), *version, changes),
             WriteOp::SetAcl { path, acl, version } => self.set_acl(by, path, acl, *version),
@@ -104,11 +134,18 @@ impl State {
                 lifetime,
                 siblings,
             } => {
+                let node = NewNode {
+                    parent: self.find_complete_parent(path, siblings),
+                    ..NewNode::new(path, data.as_deref(), acl, *lifetime)
+                };
+                if node.parent.is_some() {
+                    return self.create(by, node, changes);
+                }
                 let changes_before = changes.len();
                 let mut done = Vec::new();
                 let created = self
                     .create_directories(by, path, acl, siblings, changes, &mut done)
-                    .and_then(|()| self.create(by, path, data.as_deref(), acl, *lifetime, false, changes));
+                    .and_then(|()| self.create(by, node, changes));
                 match created {
                     Ok((effect, undo)) => {
                         done.push(undo);
@@ -122,6 +159,14 @@ impl State {
                 }
             }
         }
+    }
+
+    /// The parent of `path`, if no directory is missing: neither the parent nor one of its `siblings`.
+    fn find_complete_parent(&self, path: &str, siblings: &[Arc<str>]) -> Option<NodeSlot> {
+        let parent = self.tree.find(path::parent(path))?;
+        let above = self.tree.node(parent).parent.some()?;
+        let exists = |name: &Arc<str>| self.tree.child(above, name.as_bytes()).is_some();
+        siblings.iter().all(exists).then_some(parent)
     }
 
     /// Creates the missing directories above `path`.
@@ -161,7 +206,8 @@ impl State {
         }
         let mut create = |state: &mut State, directory: &str| {
             let directory = Arc::from(directory);
-            let (_, undo) = state.create(by, &directory, Some(b""), acl, NodeLifetime::Persistent, false, changes)?;
+            let node = NewNode::new(&directory, Some(b""), acl, NodeLifetime::Persistent);
+            let (_, undo) = state.create(by, node, changes)?;
             done.push(undo);
             Ok(())
         };
@@ -185,17 +231,13 @@ impl State {
         Ok(())
     }
 
-    #[allow(clippy::too_many_arguments)] // the fields of one operation, with a single caller
     fn create(
         &mut self,
         by: &Command,
-        requested: &Arc<str>,
-        data: Option<&[u8]>,
-        acl: &[acl::AclEntry],
-        lifetime: NodeLifetime,
-        sequential: bool,
+        node: NewNode<'_>,
         changes: &mut Vec<TreeChange>,
     ) -> Result<(CommandEffect, UndoRecord), RefusalReason> {
+        let (requested, data, lifetime) = (node.path, node.data, node.lifetime);
         if !lifetime.is_valid() {
             return Err(RefusalReason::BadArguments);
         }
@@ -206,14 +248,17 @@ impl State {
             .filter(|_| memchr::memchr(0, requested.as_bytes()).is_none())
             .ok_or(RefusalReason::BadArguments)?;
         // Nearly all nodes have the open list, which is valid.
-        let acl = match acl {
+        let acl = match node.acl {
             [only] if *only == *OPEN => None,
-            _ => Some(acl::normalise(acl, &by.identities)?),
+            acl => Some(acl::normalise(acl, &by.identities)?),
         };
-        let parent = self.tree.find(parent_path).ok_or(RefusalReason::NoNode)?;
+        let parent = node
+            .parent
+            .or_else(|| self.tree.find(parent_path))
+            .ok_or(RefusalReason::NoNode)?;
         self.check_permission(parent, Permission::Create, &by.identities)?;
         let created = self.tree.node(parent).created;
-        let path: Arc<str> = if sequential {
+        let path: Arc<str> = if node.sequential {
             format!("{requested}{created:010}").into()
         } else {
             requested.clone()

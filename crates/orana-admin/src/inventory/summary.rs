@@ -8,7 +8,9 @@ use orana_access::{AccessDenied, Caller};
 use orana_core::registry::tree;
 use orana_core::{ServiceKey, ServiceUrl, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{InstanceAddress, InstanceRef, Permission, ServiceDirectory, State, drain};
+use orana_state::{
+    InstanceAddress, InstanceKind, InstanceRecord, InstanceRef, Permission, ServiceDirectory, State, drain,
+};
 use orana_wire::discovery::ApplicationNames;
 
 use super::mapping::MappedInstance;
@@ -87,6 +89,10 @@ fn classify(
         count: 0,
     };
     if tree::category_of_directory(directory).is_none() {
+        // A plain instance has no release, so its URL is not needed.
+        if instance.protocol.is_some() && InstanceRecord::decode_kind(instance.data)? == InstanceKind::Plain {
+            return Some((ServiceKey::new(name, None, None), ServiceKind::Plain, group(name, "")));
+        }
         let process = RegisteredProcess::read(state, directory, instance)?;
         return Some((
             ServiceKey::new(name, None, None),

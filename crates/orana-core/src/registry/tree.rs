@@ -42,11 +42,13 @@ pub fn is_node_name(name: &str) -> bool {
 
 /// The category of a directory `/ROOT/INTERFACE/CATEGORY`. `None` for all other paths.
 pub fn category_of_directory(path: &str) -> Option<Category> {
-    let (interface, name) = path.rsplit_once('/')?;
-    let category = Category::from_name(name)?;
-    let (root, interface) = interface.rsplit_once('/')?;
-    let is_root = root.len() > 1 && root.matches('/').count() <= MAX_ROOT_LEVELS;
-    (is_root && !interface.is_empty()).then_some(category)
+    // The server calls this for each write. The parts are too short for the searches of `str`.
+    let (interface, name) = path.split_at(path.bytes().rposition(|byte| byte == b'/')?);
+    let category = Category::from_name(name.strip_prefix('/')?)?;
+    let is_slash = |byte: &u8| *byte == b'/';
+    let has_root = interface.bytes().skip(2).any(|byte| is_slash(&byte));
+    let levels = interface.bytes().filter(is_slash).count();
+    (has_root && levels <= MAX_ROOT_LEVELS + 1 && !interface.ends_with('/')).then_some(category)
 }
 
 /// Whether the path is the directory of an application, `/services/APPLICATION`.

@@ -13,6 +13,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
@@ -46,6 +47,7 @@ struct SharedLog {
     committed: Mutex<Option<LogId>>,
     /// The latest durable batch since the start.
     durable_batch: watch::Sender<Option<BatchOrigin>>,
+    has_other_members: Arc<AtomicBool>,
 }
 
 /// Log ids at both ends of the log. The writer thread may still have to write the entries.
@@ -65,6 +67,7 @@ impl RaftLog {
     pub(super) fn open(
         store: Arc<NodeStore>,
         durable_batch: watch::Sender<Option<BatchOrigin>>,
+        has_other_members: Arc<AtomicBool>,
     ) -> Result<RaftLog, StoreError> {
         let purged = match store.purged()? {
             Some((index, name)) => Some(decode::<LogId>(&name).map_err(|error| store.damaged_entry(index, error))?),
@@ -87,6 +90,7 @@ impl RaftLog {
             bounds: Mutex::new(bounds),
             committed: Mutex::default(),
             durable_batch,
+            has_other_members,
         });
         let writer = LogWriter::start(shared.clone())?;
         Ok(RaftLog { shared, writer })

@@ -54,7 +54,11 @@ pub(super) struct RunningEngine {
 impl EngineContext {
     /// Starts an engine that continues with the state in memory.
     pub(super) async fn start(&self, store: Arc<NodeStore>) -> Result<RunningEngine, StartError> {
-        let log = RaftLog::open(store.clone(), self.durable_batch.clone())?;
+        let log = RaftLog::open(
+            store.clone(),
+            self.durable_batch.clone(),
+            self.has_other_members.clone(),
+        )?;
         let config = Arc::new(config().validate().map_err(start_error)?);
         let state_machine = StateMachine {
             replica: self.replica.clone(),

@@ -44,7 +44,7 @@ impl EventCoalescer {
     /// Returns the time until which the event of this change may be delayed. `watched` is the shared path
     /// of the directory if it has child watches.
     pub(super) fn hold_until(&mut self, directory: &str, watched: Option<&Arc<str>>, now: Instant) -> Option<Instant> {
-        if self.window.is_zero() {
+        if self.window.is_zero() || (watched.is_none() && !self.last_changes.contains_key(directory)) {
             return None;
         }
         let is_storm = self.used_until > Some(now + STORM_WINDOW);

@@ -43,24 +43,16 @@ pub(super) fn dispatch(
         ChangeKind::Deleted => WatchEventKind::Deleted,
         ChangeKind::DataSet => WatchEventKind::DataChanged,
     };
-    let mut receivers = table.take_one_shot(path, WatchKind::Data);
-    table.collect(&mut receivers, path, WatchKind::Persistent);
-    if table.has_recursive() {
-        let mut above = path;
-        loop {
-            table.collect(&mut receivers, above, WatchKind::Recursive);
-            // The system part has its own root, which only the server itself watches.
-            if above == "/" || !above.contains('/') {
-                break;
-            }
-            above = path::parent(above);
+    let mut receivers = Vec::new();
+    if table.is_watched(path) {
+        receivers = table.take_one_shot(path, WatchKind::Data);
+        table.collect(&mut receivers, path, WatchKind::Persistent);
+        if change.kind == ChangeKind::Deleted {
+            // An observer with a data and a child watch gets a single NodeDeleted event.
+            receivers.extend(table.take_one_shot(path, WatchKind::Child));
         }
     }
-    if change.kind == ChangeKind::Deleted {
-        // An observer with a data and a child watch gets a single NodeDeleted event.
-        let children = table.take_one_shot(path, WatchKind::Child);
-        receivers.extend(children);
-    }
+    table.collect_recursive(&mut receivers, path);
     receivers.sort_unstable();
     receivers.dedup();
     let event = WatchEvent {
@@ -71,7 +63,7 @@ pub(super) fn dispatch(
         hold_until: None,
     };
     table.notify(&receivers, &event, wakeups);
-    if structural && path != "/" {
+    if structural && path != "/" && table.is_watched(parent) {
         let one_shot = table.take_one_shot(parent, WatchKind::Child);
         windows.count_events(one_shot.len(), now);
         let mut persistent = Vec::new();

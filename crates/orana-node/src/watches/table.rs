@@ -1,7 +1,7 @@
 //! Index of all watches, by path to find the observers of a change, and by observer to remove its watches
 //! when it goes away.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use ahash::RandomState;
@@ -31,7 +31,10 @@ pub(super) struct WatchTable {
     /// Watches that were removed together with their observers since the last sweep.
     removed_at_once: usize,
     watches: usize,
-    recursive: usize,
+    /// No watched path is longer. Dubbo watches directories, and the names in them are long to hash.
+    max_path_bytes: usize,
+    /// The number of recursive watches by the length of their path.
+    recursive: BTreeMap<usize, usize>,
 }
 
 struct ObserverEntry {
@@ -124,9 +127,9 @@ impl WatchTable {
         self.observers[number as usize].as_ref().map(|entry| &entry.watches)
     }
 
-    /// Returns true if there is any recursive watch.
-    pub(super) fn has_recursive(&self) -> bool {
-        self.recursive > 0
+    /// Returns true if the path has a watch of any kind.
+    pub(super) fn is_watched(&self, path: &str) -> bool {
+        path.len() <= self.max_path_bytes && self.paths.contains_key(path)
     }
 
     /// Returns the shared copy of the path if it has watches of this kind.
@@ -154,13 +157,16 @@ impl WatchTable {
             kinds[kind as usize] = true;
             entry.watches.insert(shared.clone(), kinds);
             self.paths.entry(shared).or_default();
+            self.max_path_bytes = self.max_path_bytes.max(path.len());
         }
         if let Some(path_watches) = self.paths.get_mut(path) {
             let list = &mut path_watches.0[kind as usize];
             if let Err(at) = list.binary_search(&number) {
                 list.insert(at, number);
                 self.watches += 1;
-                self.recursive += usize::from(kind == WatchKind::Recursive);
+                if kind == WatchKind::Recursive {
+                    *self.recursive.entry(path.len()).or_default() += 1;
+                }
             }
         }
     }
@@ -191,7 +197,12 @@ impl WatchTable {
         if let Ok(at) = list.binary_search(&number) {
             list.remove(at);
             self.watches -= 1;
-            self.recursive -= usize::from(kind == WatchKind::Recursive);
+            if kind == WatchKind::Recursive
+                && let Some(count) = self.recursive.remove(&path.len())
+                && count > 1
+            {
+                self.recursive.insert(path.len(), count - 1);
+            }
         }
         if path_watches.0.iter().all(Vec::is_empty) {
             self.paths.remove(path);
@@ -228,6 +239,18 @@ impl WatchTable {
     pub(super) fn collect(&self, receivers: &mut Vec<u32>, path: &str, kind: WatchKind) {
         if let Some(path_watches) = self.paths.get(path) {
             receivers.extend_from_slice(&path_watches.0[kind as usize]);
+        }
+    }
+
+    /// Appends the observers with recursive watches of this path or of an ancestor to `receivers`. The server
+    /// always has such a watch, so only the ancestors with the length of a watched path are looked up.
+    pub(super) fn collect_recursive(&self, receivers: &mut Vec<u32>, path: &str) {
+        for (length, _) in self.recursive.range(1..path.len() + 1) {
+            if let Some((above, rest)) = path.split_at_checked(*length)
+                && (rest.is_empty() || rest.starts_with('/') || above == "/")
+            {
+                self.collect(receivers, above, WatchKind::Recursive);
+            }
         }
     }
 

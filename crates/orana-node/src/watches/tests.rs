@@ -121,6 +121,23 @@ fn persistent_watches_stay_and_recursive_ones_omit_child_events() {
 }
 
 #[test]
+fn recursive_watches_of_one_length_end_separately_and_the_root_excludes_the_system_part() {
+    let fixture = Fixture::new(0);
+    let ((below, a), (all, b)) = (fixture.add_observer(), fixture.add_observer());
+    a.add("/a", WatchKind::Recursive);
+    a.add("/b", WatchKind::Recursive);
+    b.add("/", WatchKind::Recursive);
+    assert!(a.remove("/a", None));
+    let paths = ["/", "/a/x", "/b", "/b/x/y", "/é"];
+    for path in paths.into_iter().chain(["\0/b"]) {
+        fixture.change(ChangeKind::DataSet, path);
+    }
+    let changed = |path| event(WatchEventKind::DataChanged, path);
+    assert_eq!(below.take_events(), ["/b", "/b/x/y"].map(changed));
+    assert_eq!(all.take_events(), paths.map(changed));
+}
+
+#[test]
 fn several_watches_of_one_observer_report_a_change_once() {
     let fixture = Fixture::new(0);
     let (observer, watches) = fixture.add_observer();

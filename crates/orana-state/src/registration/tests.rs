@@ -1,7 +1,9 @@
 //! Registrations of other protocols, and how ZooKeeper clients see them.
 
 use super::*;
-use crate::{CommandAction, LogEntry, NodeLifetime, WriteOp};
+use crate::{
+    AclEntry, ChangeKind, Command, CommandAction, CommandEffect, LogEntry, NodeLifetime, RefusalReason, WriteOp,
+};
 
 const DUBBO: &[u8] = br#"{"payload":{"@class":"org.apache.dubbo.registry.zookeeper.ZookeeperInstance"}}"#;
 

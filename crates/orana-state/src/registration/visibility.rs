@@ -54,20 +54,27 @@ impl State {
     /// Called after each command, if there are registrations. Replaces each of its changes by those that
     /// ZooKeeper clients see.
     pub(crate) fn publish_registrations(&mut self, changes: &mut Vec<TreeChange>, start: usize) {
+        // Most commands make one change, which needs no second list.
+        if changes.len() == start + 1
+            && let Some(change) = changes.pop()
+        {
+            return self.publish_change(change, changes);
+        }
         for change in changes.split_off(start) {
-            match change.path.strip_prefix(SYSTEM_PREFIX) {
-                Some(system) => {
-                    let registration = system.strip_prefix("/registrations/public/").and_then(path::split);
-                    let registration =
-                        registration.map(|(directory, node)| (["/", directory].concat(), node.to_owned()));
-                    let kind = change.kind;
-                    changes.push(change);
-                    if let Some((directory, node)) = registration {
-                        self.publish_registration(&directory, &node, kind, changes);
-                    }
-                }
-                None => self.publish_tree_change(change, changes),
-            }
+            self.publish_change(change, changes);
+        }
+    }
+
+    fn publish_change(&mut self, change: TreeChange, changes: &mut Vec<TreeChange>) {
+        if !change.path.starts_with(SYSTEM_PREFIX) {
+            return self.publish_tree_change(change, changes);
+        }
+        let (path, kind) = (change.path.clone(), change.kind);
+        changes.push(change);
+        if let Some((directory, node)) = path.strip_prefix("\0/registrations/public").and_then(path::split)
+            && directory.starts_with('/')
+        {
+            self.publish_registration(directory, node, kind, changes);
         }
     }
 
@@ -90,7 +97,8 @@ impl State {
             self.set_summary(slot, summary);
         }
         let after = summary.visible();
-        if self.tree_child(directory, name).is_none() {
+        let in_tree = self.tree.find(directory);
+        if in_tree.is_none_or(|parent| self.tree.child(parent, name.as_bytes()).is_none()) {
             let other = |kinds| self.first_visible(slot, kinds, name, Some(node)).is_some();
             let own = self
                 .tree
@@ -102,13 +110,16 @@ impl State {
                 && own.is_none_or(|own| takes_calls != (self.tree.node(own).pzxid == self.zxid));
             let was_visible = (took_calls && before.contains(instance)) || other(before);
             let is_visible = (takes_calls && after.contains(instance)) || other(after);
-            self.publish_visibility(directory, name, was_visible, is_visible, changes);
+            self.publish_visibility([directory, name], in_tree, was_visible, is_visible, changes);
         }
         self.publish_kinds(directory, slot, before, after, name, changes);
     }
 
     /// A ZooKeeper client has changed a node, which may have registrations of other protocols.
     fn publish_tree_change(&mut self, change: TreeChange, changes: &mut Vec<TreeChange>) {
+        if !self.has_public_registrations() {
+            return changes.push(change);
+        }
         let path = change.path.clone();
         let parts = path::split(&path);
         let directory = parts.and_then(|(directory, _)| self.registration_directory(PUBLIC_NAMESPACE, directory));
@@ -175,16 +186,18 @@ impl State {
                 let [was_visible, is_visible] =
                     [before, after].map(|kinds| self.first_visible(slot, kinds, &name, None).is_some());
                 if was_visible != is_visible {
-                    self.publish_visibility(directory, &name, was_visible, is_visible, changes);
+                    let in_tree = self.tree.find(directory);
+                    self.publish_visibility([directory, &name], in_tree, was_visible, is_visible, changes);
                 }
             }
         }
     }
 
+    /// `in_tree` is the node of the directory.
     fn publish_visibility(
         &self,
-        directory: &str,
-        name: &str,
+        [directory, name]: [&str; 2],
+        in_tree: Option<NodeSlot>,
         was_visible: bool,
         is_visible: bool,
         changes: &mut Vec<TreeChange>,
@@ -195,7 +208,7 @@ impl State {
             (true, false) => ChangeKind::Deleted,
             (true, true) => ChangeKind::DataSet,
         };
-        let parent = self.tree.find(directory).unwrap_or(NodeSlot::ROOT);
+        let parent = in_tree.unwrap_or(NodeSlot::ROOT);
         changes.push(self.change(kind, [directory, name].join("/").into(), AclTable::OPEN, parent));
     }
 }

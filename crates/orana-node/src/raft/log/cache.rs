@@ -47,11 +47,11 @@ impl EntryCache {
         }
     }
 
-    /// Removes the oldest entries above the limit. Returns them, because freeing them takes a while and
-    /// the caller chooses when to do it.
-    pub(super) fn evict(&mut self) -> Vec<RaftEntry> {
+    /// Removes the oldest entries above the limit or above `max_entries`. Returns them, because freeing them
+    /// takes a while and the caller chooses when to do it.
+    pub(super) fn evict(&mut self, max_entries: usize) -> Vec<RaftEntry> {
         let mut evicted = Vec::new();
-        while self.bytes > self.limit {
+        while self.bytes > self.limit || self.entries.len() > max_entries {
             let Some(oldest) = self.entries.pop_front_if(|held| held.stored_bytes.is_some()) else {
                 break;
             };

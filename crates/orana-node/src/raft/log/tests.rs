@@ -88,7 +88,7 @@ impl StoreBuilder<TypeConfig, RaftLog, TestStateMachine, TempDir> for TestStoreB
 
 fn open(directory: &TempDir) -> Result<RaftLog, crate::store::StoreError> {
     let (store, _) = NodeStore::open(directory.path(), StoreOptions::default())?;
-    RaftLog::open(Arc::new(store), tokio::sync::watch::Sender::new(None))
+    RaftLog::open(Arc::new(store), tokio::sync::watch::Sender::new(None), Arc::default())
 }
 
 fn log_id(term: u64, index: u64) -> LogId {
