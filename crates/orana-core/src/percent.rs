@@ -36,7 +36,10 @@ impl DecodeError {
 
 /// Decodes `text` once. The result is borrowed if there is nothing to decode.
 pub fn decode(text: &str) -> Result<Cow<'_, str>, DecodeError> {
-    if !text.contains('%') && !text.contains('+') {
+    if !text
+        .bytes()
+        .fold(false, |is_encoded, byte| is_encoded | matches!(byte, b'%' | b'+'))
+    {
         return Ok(Cow::Borrowed(text));
     }
     let mut decoded = vec![0; text.len()];
@@ -63,31 +66,6 @@ pub fn decode(text: &str) -> Result<Cow<'_, str>, DecodeError> {
         .map_err(|error| DecodeError::Utf8 {
             at: error.utf8_error().valid_up_to(),
         })
-}
-
-/// Appends the result of [`decode`] to `decoded`. Escapes of ASCII characters need no temporary buffer.
-///
-/// # Errors
-/// As [`decode`]. `decoded` is then unchanged.
-pub fn decode_into(text: &str, decoded: &mut String) -> Result<(), DecodeError> {
-    let (start, mut rest) = (decoded.len(), text);
-    while let Some(at) = rest.bytes().position(|byte| matches!(byte, b'%' | b'+')) {
-        let (plain, escaped) = rest.split_at(at);
-        let digit = |byte: &u8| char::from(*byte).to_digit(16).unwrap_or_default() as u8;
-        let (byte, length) = match escaped.as_bytes() {
-            [b'+', ..] => (b' ', 1),
-            [_, high @ b'0'..=b'7', low, ..] if low.is_ascii_hexdigit() => (digit(high) * 16 + digit(low), 3),
-            _ => {
-                decoded.truncate(start);
-                return decode(text).map(|text| decoded.push_str(&text));
-            }
-        };
-        decoded.push_str(plain);
-        decoded.push(char::from(byte));
-        rest = escaped.split_at(length).1;
-    }
-    decoded.push_str(rest);
-    Ok(())
 }
 
 /// Encodes `text` as a node name. The result is borrowed if there is nothing to encode.
@@ -177,13 +155,6 @@ mod tests {
         fn encoding_undoes_decoding_of_what_java_writes(text in "([A-Za-z0-9.*_+-]|%(2F|3A|3F|26|3D|25|7E|2B|0A)|%C3%A9)*") {
             let decoded = decode(&text).map(Cow::into_owned);
             prop_assert_eq!(decoded.as_deref().map(encode), Ok(Cow::Borrowed(text.as_str())));
-        }
-
-        #[test]
-        fn appending_equals_decoding(text in "([a+é%2Fg]|%41|%7f|%80|%C3%A9)*") {
-            let mut appended = "x".to_owned();
-            let result = decode_into(&text, &mut appended).map(|()| appended);
-            prop_assert_eq!(result, decode(&text).map(|text| format!("x{text}")));
         }
 
         #[test]

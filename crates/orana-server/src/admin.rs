@@ -70,7 +70,8 @@ pub(crate) fn routes(guard: &RequestGuard) -> Router<AdminState> {
 impl ServerLifecycle {
     /// The server while it runs, otherwise the reason why it does not.
     pub(crate) fn running_server(&self) -> Result<RunningServer, String> {
-        if *self.stopping.borrow() {
+        // `borrow` takes a lock that all requests share.
+        if self.stopping.has_changed().unwrap_or(true) && *self.stopping.borrow() {
             return Err("stopping".to_owned());
         }
         let running = self.running.get().cloned();

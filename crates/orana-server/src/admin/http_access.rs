@@ -4,6 +4,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use axum::extract::Request;
 use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
@@ -36,6 +37,12 @@ fn is_read(method: &Method) -> bool {
     method == Method::GET || method == Method::HEAD
 }
 
+/// `str::contains` takes several times as long for a path.
+fn is_console(path: &str) -> bool {
+    const DIRECTORY: &[u8] = b"/console/";
+    path.as_bytes().windows(DIRECTORY.len()).any(|part| part == DIRECTORY)
+}
+
 /// The role that a request needs, and whether it concerns all services.
 fn requirement(frontend: Frontend, method: &Method, path: &str) -> Option<(Role, bool)> {
     let by_method = if is_read(method) { Role::Viewer } else { Role::Client };
@@ -46,7 +53,7 @@ fn requirement(frontend: Frontend, method: &Method, path: &str) -> Option<(Role,
         ) {
             (Frontend::Nacos, _) if nacos::is_public(path) => return None,
             (Frontend::Nacos, _) if path == "/nacos/v1/cs/configs/listener" => (Role::Viewer, false),
-            (Frontend::Nacos, _) if !is_read(method) && path.contains("/console/") => (Role::Operator, true),
+            (Frontend::Nacos, _) if !is_read(method) && is_console(path) => (Role::Operator, true),
             (Frontend::Nacos | Frontend::Eureka, _) | (_, Some("instances" | "leases" | "documents")) => {
                 (by_method, false)
             }
@@ -102,6 +109,27 @@ impl HttpClientAccess {
         }
     }
 
+    fn anonymous(&self, access: &Arc<AccessControl>, frontend: Frontend) -> &Caller {
+        self.anonymous[frontend as usize].get_or_init(|| {
+            access.anonymous(ClientOrigin {
+                frontend,
+                ..self.origin
+            })
+        })
+    }
+
+    /// The client of a Nacos request that has no credentials and needs none. `None` if
+    /// [`HttpClientAccess::admit`] has to decide.
+    pub(super) fn admit_anonymous(&self, access: &Arc<AccessControl>, request: &Request) -> Option<&Caller> {
+        let path = request.uri().path();
+        let frontend = Some(frontend_of(path)).filter(|frontend| *frontend == Frontend::Nacos)?;
+        let (role, concerns_all) = requirement(frontend, request.method(), path)?;
+        if concerns_all || credentials(frontend, request.uri(), request.headers()).is_some() {
+            return None;
+        }
+        Some(self.anonymous(access, frontend)).filter(|caller| caller.role() >= Some(role))
+    }
+
     pub(super) async fn admit(
         &self,
         access: &Arc<AccessControl>,
@@ -138,11 +166,7 @@ impl HttpClientAccess {
                 return Err(caller.refuse(method.as_str(), path, AccessDenied::Forbidden(reason.into())));
             }
         }
-        let caller = caller.unwrap_or_else(|| {
-            self.anonymous[frontend as usize]
-                .get_or_init(|| access.anonymous(origin))
-                .clone()
-        });
+        let caller = caller.unwrap_or_else(|| self.anonymous(access, frontend).clone());
         if let Some((role, concerns_all)) = required {
             caller.require(role, method.as_str(), path)?;
             if concerns_all {

@@ -71,8 +71,8 @@ pub(crate) struct HttpStream {
     unread: Bytes,
     /// Moved only when it expires, because most connections send far more often.
     idle: Pin<Box<Sleep>>,
-    /// The task that `idle` wakes.
-    idle_waker: Option<Waker>,
+    /// The task that `idle` wakes, and when. Asking `idle` would miss the processor's cache.
+    idle_wakeup: Option<(Waker, tokio::time::Instant)>,
     last_write: tokio::time::Instant,
     _permit: OwnedSemaphorePermit,
 }
@@ -106,7 +106,7 @@ impl HttpListener {
             unread: Bytes::new(),
             last_write: tokio::time::Instant::now(),
             idle: Box::pin(tokio::time::sleep(IDLE_TIMEOUT)),
-            idle_waker: None,
+            idle_wakeup: None,
             _permit: permit,
         };
         let Some(tls) = self.tls.clone() else {
@@ -177,11 +177,9 @@ impl HttpStream {
     }
 
     fn or_timeout<T>(&mut self, context: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        let is_registered = self
-            .idle_waker
-            .as_ref()
-            .is_some_and(|waker| waker.will_wake(context.waker()));
-        if polled.is_ready() || (is_registered && !self.idle.is_elapsed()) {
+        let is_registered =
+            |(waker, time): &(Waker, _)| waker.will_wake(context.waker()) && tokio::time::Instant::now() < *time;
+        if polled.is_ready() || self.idle_wakeup.as_ref().is_some_and(is_registered) {
             return polled;
         }
         // Without a budget, the timer would not register the waker.
@@ -192,7 +190,7 @@ impl HttpStream {
             }
             self.idle.as_mut().reset(deadline);
         }
-        self.idle_waker = Some(context.waker().clone());
+        self.idle_wakeup = Some((context.waker().clone(), self.idle.deadline()));
         Poll::Pending
     }
 }

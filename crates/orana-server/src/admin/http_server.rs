@@ -8,10 +8,11 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse, Response};
 use axum::{BoxError, Router};
+use futures_util::future::Either;
 use hyper::body::Incoming;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -94,7 +95,26 @@ impl ConnectionHandler {
         }
     }
 
-    async fn answer(&self, mut request: Request) -> Response {
+    /// Starts to answer. A frequent request is handled on the stack, and its future is small: the memory of a
+    /// waiting connection is seldom in the processor's cache.
+    fn answer(&self, request: Request) -> impl Future<Output = Response> {
+        if let Some(route) = self.frequent_route(&request)
+            && request.body().is_end_stream()
+            && self.guard.check_request(&request).is_ok()
+            && let Some(server) = self.admin.running.get()
+            && let Some(caller) = self.access.admit_anonymous(&server.access, &request)
+        {
+            let answer = || route.answer_without_body(request, self.ends.client.ip(), &self.admin);
+            return Either::Left(caller.clone().enter(answer));
+        }
+        Either::Right(Box::pin(self.admit_and_answer(request)))
+    }
+
+    fn frequent_route(&self, request: &Request) -> Option<nacos::FrequentRoute> {
+        nacos::FrequentRoute::of(request.method(), request.uri().path()).filter(|_| self.serves_nacos)
+    }
+
+    async fn admit_and_answer(&self, mut request: Request) -> Response {
         if let Err(refusal) = self.guard.check_request(&request) {
             return refusal.into_response();
         }
@@ -119,14 +139,12 @@ impl ConnectionHandler {
             Ok(caller) => caller,
             Err(denial) => return http_access::refusal(denial, request.uri()),
         };
-        if self.serves_nacos
-            && let Some(route) = nacos::FrequentRoute::of(request.method(), request.uri().path())
-        {
+        if let Some(route) = self.frequent_route(&request) {
             let answer = pin!(route.answer(request, self.ends.client.ip(), &self.admin));
             return caller.scope(answer).await;
         }
         request.extensions_mut().insert(ConnectInfo(self.ends));
-        // On the heap, because hyper moves the state of each request.
+        // On the heap, because frequent requests with credentials do not need its state.
         let Ok(response) = Box::pin(caller.scope(self.router.call(request))).await;
         response
     }

@@ -107,10 +107,9 @@ impl RequestGuard {
             self.check_host(headers)?;
         }
         let text = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()));
-        let host = text(header::HOST);
         let authority = |origin: &str| origin.parse::<Uri>().ok()?.into_parts().authority;
         let same_site = text(header::ORIGIN).is_none_or(|origin| {
-            let host = host.as_deref().and_then(|host| host.parse::<Authority>().ok());
+            let host = text(header::HOST).and_then(|host| host.parse::<Authority>().ok());
             host.is_some() && authority(&origin) == host
         });
         if !same_site || text(SEC_FETCH_SITE).is_some_and(|site| site == "cross-site") {

@@ -18,6 +18,7 @@ use axum::extract::Request;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::Response;
 use bytes::{Buf, Bytes};
+use futures_util::FutureExt;
 use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
 
 use super::http_listener::HttpStream;
@@ -69,7 +70,8 @@ pub(super) async fn serve<F: Future<Output = Response>>(
             }
         };
         let is_last = poll_fn(|context| Poll::Ready(stop.as_mut().poll(context).is_ready())).await;
-        send_response(stream, response, is_last).await?;
+        stream.write_all_buf(&mut encode_response(response, is_last)?).await?;
+        stream.flush().await?;
         if is_last {
             return Ok(SimpleRequestsOutcome::Closed);
         }
@@ -133,10 +135,13 @@ fn parse_request(bytes: &Bytes) -> Option<Request> {
     (has_length || body.is_empty()).then_some(request)
 }
 
-async fn send_response(stream: &mut HttpStream, response: Response, is_last: bool) -> io::Result<()> {
+fn encode_response(response: Response, is_last: bool) -> io::Result<impl Buf> {
     let (head, mut body) = response.into_parts();
     let mut content = Bytes::new();
-    while let Some(frame) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
+    while let Some(frame) = poll_fn(|context| Pin::new(&mut body).poll_frame(context))
+        .now_or_never()
+        .ok_or_else(|| io::Error::other("the answer to a simple request is a stream"))?
+    {
         let data = frame.map_err(io::Error::other)?.into_data().unwrap_or_default();
         content = if content.is_empty() {
             data
@@ -171,9 +176,7 @@ async fn send_response(stream: &mut HttpStream, response: Response, is_last: boo
     with_date(SystemTime::now(), |date| {
         add(&[b"date: ", date.as_bytes(), b"\r\n\r\n"])
     });
-    drop((head, body));
-    stream.write_all_buf(&mut text.as_slice().chain(content)).await?;
-    stream.flush().await
+    Ok(io::Cursor::new(text).chain(content))
 }
 
 /// Calls `use_date` with the value of the header `Date`, which each thread formats once per second.

@@ -26,8 +26,8 @@ use super::client_stream::ClientStream;
 use super::{NacosGrpcFrontend, request};
 use crate::config::ServerConfig;
 use crate::frontend::nacos::config::ConfigService;
-use crate::frontend::nacos::naming::NamingService;
-use crate::instances::InstanceCatalog;
+use crate::frontend::nacos::naming::{DEFAULT_CLUSTER, InstanceOverride, NamingService, ServiceId, override_key};
+use crate::instances::{InstanceCatalog, InstanceRecord};
 
 async fn frontend(dir: &Path) -> Arc<NacosGrpcFrontend> {
     frontend_with(dir, ServerConfig::default()).await
@@ -196,6 +196,36 @@ async fn instances_outlive_the_server() {
     drop(client);
     let leases = frontend.member.read(|state| state.leases().count());
     assert_eq!((frontend.connection_count(), leases), (0, 1));
+}
+
+#[tokio::test]
+async fn a_registration_gets_the_weight_that_was_set_before_or_after_the_start() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let frontend = frontend(dir.path()).await;
+    let (member, service) = (&frontend.member, ServiceId::new("", "", "shop").expect("a service"));
+    let changed = InstanceOverride {
+        weight: Some(3.0),
+        ..InstanceOverride::default()
+    };
+    let setting = frontend.naming.change_settings(&service, |settings| {
+        settings
+            .instances
+            .extend([1, 2].map(|port| (override_key("h", port, DEFAULT_CLUSTER), changed.clone())));
+        Ok(())
+    });
+    setting.await.expect("settings");
+    let restarted = NamingService::new(member.clone(), InstanceCatalog::new(member.clone()));
+    for (port, naming) in [(1, &frontend.naming), (2, &restarted)] {
+        let registration = naming.register(&service, Instance::new("h", port, BTreeMap::new()));
+        registration.expect("a valid instance").await.expect("registered");
+    }
+    let weights: Vec<_> = member.read(|state| {
+        let registrations = state.registrations("public", "/services/shop");
+        registrations
+            .filter_map(|found| Some(InstanceRecord::decode(found.record)?.weight))
+            .collect()
+    });
+    assert_eq!(weights, [300.0; 2]);
 }
 
 #[tokio::test]

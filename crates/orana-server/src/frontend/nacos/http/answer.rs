@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::parameters::RequestParameters;
 use crate::admin::{AdminState, HttpConnection, shorten};
 use crate::app::RunningServer;
-use crate::frontend::nacos::naming::{NamingError, NamingService, ServiceId};
+use crate::frontend::nacos::naming::{NamingError, NamingService, PendingRegistration, ServiceId};
 
 /// Maximum size of a body. Metadata are small.
 const MAX_BODY_BYTES: usize = 1 << 20;
@@ -36,6 +36,12 @@ pub(super) enum Answer {
     Code(u32, &'static str),
 }
 
+/// An answer that the client gets once its registration is written.
+pub(super) struct PendingAnswer {
+    pub(super) answer: Answer,
+    pub(super) registration: Option<PendingRegistration>,
+}
+
 /// The result of a handler.
 pub(super) type Answered = Result<Answer, NamingError>;
 
@@ -51,14 +57,30 @@ impl FromRequest<AdminState> for NamingRequest {
 
 impl NamingRequest {
     pub(super) async fn read(request: Request, client: IpAddr, admin: &AdminState) -> Result<NamingRequest, Response> {
-        let server = running_server(admin).map_err(IntoResponse::into_response)?;
         let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
-        let parameters = parameters.map_err(|error| plain(Err(error)))?;
+        NamingRequest::new(parameters, client, admin).map_err(|refusal| *refusal)
+    }
+
+    /// Returns the refusal if the server does not run, or if the parameters are invalid.
+    pub(super) fn new(
+        parameters: Result<RequestParameters, NamingError>,
+        client: IpAddr,
+        admin: &AdminState,
+    ) -> Result<NamingRequest, Box<Response>> {
         Ok(NamingRequest {
-            server,
+            server: running_server(admin).map_err(IntoResponse::into_response)?,
             client,
-            parameters,
+            parameters: parameters.map_err(|error| plain(Err(error)))?,
         })
+    }
+}
+
+impl PendingAnswer {
+    pub(super) async fn wait(self) -> Answered {
+        if let Some(registration) = self.registration {
+            registration.await?;
+        }
+        Ok(self.answer)
     }
 }
 

@@ -9,11 +9,11 @@ use axum::response::Response;
 use orana_wire::nacos::Instance;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest, compressed, plain};
+use super::answer::{Answer, Answered, NamingRequest, PendingAnswer, compressed, plain};
 use super::parameters::RequestParameters;
 use crate::frontend::gzip;
 use crate::frontend::nacos::naming::{
-    BeatResult, DEFAULT_CLUSTER, InstanceFilter, InstanceOverride, NameStyle, NamedInstance, NamingError, ServiceId,
+    BeatSchedule, DEFAULT_CLUSTER, InstanceFilter, InstanceOverride, NameStyle, NamedInstance, NamingError, ServiceId,
     ServiceSettings, instance_id, override_key,
 };
 
@@ -27,14 +27,15 @@ const INSTANCE_NOT_FOUND: u32 = 21003;
 const OVERRIDE_MS: i64 = 60_000;
 
 pub(super) async fn register(request: NamingRequest) -> Answered {
-    let written = request
-        .server
-        .naming
-        .register(&request.service()?, instance(&request.parameters)?)?;
-    // The next request can use the memory of the parameters while this one waits for the log.
-    drop(request.parameters);
-    written.await?;
-    Ok(Answer::Done)
+    start_registration(&request)?.wait().await
+}
+
+pub(super) fn start_registration(request: &NamingRequest) -> Result<PendingAnswer, NamingError> {
+    let (service, instance) = (request.service()?, instance(&request.parameters)?);
+    Ok(PendingAnswer {
+        answer: Answer::Done,
+        registration: Some(request.naming().register(&service, instance)?),
+    })
 }
 
 pub(super) async fn deregister(request: NamingRequest) -> Answered {
@@ -49,14 +50,18 @@ pub(super) async fn register_or_renew(request: NamingRequest) -> Answered {
         return register(request).await;
     }
     let (service, instance) = (request.service()?, instance(&request.parameters)?);
-    match request.naming().beat(&service, &instance, false).await? {
-        BeatResult::Renewed { .. } => Ok(Answer::Done),
-        BeatResult::UnknownInstance => Ok(Answer::Code(INSTANCE_NOT_FOUND, "instance not found")),
-    }
+    Ok(match request.naming().renew(&service, &instance) {
+        Some(_) => Answer::Done,
+        None => Answer::Code(INSTANCE_NOT_FOUND, "instance not found"),
+    })
 }
 
-/// `PUT …/instance/beat`. The first beats contain all data of the instance.
 pub(super) async fn beat(request: NamingRequest) -> Answered {
+    start_beat(&request)?.wait().await
+}
+
+/// `PUT …/instance/beat`. The first beats contain all data of the instance, and register it if it is unknown.
+pub(super) fn start_beat(request: &NamingRequest) -> Result<PendingAnswer, NamingError> {
     let parameters = &request.parameters;
     let complete = match parameters.text("beat") {
         "" => None,
@@ -84,14 +89,23 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
         return Err(NamingError::MissingParameter("serviceName"));
     }
     let service = request.service_named(&name)?;
-    let (code, interval_ms) = match request.naming().beat(&service, &instance, complete.is_some()).await? {
-        BeatResult::Renewed { interval_ms } => (BEAT_ACCEPTED, interval_ms),
-        BeatResult::UnknownInstance => (BEAT_UNKNOWN, 5000),
+    let (code, interval_ms, registration) = match request.naming().renew(&service, &instance) {
+        Some(interval_ms) => (BEAT_ACCEPTED, interval_ms, None),
+        None if complete.is_some() => {
+            let interval_ms = BeatSchedule::of_metadata(&instance.metadata)?.interval_ms;
+            (
+                BEAT_ACCEPTED,
+                interval_ms,
+                Some(request.naming().register(&service, instance)?),
+            )
+        }
+        None => (BEAT_UNKNOWN, 5000, None),
     };
-    Ok(Answer::Encoded(match (interval_ms, code) {
+    let answer = Answer::Encoded(match (interval_ms, code) {
         (5000, BEAT_ACCEPTED) => r#"{"clientBeatInterval":5000,"code":10200,"lightBeatEnabled":true}"#.into(),
         _ => format!(r#"{{"clientBeatInterval":{interval_ms},"code":{code},"lightBeatEnabled":true}}"#).into(),
-    }))
+    });
+    Ok(PendingAnswer { answer, registration })
 }
 
 /// The object `ServiceInfo`, compressed if the client accepts that. The Java client does, and a list shrinks

@@ -13,11 +13,16 @@ mod parameters;
 mod service;
 mod udp_push;
 
+use std::future::ready;
+use std::net::IpAddr;
+
 use axum::Router;
 use axum::extract::Request;
 use axum::http::Method;
 use axum::response::Response;
 use axum::routing::{any, get, post, put};
+use futures_util::FutureExt;
+use futures_util::future::Either;
 
 use crate::admin::AdminState;
 use answer::{NamingRequest, enveloped, plain};
@@ -56,16 +61,34 @@ impl FrequentRoute {
         }
     }
 
-    pub(crate) async fn answer(self, request: Request, client: std::net::IpAddr, admin: &AdminState) -> Response {
-        let request = match NamingRequest::read(request, client, admin).await {
-            Ok(request) => request,
-            Err(refusal) => return refusal,
+    pub(crate) async fn answer(self, request: Request, client: IpAddr, admin: &AdminState) -> Response {
+        match NamingRequest::read(request, client, admin).await {
+            Ok(request) => self.start(Ok(request)).await,
+            Err(refusal) => refusal,
+        }
+    }
+
+    /// For a request without a body. The returned future only waits for the log.
+    pub(crate) fn answer_without_body(
+        self,
+        request: Request,
+        client: IpAddr,
+        admin: &AdminState,
+    ) -> impl Future<Output = Response> + use<> {
+        let parameters = RequestParameters::of_query(request.into_parts().0);
+        self.start(NamingRequest::new(parameters, client, admin))
+    }
+
+    fn start(self, request: Result<NamingRequest, Box<Response>>) -> impl Future<Output = Response> + use<> {
+        let pending = match (self, request) {
+            (FrequentRoute::Register, Ok(request)) => instance::start_registration(&request),
+            (FrequentRoute::Beat, Ok(request)) => instance::start_beat(&request),
+            (FrequentRoute::List, Ok(request)) => return Either::Left(ready(instance::list_v1(&request))),
+            (_, Err(refusal)) => return Either::Left(ready(*refusal)),
         };
-        match self {
-            // On the heap, because it would enlarge the state of the other requests several times.
-            FrequentRoute::Register => plain(Box::pin(instance::register(request)).await),
-            FrequentRoute::List => instance::list_v1(&request),
-            FrequentRoute::Beat => plain(instance::beat(request).await),
+        match pending {
+            Ok(pending) => Either::Right(pending.wait().map(plain)),
+            Err(error) => Either::Left(ready(plain(Err(error)))),
         }
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::Request;
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use orana_core::percent;
 
@@ -28,17 +29,22 @@ pub(crate) struct RequestParameters {
 impl RequestParameters {
     /// Reads the query and a form of at most `max_bytes`.
     pub(crate) async fn read(request: Request, max_bytes: usize) -> Result<RequestParameters, NamingError> {
-        let (parts, body) = request.into_parts();
+        let (head, body) = request.into_parts();
+        let mut parameters = RequestParameters::of_query(head)?;
+        if !body.is_end_stream() {
+            parameters.add_form(body, max_bytes).await?;
+        }
+        Ok(parameters)
+    }
+
+    /// The parameters of a request without a body.
+    pub(super) fn of_query(head: Parts) -> Result<RequestParameters, NamingError> {
         let mut parameters = RequestParameters {
             values: Vec::with_capacity(8),
             decoded: String::new(),
-            headers: parts.headers,
+            headers: head.headers,
         };
-        parameters.add(parts.uri.query().unwrap_or_default())?;
-        if !body.is_end_stream() {
-            // On the heap, because the frequent requests have no body.
-            Box::pin(parameters.add_form(body, max_bytes)).await?;
-        }
+        parameters.add(head.uri.query().unwrap_or_default())?;
         Ok(parameters)
     }
 
@@ -57,42 +63,64 @@ impl RequestParameters {
         self.add(std::str::from_utf8(&body).map_err(|error| invalid(error.to_string()))?)
     }
 
+    /// Splits and decodes in one pass, because names and values are short.
     fn add(&mut self, encoded: &str) -> Result<(), NamingError> {
-        self.decoded.reserve(encoded.len());
-        for pair in encoded.split('&').filter(|pair| !pair.is_empty()) {
-            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let mut decode = |text| {
-                // Query and body are far below 4 GiB.
-                let start = self.decoded.len() as u32;
-                percent::decode_into(text, &mut self.decoded).map(|()| start..self.decoded.len() as u32)
-            };
-            let (Ok(decoded_name), Ok(value)) = (decode(name), decode(value)) else {
-                return Err(NamingError::InvalidParameter(format!(
-                    "Param '{name}' is not encoded correctly"
-                )));
-            };
-            if self.values.len() == MAX_PARAMETERS {
-                return Err(NamingError::InvalidParameter("too many params".to_owned()));
+        let mut decoded = std::mem::take(&mut self.decoded).into_bytes();
+        decoded.reserve(encoded.len() + 1);
+        // Query and body are far below 4 GiB.
+        let (mut start, mut equals, mut bytes) = (decoded.len() as u32, None, encoded.bytes());
+        loop {
+            let (next, at) = (bytes.next(), decoded.len() as u32);
+            // The separators stay, so that no character can begin in one text and end in the next one.
+            decoded.push(match next {
+                Some(b'%') => {
+                    let mut digit = || char::from(bytes.next()?).to_digit(16);
+                    let (high, low) = digit().zip(digit()).ok_or_else(|| encoding_error(encoded))?;
+                    (high * 16 + low) as u8
+                }
+                Some(b'+') => b' ',
+                Some(b'=') => {
+                    equals.get_or_insert(at);
+                    b'='
+                }
+                Some(b'&') | None => {
+                    if self.values.len() == MAX_PARAMETERS && at > start {
+                        return Err(NamingError::InvalidParameter("too many params".to_owned()));
+                    }
+                    match equals.take() {
+                        Some(equals) => self.values.push([start..equals, equals + 1..at]),
+                        None if at > start => self.values.push([start..at, at..at]),
+                        None => {}
+                    }
+                    start = at + 1;
+                    b'&'
+                }
+                Some(plain) => plain,
+            });
+            if next.is_none() {
+                break;
             }
-            self.values.push([decoded_name, value]);
         }
+        self.decoded = String::from_utf8(decoded).map_err(|_| encoding_error(encoded))?;
         Ok(())
     }
 
     /// The first value with one of these names; `None` if there is none.
     pub(crate) fn find(&self, names: &[&str]) -> Option<&str> {
         let text = |range: &Range<u32>| self.decoded.get(range.start as usize..range.end as usize);
-        let find = |name: &&str| {
-            let mut values = self.values.iter();
-            values.find(|[key, _]| key.len() == name.len() && text(key) == Some(name))
-        };
-        let [_, value] = names.iter().find_map(find)?;
-        text(value)
+        for name in names {
+            for [key, value] in &self.values {
+                if (key.end - key.start) as usize == name.len() && text(key) == Some(name) {
+                    return text(value);
+                }
+            }
+        }
+        None
     }
 
     /// The value without blanks around it; empty if it is missing.
     pub(crate) fn text(&self, name: &str) -> &str {
-        self.find(&[name]).unwrap_or_default().trim()
+        self.find(&[name]).map_or("", str::trim)
     }
 
     /// A value that must not be empty.
@@ -128,6 +156,13 @@ impl RequestParameters {
         let value = self.headers.get(name).and_then(|value| value.to_str().ok());
         value.unwrap_or_default()
     }
+}
+
+/// Names the first parameter that cannot be decoded.
+fn encoding_error(encoded: &str) -> NamingError {
+    let pair = encoded.split('&').find(|pair| percent::decode(pair).is_err());
+    let name = pair.and_then(|pair| pair.split('=').next()).unwrap_or_default();
+    NamingError::InvalidParameter(format!("Param '{name}' is not encoded correctly"))
 }
 
 #[cfg(test)]
@@ -169,6 +204,22 @@ mod tests {
                 .number::<u16>("port")
                 .is_err()
         );
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn each_name_and_value_is_decoded_alone(query in "([aé=&+%]|%26|%3D|%C3|%A9){0,12}") {
+            let pairs = query.split('&').filter(|pair| !pair.is_empty());
+            let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+            let decode = |text| percent::decode(text).ok().map(String::from);
+            let expected: Option<Vec<_>> = pairs.map(|(name, value)| Some([decode(name)?, decode(value)?])).collect();
+            let mut parameters = RequestParameters::default();
+            let found = parameters.add(&query).ok().map(|()| {
+                let text = |range: Range<u32>| parameters.decoded[range.start as usize..range.end as usize].to_owned();
+                parameters.values.iter().map(|pair| pair.clone().map(text)).collect()
+            });
+            proptest::prop_assert_eq!(found, expected);
+        }
     }
 
     #[tokio::test]

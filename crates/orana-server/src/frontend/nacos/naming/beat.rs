@@ -12,22 +12,13 @@ use crate::instances::InstanceRecord;
 
 /// The times of an instance in milliseconds, which its metadata can set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct BeatSchedule {
+pub(crate) struct BeatSchedule {
     /// Between two beats.
-    pub(super) interval_ms: u32,
+    pub(crate) interval_ms: u32,
     /// Without a beat, the instance is unhealthy after this time.
     pub(super) silence_ms: u32,
     /// Without a beat, it is removed after this time.
     pub(super) removal_ms: u32,
-}
-
-/// The answer to a beat.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BeatResult {
-    /// The client sends the next beat after this time, in milliseconds.
-    Renewed { interval_ms: u32 },
-    /// The client has to register the instance again.
-    UnknownInstance,
 }
 
 /// Limit of each time, so that a typing error does not keep an instance for ever.
@@ -39,7 +30,7 @@ const MIN_REMOVAL_MS: u32 = 1000;
 static SCHEDULE_KEYS: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("preserved."));
 
 impl BeatSchedule {
-    pub(super) fn of_metadata(metadata: &BTreeMap<String, String>) -> Result<BeatSchedule, NamingError> {
+    pub(crate) fn of_metadata(metadata: &BTreeMap<String, String>) -> Result<BeatSchedule, NamingError> {
         let time = |key: &str, default: u32| match metadata.get(key).map(|text| text.trim().parse::<u32>()) {
             Some(Ok(ms)) if ms > 0 => ms.min(MAX_MS),
             _ => default,
@@ -67,36 +58,21 @@ pub(crate) fn beat_interval(record: &InstanceRecord) -> Option<Duration> {
 }
 
 impl NamingService {
-    /// Renews an instance. If it is unknown, a beat with all its data registers it.
-    pub(crate) async fn beat(
-        &self,
-        service: &ServiceId,
-        instance: &Instance,
-        is_complete: bool,
-    ) -> Result<BeatResult, NamingError> {
+    /// Renews an instance, and returns the time until its next beat in milliseconds. `None` if the client has
+    /// to register the instance again.
+    pub(crate) fn renew(&self, service: &ServiceId, instance: &Instance) -> Option<u32> {
         let now = Instant::now();
-        let renewed = self.member.read(|state| {
+        let (lease, interval_ms) = self.member.read(|state| {
             let registration = registration::find(state, service, &instance.ip, instance.port)?;
             // Few instances have their own schedule, and the other records need no decoding.
             let record = Some(registration.record).filter(|record| SCHEDULE_KEYS.find(record).is_some());
             let metadata = record.and_then(InstanceRecord::decode).map(|record| record.metadata);
             let schedule = BeatSchedule::of_metadata(&metadata.unwrap_or_default()).ok()?;
             Some((registration.lease, schedule.interval_ms))
-        });
-        match renewed {
-            Some((lease, interval_ms)) if lease.is_none_or(|lease| self.member.renew_lease(lease, now)) => {
-                Ok(BeatResult::Renewed { interval_ms })
-            }
-            _ if is_complete => {
-                // On the heap, because few beats need its state.
-                Box::pin(self.register(service, instance.clone())?).await?;
-                let schedule = BeatSchedule::of_metadata(&instance.metadata)?;
-                Ok(BeatResult::Renewed {
-                    interval_ms: schedule.interval_ms,
-                })
-            }
-            _ => Ok(BeatResult::UnknownInstance),
-        }
+        })?;
+        lease
+            .is_none_or(|lease| self.member.renew_lease(lease, now))
+            .then_some(interval_ms)
     }
 }
 

@@ -17,9 +17,11 @@ mod service_names;
 mod settings;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use orana_access::Caller;
 use orana_node::{NodeHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
 use orana_state::registration::Registration;
 use orana_state::{ClientProtocol, CommandAction, LeaseId, RefusalReason, RegistrationKey, RegistrationRef, State};
@@ -29,9 +31,9 @@ use tokio::sync::broadcast;
 use crate::frontend::gzip;
 use crate::instances::{InstanceCatalog, ServiceInstances, ServiceSubscription};
 
-pub(crate) use beat::{BeatResult, beat_interval};
+pub(crate) use beat::{BeatSchedule, beat_interval};
 pub(crate) use error::NamingError;
-pub(crate) use registration::{DEFAULT_CLUSTER, propose};
+pub(crate) use registration::{DEFAULT_CLUSTER, PendingRegistration, propose};
 pub(crate) use service_id::{ServiceId, check_group, check_namespace};
 pub(crate) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
 pub(crate) use service_names::ServicePage;
@@ -58,6 +60,9 @@ pub(crate) struct NamingService {
 /// Tells subscriptions that the settings of a service have changed.
 struct SettingsObserver {
     changed: broadcast::Sender<Arc<str>>,
+    /// False as long as no service has settings. Then a registration does not read the state, which would
+    /// block its thread while earlier registrations are applied.
+    may_exist: AtomicBool,
 }
 
 /// A subscription of one client to one service.
@@ -70,6 +75,7 @@ pub(crate) struct NamingSubscription {
 
 impl WatchObserver for SettingsObserver {
     fn notify(&self, event: &WatchEvent<'_>, _wakeups: &mut PendingWakeups) {
+        self.may_exist.store(true, Ordering::Release);
         // Fails without subscriptions.
         let _ = self.changed.send(event.path.into());
     }
@@ -79,9 +85,15 @@ impl NamingService {
     pub(crate) fn new(member: NodeHandle, instances: Arc<InstanceCatalog>) -> Arc<NamingService> {
         let settings = Arc::new(SettingsObserver {
             changed: broadcast::Sender::new(MAX_PENDING_CHANGES),
+            may_exist: AtomicBool::new(false),
         });
         let watch = member.register_observer(settings.clone());
         watch.add(&settings::change_path(), WatchKind::Recursive);
+        // Only this kind reports that a snapshot has replaced the state.
+        watch.add(&settings::change_path(), WatchKind::Persistent);
+        settings
+            .may_exist
+            .fetch_or(member.read(ServiceSettings::any_exist), Ordering::Release);
         Arc::new(NamingService {
             member,
             instances,
@@ -94,12 +106,8 @@ impl NamingService {
     /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client
     /// sends beats. For instances without a connection: those of HTTP clients, and persistent ones.
     ///
-    /// Checks the instance at once; the returned future writes it.
-    pub(crate) fn register(
-        &self,
-        service: &ServiceId,
-        instance: Instance,
-    ) -> Result<impl Future<Output = Result<(), NamingError>> + use<'_>, NamingError> {
+    /// Checks the instance at once. The returned future completes when the registration is written.
+    pub(crate) fn register(&self, service: &ServiceId, instance: Instance) -> Result<PendingRegistration, NamingError> {
         let lifetime = match instance.ephemeral {
             true => InstanceLifetime::Beats,
             false => InstanceLifetime::Persistent,
@@ -109,14 +117,7 @@ impl NamingService {
         let registration = registration::registration(service, instance, lifetime)?;
         let previous = previous.filter(|previous| *previous != registration.key);
         let action = self.register_action(service, registration);
-        Ok(async move {
-            propose(&self.member, action).await?;
-            match previous {
-                // On the heap, because few registrations need its state.
-                Some(previous) => Box::pin(self.remove(previous, true)).await,
-                None => Ok(()),
-            }
-        })
+        Ok(PendingRegistration::start(&self.member, action, previous))
     }
 
     /// The registration of an instance in another registry, as a copy that its own one replaces.
@@ -171,18 +172,17 @@ impl NamingService {
 
     /// The command for a registration, with the weight and state that an operator has set.
     fn register_action(&self, service: &ServiceId, mut registration: Registration) -> CommandAction {
-        if let Some(record) = registration::overridden(&registration.record, &self.settings(service)) {
+        if self.settings.may_exist.load(Ordering::Acquire)
+            && let Some(record) = registration::overridden(&registration.record, &self.settings(service))
+        {
             registration.record = record;
         }
         CommandAction::Register(registration)
     }
 
     async fn remove(&self, key: RegistrationKey, ends_lease: bool) -> Result<(), NamingError> {
-        match propose(&self.member, CommandAction::Deregister { key, ends_lease }).await {
-            // Another request or the end of the lease was faster.
-            Err(NamingError::Refused(RefusalReason::NoNode)) => Ok(()),
-            result => result.map(drop),
-        }
+        let removal = Caller::current_command(CommandAction::Deregister { key, ends_lease });
+        registration::remove(&self.member, removal).await
     }
 
     /// The instances of a service, as the JSON object `ServiceInfo`. An unknown service has no instances.
@@ -310,7 +310,7 @@ impl NamingService {
             tracing::error!(%error, "cannot list the services of a Nacos client");
             Vec::new()
         });
-        if let Some(caller) = orana_access::Caller::current() {
+        if let Some(caller) = Caller::current() {
             services.retain(|service| caller.sees(&service.path().namespace, &service.path().directory));
         }
         services

@@ -1,13 +1,16 @@
 //! Translates between instances of Nacos clients and registrations, and writes them.
 
 use std::borrow::Cow;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
-use orana_core::{ServiceUrl, UrlPool};
-use orana_node::NodeHandle;
+use orana_access::Caller;
+use orana_core::{BoxFuture, ServiceUrl, UrlPool};
+use orana_node::{NodeHandle, PendingOutcome};
 use orana_state::registration::Registration;
 use orana_state::{
-    ClientProtocol, CommandAction, CommandEffect, InstanceKind, LeaseId, RegistrationOwner, RegistrationRef, State,
-    path,
+    ClientProtocol, Command, CommandAction, CommandEffect, InstanceKind, LeaseId, RefusalReason, RegistrationKey,
+    RegistrationOwner, RegistrationRef, State, path,
 };
 use orana_wire::nacos::Instance;
 use serde::{Deserialize, Serialize};
@@ -68,7 +71,7 @@ pub(super) fn registration(
         InstanceLifetime::Beats => RegistrationOwner::BeatLease {
             silence_ms: schedule.silence_ms,
             period_ms: schedule.removal_ms,
-            secret: rand::random(),
+            secret: rand::random::<u128>().to_le_bytes(),
         },
     };
     let (kind, id) = match service.provider() {
@@ -81,7 +84,7 @@ pub(super) fn registration(
             instance_id(&instance.ip, instance.port),
         ),
     };
-    if !path::is_valid(&["/", &id].concat()) {
+    if !path::is_valid_name(&id) {
         return Err(NamingError::illegal(
             "ip",
             "illegal characters should not appear in the param.",
@@ -203,11 +206,67 @@ pub(super) fn find<'s>(state: &'s State, service: &ServiceId, ip: &str, port: u1
     })
 }
 
-/// Executes a command of the server itself.
+/// Executes a command in the name of the current client, or of the server.
 pub(crate) async fn propose(member: &NodeHandle, action: CommandAction) -> Result<CommandEffect, NamingError> {
+    execute(member, Caller::current_command(action)).await
+}
+
+async fn execute(member: &NodeHandle, command: Command) -> Result<CommandEffect, NamingError> {
     member.wait_for_capacity().await;
-    let command = orana_access::Caller::current_command(action);
-    member.propose(command).await?.result.map_err(NamingError::Refused)
+    member
+        .start_proposal(command)
+        .await?
+        .result
+        .map_err(NamingError::Refused)
+}
+
+/// Executes a command that removes a registration.
+pub(super) async fn remove(member: &NodeHandle, removal: Command) -> Result<(), NamingError> {
+    match execute(member, removal).await {
+        // Another request or the end of the lease was faster.
+        Err(NamingError::Refused(RefusalReason::NoNode)) => Ok(()),
+        result => result.map(drop),
+    }
+}
+
+/// Completes when a registration is written. It is small, because thousands wait for the log together.
+pub(crate) enum PendingRegistration {
+    Submitted(PendingOutcome),
+    /// The registration waits for room in the queue of the log, or it replaces another one.
+    Deferred(BoxFuture<'static, Result<(), NamingError>>),
+}
+
+impl PendingRegistration {
+    /// Registers in the name of the current client, and then removes `previous`.
+    pub(super) fn start(member: &NodeHandle, action: CommandAction, previous: Option<RegistrationKey>) -> Self {
+        let command = Caller::current_command(action);
+        if previous.is_none() && member.has_capacity() {
+            return PendingRegistration::Submitted(member.start_proposal(command));
+        }
+        let removal = previous.map(|key| Caller::current_command(CommandAction::Deregister { key, ends_lease: true }));
+        let member = member.clone();
+        PendingRegistration::Deferred(Box::pin(async move {
+            execute(&member, command).await?;
+            match removal {
+                Some(removal) => remove(&member, removal).await,
+                None => Ok(()),
+            }
+        }))
+    }
+}
+
+impl Future for PendingRegistration {
+    type Output = Result<(), NamingError>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        match self.get_mut() {
+            PendingRegistration::Submitted(outcome) => {
+                let outcome = ready!(Pin::new(outcome).poll(context))?;
+                Poll::Ready(outcome.result.map(drop).map_err(NamingError::Refused))
+            }
+            PendingRegistration::Deferred(steps) => steps.as_mut().poll(context),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -200,6 +200,7 @@ impl fmt::Display for ServiceId {
 
 impl ProviderFilter {
     fn parse(name: &str) -> Option<ProviderFilter> {
+        name.strip_prefix(Category::Providers.name())?;
         let parsed = ServiceName::parse(name).filter(|parsed| parsed.category == Category::Providers)?;
         (parsed.to_string() == name).then_some(ProviderFilter {
             interface: parsed.interface,

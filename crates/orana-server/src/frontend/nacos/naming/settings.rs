@@ -89,6 +89,11 @@ impl ServiceSettings {
         (settings.unwrap_or_default(), changed)
     }
 
+    /// Whether any service has or had settings.
+    pub(super) fn any_exist(state: &State) -> bool {
+        state.record_names(&[AREA]).next().is_some()
+    }
+
     /// The version of the settings, without their content.
     pub(super) fn version(state: &State, service: &ServiceId) -> Zxid {
         let record = state.record(&[AREA, &service.namespace, &service.grouped_name()]);
