@@ -215,6 +215,7 @@ async fn a_redirected_client_reconnects_and_can_register_again() {
     )
     .await;
     again.unwrap().unwrap();
+    assert_eq!(from.count("ConnectResetResponse"), 1);
     assert!(watching.recv().await.is_none(), "the watch has ended with its session");
     backend.register(&provider(1)).await.unwrap();
     assert_eq!(to.ports(PROVIDERS), [1]);

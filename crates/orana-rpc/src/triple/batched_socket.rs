@@ -3,6 +3,7 @@
 //! `h2` flushes its socket after each data frame of 256 bytes or more. This socket ignores these flushes. The
 //! connection task sends the collected bytes when it has no other work.
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
 use std::mem::MaybeUninit;
@@ -20,6 +21,12 @@ use super::busy_poll::BusyPoller;
 
 /// A write waits for the socket if this many bytes are collected. The peer can then start with them.
 const BATCH_BYTES: usize = 16 << 10;
+
+thread_local! {
+    /// The buffer of the last batch that this thread has sent. So an idle connection has no buffer, and a
+    /// message to thousands of connections does not touch new memory for each one.
+    static SPARE_BUFFER: Cell<BytesMut> = Cell::default();
+}
 
 /// One handle belongs to `h2`, and a clone to the task that drives the connection.
 pub(super) struct BatchedSocket<S>(Arc<Mutex<SocketBatch<S>>>);
@@ -82,7 +89,11 @@ impl<S: AsyncWrite + Unpin> SocketBatch<S> {
         while !self.unsent.is_empty() {
             match ready!(Pin::new(&mut self.socket).poll_write(cx, &self.unsent))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                sent => self.unsent.advance(sent),
+                sent if sent < self.unsent.len() => self.unsent.advance(sent),
+                _ => {
+                    self.unsent.clear();
+                    SPARE_BUFFER.set(std::mem::take(&mut self.unsent));
+                }
             }
         }
         Pin::new(&mut self.socket).poll_flush(cx)
@@ -103,6 +114,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for BatchedSocket<S> {
         }
         if batch.unsent.is_empty() && bytes.len() >= BATCH_BYTES {
             return Pin::new(&mut batch.socket).poll_write(cx, bytes);
+        }
+        if batch.unsent.is_empty() {
+            batch.unsent = SPARE_BUFFER.take();
         }
         let accepted = bytes.get(..BATCH_BYTES).unwrap_or(bytes);
         batch.unsent.extend_from_slice(accepted);

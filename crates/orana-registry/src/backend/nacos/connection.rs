@@ -5,18 +5,17 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt;
+use futures_util::FutureExt;
 use hyper::Method;
 use orana_core::BoxFuture;
 use orana_wire::nacos::setup::{ConnectionPurpose, ConnectionSetupRequest, HealthCheckRequest, ServerCheckRequest};
 use orana_wire::nacos::{Payload, PushRequest, ServerPush, acknowledge, server_version};
-use tokio::sync::mpsc;
-use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::access_token::{self, AccessToken};
 use super::error::NacosRequestError;
-use super::grpc_client::{NacosGrpcClient, ServerMessageStream, status_text};
+use super::grpc_call::GrpcCall;
+use super::grpc_client::NacosGrpcClient;
 use super::http;
 use super::settings::NacosSettings;
 use crate::backend::reconnect_loop::SessionError;
@@ -35,14 +34,19 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The first delay before a new connection is tested again.
 const SETUP_POLL_DELAY: Duration = Duration::from_millis(10);
 
+/// The time for the acknowledgement of a redirection to leave. The server waits for it before it redirects
+/// the next client.
+const REDIRECT_DELAY: Duration = Duration::from_millis(100);
+
 /// The connection.
 pub(crate) struct NacosConnection {
     /// Sends requests on this connection.
     pub(crate) client: NacosGrpcClient,
-    outgoing: mpsc::Sender<Payload>,
-    incoming: ServerMessageStream,
+    stream: GrpcCall,
     /// Health checks and logins. Returns when the connection is lost.
     upkeep: BoxFuture<'static, NacosSessionEnd>,
+    /// If set, `upkeep` only waits for [`REDIRECT_DELAY`].
+    is_redirected: bool,
     warned: bool,
 }
 
@@ -85,12 +89,13 @@ impl NacosConnection {
             }
         };
         tracing::debug!(%server, connection = check.connection_id, "connected");
-        let (outgoing, incoming) = client.open_stream();
+        let stream = client.open_stream().await;
+        let stream = stream.map_err(|failure| SessionError::Unreachable(failure.to_string()))?;
         let mut connection = NacosConnection {
             upkeep: Box::pin(maintain(client.clone(), renewal)),
             client,
-            outgoing,
-            incoming,
+            stream,
+            is_redirected: false,
             warned: false,
         };
         connection.set_up(purpose, check.support_ability_negotiation).await?;
@@ -106,8 +111,8 @@ impl NacosConnection {
         let setup = ConnectionSetupRequest::new(purpose, &self.client.settings.namespace);
         let body = serde_json::to_vec(&setup).map_err(|error| unreachable(error.to_string()))?;
         let payload = Payload::new(ConnectionSetupRequest::KIND, body, self.client.token.headers());
-        self.outgoing
-            .try_send(payload)
+        self.stream
+            .send(&payload)
             .map_err(|error| unreachable(error.to_string()))?;
         let client = self.client.clone();
         let mut known = std::pin::pin!(wait_registered(client));
@@ -118,7 +123,7 @@ impl NacosConnection {
                     outcome.map_err(|failure| unreachable(failure.to_string()))?;
                     is_known = true;
                 }
-                message = self.incoming.next() => match self.handle_message(message) {
+                message = self.stream.receive() => match self.handle_message(message) {
                     Ok(Some(ServerPush::Abilities(abilities))) => {
                         self.client.grpc_persistence = abilities.get("supportPersistentInstanceByGrpc").is_some_and(|can| *can);
                         is_negotiated = true;
@@ -144,7 +149,7 @@ impl NacosConnection {
     pub(crate) async fn next_push(&mut self) -> Result<ServerPush, NacosSessionEnd> {
         loop {
             tokio::select! {
-                message = self.incoming.next() => {
+                message = self.stream.receive(), if !self.is_redirected => {
                     if let Some(push @ (ServerPush::Service(_) | ServerPush::Text(_))) = self.handle_message(message)? {
                         return Ok(push);
                     }
@@ -157,12 +162,11 @@ impl NacosConnection {
     /// Acknowledges a message and returns its content, if it can be parsed.
     fn handle_message(
         &mut self,
-        message: Option<Result<Payload, tonic::Status>>,
+        message: Result<Option<Payload>, NacosRequestError>,
     ) -> Result<Option<ServerPush>, NacosSessionEnd> {
-        let payload = match message {
-            Some(Ok(payload)) => payload,
-            Some(Err(status)) => return Err(NacosSessionEnd::Lost(status_text(&status))),
-            None => return Err(NacosSessionEnd::Lost("the server closed the stream".into())),
+        let lost = |failure: NacosRequestError| NacosSessionEnd::Lost(failure.to_string());
+        let Some(payload) = message.map_err(lost)? else {
+            return Err(NacosSessionEnd::Lost("the server closed the stream".into()));
         };
         let pushed = match PushRequest::read(&payload) {
             Ok(Some(pushed)) => pushed,
@@ -183,15 +187,14 @@ impl NacosConnection {
         };
         // If the server does not read the acknowledgements, the connection is unusable.
         if let Some(answer) = acknowledge(payload.kind(), &pushed.request_id) {
-            self.outgoing.try_send(answer).map_err(|error| {
-                NacosSessionEnd::Lost(match error {
-                    TrySendError::Full(_) => "the server does not read acknowledgements".into(),
-                    TrySendError::Closed(_) => "the stream is closed".into(),
-                })
-            })?;
+            self.stream.send(&answer).map_err(lost)?;
         }
         match pushed.push {
-            ServerPush::Reset { server } => Err(NacosSessionEnd::Redirected(server)),
+            ServerPush::Reset { server } => {
+                self.upkeep = Box::pin(sleep(REDIRECT_DELAY).map(|()| NacosSessionEnd::Redirected(server)));
+                self.is_redirected = true;
+                Ok(None)
+            }
             push => Ok(Some(push)),
         }
     }

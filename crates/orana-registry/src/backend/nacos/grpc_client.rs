@@ -4,18 +4,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::stream::{self, BoxStream, StreamExt, TryStreamExt};
-use hyper::http::uri::PathAndQuery;
-use orana_wire::nacos::{MAX_MESSAGE_BYTES, NacosRequest, Payload, ResponseError, decode_response, encode_request};
-use tokio::sync::{Semaphore, mpsc};
+use bytes::Bytes;
+use h2::client::SendRequest;
+use hyper::header::{CONTENT_TYPE, HeaderValue, TE};
+use hyper::{Request, Uri};
+use orana_wire::nacos::{NacosRequest, ResponseError, decode_response, encode_request};
+use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
-use tonic::client::Grpc;
-use tonic::transport::{Channel, Endpoint};
-use tonic::{Code, Status};
-use tonic_prost::ProstCodec;
 
 use super::access_token::AccessToken;
 use super::error::NacosRequestError;
+use super::grpc_call::GrpcCall;
 use super::settings::NacosSettings;
 use crate::backend::server_address::ServerAddress;
 
@@ -25,9 +26,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum number of concurrent requests. Further ones wait.
 const MAX_CONCURRENT_REQUESTS: usize = 64;
 
-/// The maximum number of queued messages on the stream: one acknowledgement for each service that
-/// changes at once.
-const MAX_QUEUED_MESSAGES: usize = 16_384;
+/// The maximum size of the headers of a response.
+const MAX_HEADER_BYTES: u32 = 16 << 10;
 
 /// The HTTP/2 windows for unread data: per stream and for the connection.
 const FLOW_CONTROL_WINDOWS: (u32, u32) = (2 * 1024 * 1024, 8 * 1024 * 1024);
@@ -39,8 +39,7 @@ const STREAM: &str = "/BiRequestStream/requestBiStream";
 /// Sends requests on a connection. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct NacosGrpcClient {
-    grpc: Grpc<Channel>,
-    permits: Arc<Semaphore>,
+    connection: Arc<Http2Connection>,
     pub(super) settings: Arc<NacosSettings>,
     /// The server.
     pub(super) server: ServerAddress,
@@ -50,8 +49,51 @@ pub(crate) struct NacosGrpcClient {
     pub(super) grpc_persistence: bool,
 }
 
-/// The messages of the server on the stream.
-pub(super) type ServerMessageStream = BoxStream<'static, Result<Payload, Status>>;
+/// The connection closes with its last client.
+struct Http2Connection {
+    requests: SendRequest<Bytes>,
+    unary: Uri,
+    stream: Uri,
+    permits: Semaphore,
+    /// Reads and writes the socket. The calls report its error.
+    _task: JoinSet<Result<(), h2::Error>>,
+}
+
+impl Http2Connection {
+    async fn open(address: &ServerAddress) -> Result<Http2Connection, Box<dyn std::error::Error + Send + Sync>> {
+        let uri = |method| Uri::try_from(format!("http://{address}{method}"));
+        let (unary, stream) = (uri(UNARY)?, uri(STREAM)?);
+        let socket = TcpStream::connect((&*address.host, address.port)).await?;
+        socket.set_nodelay(true)?;
+        // No HTTP/2 pings: servers close the connection after too many, and Nacos has its own health
+        // check.
+        let handshake = h2::client::Builder::new()
+            .initial_window_size(FLOW_CONTROL_WINDOWS.0)
+            .initial_connection_window_size(FLOW_CONTROL_WINDOWS.1)
+            .max_header_list_size(MAX_HEADER_BYTES)
+            .enable_push(false)
+            .handshake(socket);
+        let (requests, connection) = handshake.await?;
+        Ok(Http2Connection {
+            requests,
+            unary,
+            stream,
+            permits: Semaphore::new(MAX_CONCURRENT_REQUESTS),
+            _task: [connection].into_iter().collect(),
+        })
+    }
+
+    async fn start_call(&self, method: &Uri) -> Result<GrpcCall, NacosRequestError> {
+        let mut request = Request::new(());
+        (*request.method_mut(), *request.uri_mut()) = (hyper::Method::POST, method.clone());
+        let headers = [(CONTENT_TYPE, "application/grpc"), (TE, "trailers")];
+        request
+            .headers_mut()
+            .extend(headers.map(|(name, value)| (name, HeaderValue::from_static(value))));
+        let (response, body) = self.requests.clone().ready().await?.send_request(request, false)?;
+        Ok(GrpcCall::new(body, response))
+    }
+}
 
 impl NacosGrpcClient {
     /// Connects to a server.
@@ -67,25 +109,13 @@ impl NacosGrpcClient {
             host: server.host.clone(),
             port: settings.grpc_port(server),
         };
-        let endpoint = Endpoint::from_shared(format!("http://{at}"))
-            .map_err(|error| format!("`{at}`: {error}"))?
-            .connect_timeout(CONNECT_TIMEOUT)
-            .initial_stream_window_size(FLOW_CONTROL_WINDOWS.0)
-            .initial_connection_window_size(FLOW_CONTROL_WINDOWS.1);
-        // No HTTP/2 pings: servers close the connection after too many, and Nacos has its own health
-        // check.
-        let connected = timeout(CONNECT_TIMEOUT, endpoint.connect()).await;
-        let channel = match connected {
-            Ok(Ok(channel)) => channel,
-            Ok(Err(error)) => return Err(format!("cannot connect to {at} (gRPC): {}", root_cause(&error))),
+        let connection = match timeout(CONNECT_TIMEOUT, Http2Connection::open(&at)).await {
+            Ok(Ok(connection)) => connection,
+            Ok(Err(error)) => return Err(format!("cannot connect to {at} (gRPC): {error}")),
             Err(_) => return Err(format!("cannot connect to {at} (gRPC): timeout")),
         };
-        let grpc = Grpc::new(channel)
-            .max_decoding_message_size(MAX_MESSAGE_BYTES)
-            .max_encoding_message_size(MAX_MESSAGE_BYTES);
         Ok(NacosGrpcClient {
-            grpc,
-            permits: Arc::new(Semaphore::new(MAX_CONCURRENT_REQUESTS)),
+            connection: Arc::new(connection),
             settings: Arc::clone(settings),
             server: server.clone(),
             token: token.clone(),
@@ -108,73 +138,18 @@ impl NacosGrpcClient {
             .map_err(|what| NacosRequestError::Fault(ResponseError::Malformed(what)))?;
         let calling = async {
             // The semaphore is never closed.
-            let _permit = self.permits.acquire().await;
-            let mut grpc = self.grpc.clone();
-            let lost = |error: tonic::transport::Error| NacosRequestError::Lost(root_cause(&error));
-            grpc.ready().await.map_err(lost)?;
-            let path = PathAndQuery::from_static(UNARY);
-            let codec = ProstCodec::<Payload, Payload>::default();
-            let response = grpc.unary(tonic::Request::new(payload), path, codec).await;
-            response.map_err(|status| status_to_error(&status))
+            let _permit = self.connection.permits.acquire().await;
+            let call = self.connection.start_call(&self.connection.unary).await?;
+            call.exchange(&payload).await
         };
         match timeout(limit, calling).await {
-            Ok(response) => Ok(decode_response(response?.get_ref())?),
+            Ok(response) => Ok(decode_response(&response?)?),
             Err(_) => Err(NacosRequestError::TimedOut),
         }
     }
 
-    /// Opens the stream. Returns the sender for our messages and the messages of the server. Nothing is
-    /// sent before the second one is polled. The server can be silent for a long time and does not
-    /// confirm the stream.
-    pub(super) fn open_stream(&self) -> (mpsc::Sender<Payload>, ServerMessageStream) {
-        let (text, queued) = mpsc::channel::<Payload>(MAX_QUEUED_MESSAGES);
-        let queued = stream::unfold(queued, |mut queued| async {
-            let message = queued.recv().await?;
-            Some((message, queued))
-        });
-        let mut grpc = self.grpc.clone();
-        let opening = async move {
-            let ready = grpc.ready().await;
-            ready.map_err(|error| Status::unavailable(root_cause(&error)))?;
-            let path = PathAndQuery::from_static(STREAM);
-            let codec = ProstCodec::<Payload, Payload>::default();
-            let response = grpc.streaming(tonic::Request::new(queued), path, codec).await?;
-            Ok::<_, Status>(response.into_inner())
-        };
-        (text, stream::once(opening).try_flatten().boxed())
+    /// Opens the stream. The server can be silent for a long time and does not confirm it.
+    pub(super) async fn open_stream(&self) -> Result<GrpcCall, NacosRequestError> {
+        self.connection.start_call(&self.connection.stream).await
     }
-}
-
-/// Converts a gRPC status that comes from the transport, or from a server that is not Nacos.
-fn status_to_error(status: &Status) -> NacosRequestError {
-    match status.code() {
-        Code::Unavailable | Code::Cancelled | Code::Unknown | Code::Aborted => {
-            NacosRequestError::Lost(status_text(status))
-        }
-        Code::DeadlineExceeded => NacosRequestError::TimedOut,
-        Code::PermissionDenied | Code::Unauthenticated => NacosRequestError::Fault(ResponseError::Refused {
-            code: 403,
-            message: status_text(status),
-        }),
-        _ => NacosRequestError::Fault(ResponseError::Malformed(status_text(status))),
-    }
-}
-
-/// The status as readable text.
-pub(super) fn status_text(status: &Status) -> String {
-    let text: String = status.message().chars().take(200).collect();
-    match std::error::Error::source(status) {
-        Some(source) => root_cause(source),
-        None if text.is_empty() => format!("{:?}", status.code()),
-        None => text,
-    }
-}
-
-/// The innermost error, which is the most specific one.
-fn root_cause(error: &dyn std::error::Error) -> String {
-    let mut deepest = error;
-    while let Some(source) = deepest.source() {
-        deepest = source;
-    }
-    deepest.to_string()
 }

@@ -22,6 +22,7 @@ mod access_token;
 pub(crate) mod connection;
 pub(crate) mod connection_loop;
 pub(crate) mod error;
+mod grpc_call;
 pub(crate) mod grpc_client;
 mod http;
 mod instance_list;
