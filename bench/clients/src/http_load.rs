@@ -1,5 +1,5 @@
-//! Sends numbered HTTP/1.1 requests over persistent connections, one request at a time on each. It parses as
-//! little as possible, because it shares the processors with the server.
+//! Sends numbered HTTP/1.1 requests over persistent connections, one request at a time on each. It writes the
+//! requests beforehand and parses as little as possible, because it shares the processors with the server.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -43,6 +43,7 @@ pub(crate) fn request(line: &str, body: &str) -> String {
 
 impl HttpLoad {
     pub(crate) async fn run(self, target: HttpTarget) -> Result<ResourceUsage> {
+        let requests: Arc<[String]> = (0..self.count).map(self.request).collect();
         let mut streams = Vec::new();
         for _ in 0..CONNECTIONS.min(self.count) {
             streams.push(TcpStream::connect(("127.0.0.1", target.port)).await?);
@@ -50,21 +51,27 @@ impl HttpLoad {
         let (meter, start, next) = (UsageMeter::start(&[target.process])?, Instant::now(), Arc::default());
         let senders: JoinSet<_> = streams
             .into_iter()
-            .map(|stream| self.send(stream, start, Arc::clone(&next)))
+            .map(|stream| self.send(stream, start, Arc::clone(&requests), Arc::clone(&next)))
             .collect();
         senders.join_all().await.into_iter().collect::<Result<()>>()?;
         meter.stop()
     }
 
-    async fn send(self, mut stream: TcpStream, start: Instant, next: Arc<AtomicUsize>) -> Result<()> {
+    async fn send(
+        self,
+        mut stream: TcpStream,
+        start: Instant,
+        requests: Arc<[String]>,
+        next: Arc<AtomicUsize>,
+    ) -> Result<()> {
         let mut buffer = Vec::with_capacity(64 << 10);
         while let number = next.fetch_add(1, Ordering::Relaxed)
-            && number < self.count
+            && let Some(request) = requests.get(number)
         {
             if let Some(rate) = self.rate {
                 sleep_until(start + Duration::from_secs(number as u64) / rate).await;
             }
-            stream.write_all((self.request)(number).as_bytes()).await?;
+            stream.write_all(request.as_bytes()).await?;
             buffer.clear();
             let body = loop {
                 ensure!(

@@ -33,8 +33,8 @@ struct Arguments {
     /// idle.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
-    /// Rounds of each comparison.
-    #[arg(long, default_value_t = 3)]
+    /// Rounds of each comparison. On a virtual machine, two rounds can differ by a quarter.
+    #[arg(long, default_value_t = 5)]
     rounds: u8,
 }
 
