@@ -88,7 +88,11 @@ impl StoreBuilder<TypeConfig, RaftLog, TestStateMachine, TempDir> for TestStoreB
 
 fn open(directory: &TempDir) -> Result<RaftLog, crate::store::StoreError> {
     let (store, _) = NodeStore::open(directory.path(), StoreOptions::default())?;
-    RaftLog::open(Arc::new(store), tokio::sync::watch::Sender::new(None), Arc::default())
+    RaftLog::open(
+        Arc::new(store),
+        tokio::sync::watch::Sender::new(None),
+        Arc::new(true.into()),
+    )
 }
 
 fn log_id(term: u64, index: u64) -> LogId {
@@ -177,6 +181,22 @@ async fn a_reader_combines_stored_and_cached_entries() -> TestResult {
         ids(&reader.try_get_log_entries(5..=6).await?),
         [log_id(1, 5), log_id(1, 6)]
     );
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_member_without_others_caches_only_the_latest_entries() -> TestResult {
+    let directory = TempDir::new()?;
+    let mut log = open(&directory)?;
+    log.shared
+        .has_other_members
+        .store(false, std::sync::atomic::Ordering::Relaxed);
+    log.blocking_append((0..100).map(|index| entry(1, index))).await?;
+    // The writer evicts after it has reported an append, and before it starts the next one.
+    log.blocking_append([entry(1, 100)]).await?;
+    let (_, cached) = log.shared.cache.lock().split(&(0..u64::MAX));
+    assert!((3..=4).contains(&cached.len()), "{}", cached.len());
+    assert_eq!(log.get_log_reader().await.try_get_log_entries(0..101).await?.len(), 101);
     Ok(())
 }
 
