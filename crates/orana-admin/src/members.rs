@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::journal::JournalQuery;
 use crate::monitor::SeriesQuery;
 use crate::paging::merge;
-use crate::{AdminApi, ApiRequest, ApiResult, subscribers};
+use crate::{AdminApi, ApiRequest, ApiResult, ConfigListener, ServiceSubscriber, subscribers};
 
 /// A question to each member. The answer is a JSON array.
 #[derive(Serialize, Deserialize)]
@@ -48,6 +48,21 @@ impl MemberQueryHandler for AdminApi {
 }
 
 impl AdminApi {
+    /// The clients of all members that follow a directory. Leaves out members that do not answer.
+    pub async fn subscribers(&self, directory: ServiceDirectory) -> Vec<ServiceSubscriber> {
+        let (subscribers, _) = self.ask_members(&MemberQuery::Subscribers(vec![directory], 0)).await;
+        subscribers
+    }
+
+    /// The clients of all members that follow the configuration with this namespace, group and key. Leaves
+    /// out members that do not answer.
+    pub async fn config_listeners(&self, names: [&str; 3]) -> Vec<ConfigListener> {
+        let (listeners, _) = self
+            .ask_members(&MemberQuery::ConfigListeners(names.map(str::to_owned)))
+            .await;
+        listeners
+    }
+
     /// The rows of all members, and the number of members that did not answer.
     pub(crate) async fn ask_members<T: DeserializeOwned>(&self, query: &MemberQuery) -> (Vec<T>, usize) {
         let (mut rows, mut silent) = (Vec::new(), 0);

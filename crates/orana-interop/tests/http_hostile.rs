@@ -129,14 +129,17 @@ fn smuggled_requests_and_pages_of_other_origins_register_nothing() {
             format!("Transfer-Encoding: chunked\r\n\r\n10000000000000000\r\n\r\n{inner}"),
             format!("Content-Length: -1\r\n\r\n{inner}"),
         ] {
-            let response = http::exchange(
-                ports.http,
-                &format!("POST /v1/instances HTTP/1.1\r\nHost: localhost\r\n{rest}"),
-            )?;
-            ensure!(
-                response.starts_with("HTTP/1.1 400") && response.matches("HTTP/1.1 ").count() == 1,
-                "{rest}: {response}"
-            );
+            // The loop for simple requests reads the second one before hyper does.
+            for path in ["/v1/instances", "/nacos/v1/ns/instance"] {
+                let response = http::exchange(
+                    ports.http,
+                    &format!("POST {path} HTTP/1.1\r\nHost: localhost\r\n{rest}"),
+                )?;
+                ensure!(
+                    response.starts_with("HTTP/1.1 400") && response.matches("HTTP/1.1 ").count() == 1,
+                    "{path} {rest}: {response}"
+                );
+            }
         }
         let [(instances, instance), (eureka, eureka_instance), ..] = json_requests();
         let requests = [

@@ -43,6 +43,39 @@ fn dubbo_and_spring_instances_with_one_name_do_not_mix() {
 }
 
 #[test]
+fn dubbo_instances_of_nacos_and_of_zookeeper_serve_the_consumers_of_both() {
+    with_cluster("application-instances", 4, |scenario, cluster| {
+        let applications = [
+            ("zookeeper", cluster.registry("zookeeper", |ports| ports.zookeeper)),
+            ("nacos", cluster.registry("nacos", |ports| ports.nacos)),
+        ]
+        .map(|(name, registry)| {
+            (
+                name,
+                DubboApplication::new(scenario, DubboRelease::Java33, registry).argument("mode=instance"),
+            )
+        });
+        let mut providers = Vec::new();
+        for (name, application) in &applications {
+            providers.push(application.start_provider(&format!("shop-of-{name}"))?.ready()?);
+        }
+        let tree = TreeClient::new(cluster.members.server(0).address())?;
+        ensure!(
+            dubbo::registered_ports(&tree).unwrap_or_default().is_empty(),
+            "an interface is registered"
+        );
+        let ports: Vec<u16> = providers.iter().map(|provider| provider.port).collect();
+        for (name, application) in &applications {
+            application
+                .start_consumer(&format!("of-{name}"))?
+                .ready()?
+                .wait_answered_by(&ports)?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
 fn a_provider_with_two_registries_stays_when_either_one_is_switched_off() {
     with_cluster("registered-twice", 3, |scenario, cluster| {
         let registries = [

@@ -201,7 +201,7 @@ type LostConnection = (Weak<dyn LeaseHolder>, Instant);
 /// All lease deadlines of a node.
 #[derive(Default)]
 pub(crate) struct LeaseDeadlines {
-    /// Sorted, so that a sweep reads the deadlines in the order of their allocation, and no insertion moves all.
+    /// Sorted, so that a sweep reads the deadlines in the order of their allocation.
     deadlines: Mutex<BTreeMap<LeaseId, Arc<LeaseDeadline>>>,
     /// Number of leases with an unwritten secret.
     unwritten: AtomicUsize,

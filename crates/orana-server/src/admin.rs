@@ -35,7 +35,7 @@ use tokio::sync::watch;
 use crate::app::RunningServer;
 
 pub(crate) use http_listener::{HttpConnection, HttpListener};
-pub(crate) use http_members::announce_address;
+pub(crate) use http_members::{announce_address, http_address};
 pub(crate) use http_server::serve;
 pub(crate) use orana_admin::{ApiError, shorten};
 pub(crate) use request_body::read_limited_body;

@@ -87,6 +87,7 @@ pub(crate) struct ServerParts {
     pub(crate) eureka: Arc<eureka::EurekaFrontend>,
     /// The instances as Nacos clients see them.
     pub(crate) naming: Arc<nacos::naming::NamingService>,
+    pub(crate) nacos_grpc: Arc<nacos::grpc::NacosGrpcFrontend>,
     pub(crate) udp_pushes: Arc<nacos::UdpPushes>,
     /// The configurations of Nacos clients.
     pub(crate) configs: Arc<nacos::config::ConfigService>,
@@ -197,6 +198,7 @@ async fn serve(config: ServerConfig, mut shutdown: LocalBoxFuture<'_, ()>) -> Re
         ),
         eureka: eureka::EurekaFrontend::new(member.clone()),
         naming,
+        nacos_grpc: nacos_grpc.clone(),
         udp_pushes,
         instances,
         configs,

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use orana_core::{ServiceUrl, UrlPool};
+use orana_core::{ServiceUrl, UrlPool, percent};
 use orana_wire::nacos::config::{ConfigChangeBatchListenResponse, ConfigQueryResponse};
 use orana_wire::nacos::long_poll::{read_listening_configs, write_changed_configs};
 use orana_wire::nacos::naming::{
@@ -13,8 +13,8 @@ use orana_wire::nacos::naming::{
 };
 use orana_wire::nacos::setup::{HealthCheckResponse, ServerCheckResponse};
 use orana_wire::nacos::{
-    ClientMessage, ClientRequest, ClientRequestError, Instance, LoginToken, MAX_INSTANCES, NacosResponse, Payload,
-    PushRequest, ServiceName, acknowledge, config_name, decode_response, server_version,
+    ClientMessage, ClientRequest, ClientRequestError, FormFields, Instance, LoginToken, MAX_INSTANCES, NacosResponse,
+    Payload, PushRequest, ServiceName, acknowledge, config_name, decode_response, server_version,
 };
 
 /// A message from a server.
@@ -51,7 +51,7 @@ pub(crate) fn payload(bytes: &[u8]) {
     }
 }
 
-const REQUESTS: [&str; 10] = [
+const REQUESTS: [&str; 12] = [
     "ConfigQueryRequest",
     "ConfigPublishRequest",
     "ConfigRemoveRequest",
@@ -62,9 +62,11 @@ const REQUESTS: [&str; 10] = [
     "ServiceQueryRequest",
     "SubscribeServiceRequest",
     "ServiceListRequest",
+    "NamingFuzzyWatchRequest",
+    "ConfigFuzzyWatchRequest",
 ];
 
-/// A list of instances, a service name, a registered URL, or an HTTP response.
+/// A list of instances, a service name, a registered URL, a form, or an HTTP response.
 pub(crate) fn service(bytes: &[u8]) {
     if let Ok(login) = LoginToken::read(bytes) {
         assert!(!login.token.is_empty());
@@ -84,6 +86,7 @@ pub(crate) fn service(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
     };
+    form(text);
     if let Ok(listened) = read_listening_configs(text) {
         let keys = listened.iter().map(|context| &context.key);
         assert_eq!(write_changed_configs(keys).is_empty(), listened.is_empty());
@@ -98,6 +101,27 @@ pub(crate) fn service(bytes: &[u8]) {
     assert!(config_name(text).chars().all(is_letter));
     if let Ok(url) = ServiceUrl::parse(text) {
         returns(&url, &pool);
+    }
+}
+
+/// The fields of a form are the same as if each name and value were decoded alone.
+fn form(text: &str) {
+    let pairs = text.split('&').filter(|pair| !pair.is_empty());
+    let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+    let decode = |text| percent::decode(text).ok();
+    let expected: Option<Vec<_>> = pairs
+        .map(|(name, value)| Some((decode(name)?, decode(value)?)))
+        .collect();
+    let mut fields = FormFields::default();
+    match (fields.add(text), expected.filter(|pairs| pairs.len() <= 200)) {
+        (Ok(()), Some(pairs)) => {
+            for (name, _) in &pairs {
+                let first = pairs.iter().find(|(other, _)| other == name);
+                assert_eq!(fields.get(name), first.map(|(_, value)| &**value));
+            }
+        }
+        (Err(_), None) => {}
+        (added, expected) => panic!("{added:?} for {expected:?}"),
     }
 }
 

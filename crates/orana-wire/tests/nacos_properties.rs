@@ -63,6 +63,11 @@ fn instances() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
+    fn forms_keep_the_invariants(form in "([aé=&+%]|%26|%3D|%C3|%A9){0,12}") {
+        invariants::service(form.as_bytes());
+    }
+
+    #[test]
     fn any_bytes_are_decoded_or_rejected(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
         invariants::payload(&bytes);
         invariants::service(&bytes);

@@ -98,6 +98,7 @@ const SCENARIOS: &[Scenario] = &[
     file("sdk_impostors"),
     file("sdk_deadlines").orana_only(),
     file("nacos_grpc").orana_only(),
+    file("nacos_watches").orana_only(),
     file("eureka_clients").long_tests(&["a_real_server"]),
     file("nacos_clients").orana_only(),
     file("nacos_requests").orana_only(),

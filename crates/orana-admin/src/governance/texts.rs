@@ -16,9 +16,8 @@ use super::validation;
 use crate::api::record_change;
 use crate::inventory::{ServiceSummary, find_service, visible_services};
 use crate::masking::mask_text;
-use crate::members::MemberQuery;
 use crate::paging::merge;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult, ConfigListener, audit};
+use crate::{AdminApi, ApiError, ApiRequest, ApiResult, audit};
 
 /// After this time, a search looks at names only.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_millis(200);
@@ -185,9 +184,7 @@ pub(crate) async fn get(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult 
             place.key, place.group
         )));
     }
-    let (listeners, _) = api
-        .ask_members::<ConfigListener>(&MemberQuery::ConfigListeners(place.names().map(str::to_owned)))
-        .await;
+    let listeners = api.config_listeners(place.names()).await;
     Ok(merge(
         description,
         json!({

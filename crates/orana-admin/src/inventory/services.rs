@@ -12,7 +12,6 @@ use serde_json::{Value, json};
 use super::{RegisteredProcess, ServiceSummary};
 use crate::governance::{rule_keys, test_calls};
 use crate::journal::JournalQuery;
-use crate::members::MemberQuery;
 use crate::monitor::{CallRates, GroupBy};
 use crate::paging::merge;
 use crate::{AdminApi, ApiError, ApiRequest, ApiResult, ServiceSubscriber};
@@ -262,9 +261,7 @@ pub(crate) async fn consumers(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiR
             .registrations_changed(&directory.namespace, &directory.path)
             .max(state.node(&directory.path).map(|node| node.stat().pzxid))
     });
-    let (subscribers, _) = api
-        .ask_members::<ServiceSubscriber>(&MemberQuery::Subscribers(vec![directory.clone()], 0))
-        .await;
+    let subscribers = api.subscribers(directory.clone()).await;
     let list = |subscriber: &ServiceSubscriber| {
         if subscriber.revision >= changed.unwrap_or_default().0 {
             "current"

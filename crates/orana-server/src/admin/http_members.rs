@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use axum::Json;
 use orana_node::NodeHandle;
-use orana_state::{Command, CommandAction, RecordWrite};
+use orana_node::peer::MemberId;
+use orana_state::{Command, CommandAction, RecordWrite, State};
 use orana_wire::instance_api::HttpMemberList;
 use tokio::sync::watch;
 
@@ -49,11 +50,15 @@ pub(super) async fn list(server: InstanceServer) -> Json<HttpMemberList> {
 pub(super) fn addresses(member: &NodeHandle) -> Vec<String> {
     let members = member.members();
     member.read(|state| {
-        let records = members
+        members
             .iter()
-            .filter_map(|(report, _)| state.record(&[AREA, &report.member.to_string()]));
-        records
-            .map(|record| String::from_utf8_lossy(record.data).into_owned())
+            .filter_map(|(report, _)| http_address(state, report.member))
             .collect()
     })
+}
+
+/// The address that a member has recorded.
+pub(crate) fn http_address(state: &State, member: MemberId) -> Option<String> {
+    let record = state.record(&[AREA, &member.to_string()])?;
+    Some(String::from_utf8_lossy(record.data).into_owned())
 }

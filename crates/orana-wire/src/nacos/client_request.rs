@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny};
 
 use super::config::{ConfigListenContext, NacosConfigKey};
+use super::fuzzy_watch::{FuzzyPattern, FuzzyTarget, FuzzyWatchRequest, MAX_FUZZY_MATCHES, MAX_KEY_BYTES};
 use super::instance::{Instance, NacosInstanceFields};
 use super::naming::{NacosServiceKey, RegisterOp};
 use super::payload::Payload;
@@ -84,6 +85,8 @@ pub enum ClientRequest {
         /// Names per page.
         size: i64,
     },
+    /// `NamingFuzzyWatchRequest` and `ConfigFuzzyWatchRequest`.
+    FuzzyWatch(FuzzyWatchRequest),
 }
 
 /// A configuration to publish.
@@ -191,6 +194,15 @@ struct RequestBody {
     page_no: i64,
     #[serde(deserialize_with = "integer")]
     page_size: i64,
+    // Fuzzy watches.
+    #[serde(deserialize_with = "text")]
+    group_key_pattern: String,
+    #[serde(deserialize_with = "keys")]
+    received_group_keys: Vec<String>,
+    #[serde(deserialize_with = "text")]
+    watch_type: String,
+    #[serde(deserialize_with = "flag")]
+    initializing: bool,
 }
 
 impl ClientRequest {
@@ -213,7 +225,7 @@ impl ClientRequest {
 
 type Convert = fn(RequestBody) -> Result<ClientRequest, ClientRequestError>;
 
-const KINDS: [(&str, Convert); 10] = [
+const KINDS: [(&str, Convert); 12] = [
     ("ConfigQueryRequest", |body| {
         let (key, tag) = body.config();
         Ok(ClientRequest::QueryConfig { key, tag })
@@ -270,6 +282,12 @@ const KINDS: [(&str, Convert); 10] = [
             service: body.service(),
         })
     }),
+    ("NamingFuzzyWatchRequest", |body| {
+        Ok(body.fuzzy_watch(FuzzyTarget::Services))
+    }),
+    ("ConfigFuzzyWatchRequest", |body| {
+        Ok(body.fuzzy_watch(FuzzyTarget::Configs))
+    }),
 ];
 
 impl RequestBody {
@@ -305,6 +323,16 @@ impl RequestBody {
             instances: vec![instance],
             is_persistent,
             service: self.service(),
+        })
+    }
+
+    fn fuzzy_watch(self, target: FuzzyTarget) -> ClientRequest {
+        let text = self.group_key_pattern;
+        ClientRequest::FuzzyWatch(FuzzyWatchRequest {
+            pattern: FuzzyPattern { target, text },
+            known: self.received_group_keys,
+            is_initializing: self.initializing,
+            is_cancelled: self.watch_type == "CANCEL_WATCH",
         })
     }
 
@@ -373,6 +401,11 @@ fn texts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>,
 fn contexts<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<ConfigListenContext>, D::Error> {
     let list = bounded_list(from, MAX_NAMES, Some)?;
     Ok(list.items.unwrap_or_default())
+}
+
+fn keys<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+    let key = |key: JsonScalar| key.into_text().filter(|key| key.len() <= MAX_KEY_BYTES);
+    Ok(bounded_list(from, MAX_FUZZY_MATCHES, key)?.items.unwrap_or_default())
 }
 
 fn instances<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Instance>, D::Error> {

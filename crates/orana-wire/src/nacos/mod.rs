@@ -6,6 +6,8 @@
 
 mod client_request;
 pub mod config;
+mod form;
+mod fuzzy_watch;
 mod instance;
 mod login;
 pub mod long_poll;
@@ -20,6 +22,8 @@ pub mod setup;
 
 pub use client_request::{ClientMessage, ClientRequest, ClientRequestError, ConfigPublication, ConnectionSetup};
 pub use config::content_md5;
+pub use form::{FormError, FormFields};
+pub use fuzzy_watch::{FuzzyNotice, FuzzyPattern, FuzzyTarget, FuzzyWatchRequest, MAX_FUZZY_MATCHES};
 pub use instance::{Instance, InstanceUrlError, ORIGINAL_URL_KEY};
 pub use login::{LoginToken, server_version};
 pub use name::{ServiceName, config_name};

@@ -1,5 +1,6 @@
 //! The configuration service over HTTP: the first API with plain texts, the second and third one with JSON.
 
+mod console;
 mod history;
 mod long_poll;
 
@@ -17,7 +18,7 @@ use super::http_request::ConfigRequest;
 use super::place::ConfigId;
 use super::releases::ReleaseScope;
 use super::search::ConfigSearch;
-use super::service::{ConfigAuthor, ConfigChange};
+use super::service::ConfigChange;
 use super::stored_config::ConfigText;
 use crate::admin::AdminState;
 
@@ -50,7 +51,13 @@ pub(crate) fn routes() -> Router<AdminState> {
     let v1 = get(get_or_search).post(publish_v1).delete(remove_v1);
     Router::new()
         .route("/nacos/v1/cs/configs", v1)
-        .route("/nacos/v1/cs/configs/listener", post(long_poll::listen))
+        .route(
+            "/nacos/v1/cs/configs/listener",
+            post(long_poll::listen).get(console::listeners),
+        )
+        .route("/nacos/v1/cs/configs/catalog", get(console::attributes))
+        .route("/nacos/v1/cs/history/configs", get(console::list_v1))
+        .route("/nacos/v2/cs/history/configs", get(console::list_v2))
         .route("/nacos/v2/cs/config", get(get_v2).post(publish_v2).delete(remove_v2))
         .route("/nacos/v2/cs/config/searchDetail", get(search_v2))
         .route("/nacos/v3/client/cs/config", get(get_v3))
@@ -284,6 +291,9 @@ async fn publish(request: ConfigRequest) -> Result<(), ConfigError> {
 }
 
 async fn remove_v1(request: ConfigRequest) -> Response {
+    if request.text(&["delType"]) == "ids" {
+        return console::remove_by_ids(request).await;
+    }
     if request.text(&["beta"]) != "true" {
         return done(ApiVersion::V1, remove(&request).await);
     }
@@ -308,13 +318,7 @@ async fn remove_v2(request: ConfigRequest) -> Response {
 async fn remove(request: &ConfigRequest) -> Result<(), ConfigError> {
     let id = request.config_id()?;
     match request.text(&["tag"]) {
-        "" => {
-            let author = ConfigAuthor {
-                user: request.text(&["src_user"]).to_owned(),
-                address: request.client().address,
-            };
-            request.server.configs.remove(&id, &author).await
-        }
+        "" => request.server.configs.remove(&id, &request.author()).await,
         tag => {
             request
                 .server

@@ -10,7 +10,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::error::ConfigError;
 use super::place::ConfigId;
 use super::releases::ConfigClient;
-use super::service::MAX_CONTENT_BYTES;
+use super::service::{ConfigAuthor, MAX_CONTENT_BYTES};
 use crate::admin::{AdminState, HttpConnection};
 use crate::app::RunningServer;
 use crate::frontend::nacos::http::{RequestParameters, running_server};
@@ -60,6 +60,13 @@ impl ConfigRequest {
             self.text(&["dataId"]),
         )?
         .readable()
+    }
+
+    pub(super) fn author(&self) -> ConfigAuthor {
+        ConfigAuthor {
+            user: self.text(&["src_user"]).to_owned(),
+            address: self.client().address,
+        }
     }
 
     pub(super) fn client(&self) -> ConfigClient {

@@ -57,6 +57,7 @@ struct ConfigObserver {
     table: Mutex<ListenerTable>,
     changed: Mutex<Vec<Arc<ListenedConfig>>>,
     notify: Notify,
+    change_count: AtomicU64,
 }
 
 /// Must not be locked while the state is read, because the thread that changes the state locks it, too.
@@ -93,6 +94,7 @@ fn watched_paths(id: &ConfigId) -> Vec<String> {
 
 impl WatchObserver for ConfigObserver {
     fn notify(&self, event: &WatchEvent<'_>, _wakeups: &mut PendingWakeups) {
+        self.change_count.fetch_add(1, Ordering::AcqRel);
         let table = self.table.lock();
         if event.kind == WatchEventKind::ChildrenChanged {
             // The whole state was replaced.
@@ -124,6 +126,8 @@ impl ConfigListeners {
         for root in watched_roots() {
             watches.add(&root, WatchKind::Recursive);
         }
+        // Only this kind reports that a snapshot has replaced the state. No node has this path.
+        watches.add(&format!("{SYSTEM_PREFIX}/-"), WatchKind::Persistent);
         Arc::new(ConfigListeners {
             member,
             observer,
@@ -163,6 +167,11 @@ impl ConfigListeners {
             config,
             number,
         }
+    }
+
+    /// The number of changes of any configuration since the start.
+    pub(crate) fn change_count(&self) -> u64 {
+        self.observer.change_count.load(Ordering::Acquire)
     }
 
     /// Reports changes to the listeners. Runs until it is dropped.

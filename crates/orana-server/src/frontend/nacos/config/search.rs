@@ -1,5 +1,7 @@
 //! Searches configurations by name, for consoles and for SDKs that list them.
 
+use std::collections::BTreeSet;
+
 use orana_access::Caller;
 use orana_state::State;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -45,23 +47,55 @@ impl ConfigService {
         // Fails only if the search panics or the server stops.
         found.await.unwrap_or_default()
     }
+
+    /// The configurations of one namespace or of all that the current client may see, without their contents.
+    pub(crate) async fn list(&self, tenant: Option<&str>) -> Vec<(ConfigId, ConfigText)> {
+        let (state, caller, tenant) = (self.member.clone_state(), Caller::current(), tenant.map(str::to_owned));
+        let found = tokio::task::spawn_blocking(move || {
+            let tenants: BTreeSet<&str> = match &tenant {
+                Some(tenant) => [tenant.as_str()].into(),
+                None => state.record_names(&[CONFIGS]).chain([PUBLIC_NAMESPACE]).collect(),
+            };
+            let mut found = Vec::new();
+            for tenant in tenants {
+                let search = ConfigSearch {
+                    tenant: tenant.to_owned(),
+                    ..ConfigSearch::default()
+                };
+                let without_content = |(id, text)| {
+                    (
+                        id,
+                        ConfigText {
+                            content: String::new(),
+                            ..text
+                        },
+                    )
+                };
+                found.extend(search.matches(&state, caller.as_ref()).map(without_content));
+            }
+            found
+        });
+        found.await.unwrap_or_default()
+    }
 }
 
 impl ConfigSearch {
-    fn run(&self, state: &State, caller: Option<&Caller>) -> ConfigPage {
+    fn matches(&self, state: &State, caller: Option<&Caller>) -> impl Iterator<Item = (ConfigId, ConfigText)> {
         let read = |id: ConfigId| {
             let text = StoredConfig::read(state, &id).formal(&id)?;
             Some((id, text))
         };
-        let mut found: Vec<(ConfigId, ConfigText)> = self
-            .candidates(state)
+        self.candidates(state)
             .into_iter()
-            .filter(|id| {
+            .filter(move |id| {
                 self.matches_name(id) && caller.is_none_or(|caller| caller.sees(&id.namespace, &id.access_path()))
             })
             .filter_map(read)
             .filter(|(_, text)| self.matches_attributes(text))
-            .collect();
+    }
+
+    fn run(&self, state: &State, caller: Option<&Caller>) -> ConfigPage {
+        let mut found: Vec<_> = self.matches(state, caller).collect();
         found.sort_by(|(one, first), (other, second)| (first.id, one).cmp(&(second.id, other)));
         let size = self.size.clamp(1, MAX_PAGE_SIZE);
         let page = self.page.max(1);

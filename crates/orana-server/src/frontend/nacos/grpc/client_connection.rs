@@ -8,10 +8,11 @@ use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_node::{LeaseHolder, NodeHandle, PendingWakeups};
-use orana_wire::nacos::ConnectionSetup;
+use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
 use parking_lot::Mutex;
 
 use super::connection_lease::{ConnectionLease, LeaseError};
+use super::fuzzy_watch::FuzzyWatch;
 use super::push_queue::{Push, PushQueue};
 use super::service_topics::{TopicId, TopicSubscription};
 use crate::frontend::nacos::config::{ConfigId, ConfigSubscription};
@@ -32,6 +33,7 @@ pub(super) struct ClientConnection {
     pub(super) configs: Mutex<HashMap<ConfigId, ConfigSubscription, RandomState>>,
     /// Dropping an entry ends the subscription.
     pub(super) services: Mutex<HashMap<TopicId, TopicSubscription, RandomState>>,
+    pub(super) fuzzy_watches: Mutex<HashMap<FuzzyPattern, Arc<FuzzyWatch>, RandomState>>,
     /// The sender of the latest request with a token.
     pub(super) caller: Mutex<Option<orana_access::Caller>>,
     lease: ConnectionLease,
@@ -48,8 +50,14 @@ struct Liveness {
 impl ClientConnection {
     /// Pushes must end when the account has lost its rights.
     pub(super) fn has_changed_account(&self) -> bool {
-        let caller = self.caller.lock().clone();
-        caller.is_some_and(|caller| !caller.is_current())
+        let mut callers: Vec<_> = self
+            .fuzzy_watches
+            .lock()
+            .values()
+            .filter_map(|watch| watch.caller())
+            .collect();
+        callers.extend(self.caller.lock().clone());
+        callers.iter().any(|caller| !caller.is_current())
     }
 
     pub(super) fn new(
@@ -70,6 +78,7 @@ impl ClientConnection {
             configs: Mutex::default(),
             caller: Mutex::default(),
             services: Mutex::default(),
+            fuzzy_watches: Mutex::default(),
             lease: ConnectionLease::new(member),
             liveness: Mutex::new(Liveness {
                 heard_at: Instant::now(),

@@ -91,6 +91,7 @@ impl NacosGrpcListener {
     pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>, timeout: Duration) {
         tokio::select! {
             () = self.frontend.connections.supervise() => {}
+            () = super::fuzzy_watch::follow_changes(&self.frontend) => {}
             _ = stopping.wait_for(|stop| *stop) => {}
         }
         self.frontend.connections.stop();

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //!  RequestService ─▶ request ─▶ config_request, naming_request ─▶ ConfigService, NamingService
-//!  StreamService  ─▶ ClientStream ◀─ PushQueue ◀─ ServiceTopics, ConfigListeners, ConnectionTable
+//!  StreamService  ─▶ ClientStream ◀─ PushQueue ◀─ ServiceTopics, ConfigListeners, FuzzyWatch, …
 //! ```
 //!
 //! Both methods of a client use one TCP connection, so its address identifies the client. The first instance
@@ -21,6 +21,7 @@ mod client_stream;
 mod config_request;
 mod connection_lease;
 mod connection_table;
+mod fuzzy_watch;
 mod listener;
 mod naming_request;
 mod push_queue;
@@ -35,13 +36,15 @@ use std::sync::Arc;
 use orana_access::{AccessControl, Frontend};
 use orana_admin::{ConfigListener, ServiceSubscriber};
 use orana_node::NodeHandle;
-use orana_state::ServiceDirectory;
+use orana_state::{LeaseId, ServiceDirectory};
 
 use super::config::{ConfigId, ConfigService};
-use super::naming::NamingService;
+use super::naming::{NamingService, ServiceId};
 use crate::config::ServerConfig;
 use connection_table::ConnectionTable;
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
+pub(crate) use push_queue::push_counts;
+pub(crate) use request::connection_id;
 use service_topics::ServiceTopics;
 
 /// What all connections share.
@@ -53,6 +56,20 @@ pub(crate) struct NacosGrpcFrontend {
     naming: Arc<NamingService>,
     connections: ConnectionTable,
     topics: Arc<ServiceTopics>,
+}
+
+/// A client, as the API for consoles describes it.
+pub(crate) struct ConnectedClient {
+    pub(crate) id: String,
+    /// The address that the client has named.
+    pub(crate) address: String,
+    pub(crate) port: u16,
+    pub(crate) version: String,
+    pub(crate) application: Option<String>,
+    /// Owns its ephemeral instances.
+    pub(crate) lease: Option<LeaseId>,
+    /// Its subscriptions.
+    pub(crate) services: Vec<ServiceId>,
 }
 
 impl NacosGrpcFrontend {
@@ -116,6 +133,25 @@ impl NacosGrpcFrontend {
                 current: !connection.pushes.has_unacknowledged(is_wanted),
             })
             .collect()
+    }
+
+    /// The clients that are connected to this member.
+    pub(crate) fn clients(&self) -> Vec<ConnectedClient> {
+        let describe = |connection: Arc<client_connection::ClientConnection>| ConnectedClient {
+            id: connection_id(connection.peer),
+            address: connection.address.clone(),
+            port: connection.peer.port(),
+            version: connection.setup.client_version.clone(),
+            application: connection.setup.labels.get("AppName").cloned(),
+            lease: connection.lease(),
+            services: connection
+                .services
+                .lock()
+                .keys()
+                .map(|topic| topic.service.clone())
+                .collect(),
+        };
+        self.connections.all().into_iter().map(describe).collect()
     }
 
     /// Number of clients.

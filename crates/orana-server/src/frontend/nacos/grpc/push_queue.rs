@@ -15,12 +15,21 @@ use orana_wire::nacos::server_response::{NoFields, encode_push};
 use parking_lot::Mutex;
 use serde::Serialize;
 
+use super::fuzzy_watch::FuzzyWatch;
 use super::service_topics::ServiceTopic;
 
 /// Time in which a client acknowledges a request.
 const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of requests in a row without an acknowledgement after which the connection is closed.
 const MAX_FAILURES: u32 = 50;
+
+static SENT_LISTS: AtomicU64 = AtomicU64::new(0);
+static ACKNOWLEDGED_LISTS: AtomicU64 = AtomicU64::new(0);
+
+/// The numbers of acknowledged and of sent lists of instances since the start of the process.
+pub(crate) fn push_counts() -> [u64; 2] {
+    [&ACKNOWLEDGED_LISTS, &SENT_LISTS].map(|count| count.load(Ordering::Relaxed))
+}
 
 /// A request to send.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -33,6 +42,8 @@ pub(super) enum Push {
     Config(NacosConfigKey),
     /// The instances of a service.
     Service(Arc<ServiceTopic>),
+    /// The names that have begun or ceased to match a pattern.
+    Fuzzy(Arc<FuzzyWatch>),
 }
 
 /// An encoded request with its id.
@@ -72,21 +83,23 @@ impl PushMessage {
 }
 
 impl Push {
-    fn encode(&self) -> PushMessage {
+    /// `None` if there is nothing to tell.
+    fn encode(&self) -> Option<PushMessage> {
         #[derive(Serialize)]
         #[serde(rename_all = "camelCase")]
         struct Abilities {
             ability_table: HashMap<&'static str, bool>,
         }
-        match self {
+        Some(match self {
             Push::Abilities => {
-                let ability_table = HashMap::from([("supportPersistentInstanceByGrpc", true)]);
+                let ability_table = HashMap::from([("supportPersistentInstanceByGrpc", true), ("fuzzyWatch", true)]);
                 PushMessage::new("SetupAckRequest", "internal", Abilities { ability_table })
             }
             Push::Detection => PushMessage::new("ClientDetectionRequest", "internal", NoFields {}),
             Push::Config(key) => PushMessage::new("ConfigChangeNotifyRequest", "config", key),
             Push::Service(topic) => topic.message(),
-        }
+            Push::Fuzzy(watch) => watch.next_message()?,
+        })
     }
 }
 
@@ -105,6 +118,14 @@ impl PushQueue {
         self.0.lock().push(push);
     }
 
+    /// Removes a request that is no longer needed.
+    pub(super) fn remove(&self, push: &Push) {
+        let mut state = self.0.lock();
+        state.queued.remove(push);
+        state.waiting.retain(|waiting| waiting != push);
+        state.sent.retain(|_, (sent, _)| sent != push);
+    }
+
     /// Ends the stream of the client after the queued requests.
     pub(super) fn close(&self) {
         let mut state = self.0.lock();
@@ -114,23 +135,28 @@ impl PushQueue {
 
     /// The next request. `None` after [`PushQueue::close`].
     pub(super) fn poll_next(&self, context: &mut Context<'_>, now: Instant) -> Poll<Option<Bytes>> {
-        let next = {
+        let (next, PushMessage { id, message }) = loop {
             let mut state = self.0.lock();
-            match state.waiting.pop_front() {
-                Some(next) => {
-                    state.queued.remove(&next);
-                    next
+            let Some(next) = state.waiting.pop_front() else {
+                if state.is_closed {
+                    return Poll::Ready(None);
                 }
-                None if state.is_closed => return Poll::Ready(None),
-                None => {
-                    state.waker = Some(context.waker().clone());
-                    return Poll::Pending;
-                }
+                state.waker = Some(context.waker().clone());
+                return Poll::Pending;
+            };
+            state.queued.remove(&next);
+            // The instances of a service may have to be encoded first.
+            drop(state);
+            if let Some(message) = next.encode() {
+                break (next, message);
             }
         };
-        // Not while locked, because the instances of a service may have to be encoded first.
-        let PushMessage { id, message } = next.encode();
         let mut state = self.0.lock();
+        match next {
+            Push::Fuzzy(_) => state.push(next.clone()),
+            Push::Service(_) => _ = SENT_LISTS.fetch_add(1, Ordering::Relaxed),
+            _ => {}
+        }
         // An older request about the same thing needs no acknowledgement any more.
         if !state.sent.is_empty() {
             state.sent.retain(|_, (sent, _)| *sent != next);
@@ -145,6 +171,9 @@ impl PushQueue {
         let Some((push, _)) = id.parse().ok().and_then(|id: u64| state.sent.remove(&id)) else {
             return;
         };
+        if is_success && matches!(push, Push::Service(_)) {
+            ACKNOWLEDGED_LISTS.fetch_add(1, Ordering::Relaxed);
+        }
         match is_success {
             true => state.failures = 0,
             false => state.repeat(push),
@@ -169,7 +198,9 @@ impl PushQueue {
 
 impl QueueState {
     fn push(&mut self, push: Push) {
-        if self.queued.insert(push.clone()) {
+        // A watch queues itself again, so a closed stream would not end.
+        let is_endless = self.is_closed && matches!(push, Push::Fuzzy(_));
+        if !is_endless && self.queued.insert(push.clone()) {
             self.waiting.push_back(push);
             self.wake();
         }

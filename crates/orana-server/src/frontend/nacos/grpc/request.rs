@@ -9,14 +9,14 @@ use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload};
 use serde::Serialize;
 
 use super::client_connection::ClientConnection;
-use super::{NacosGrpcFrontend, config_request, naming_request};
+use super::{NacosGrpcFrontend, config_request, fuzzy_watch, naming_request};
 use crate::frontend::nacos::config::ConfigClient;
 
 /// Codes in responses of the type `ErrorResponse`. Clients connect again after the first two.
 const SERVER_NOT_READY: i64 = 300;
 const UNREGISTERED: i64 = 301;
 const NO_HANDLER: i64 = 302;
-const BAD_REQUEST: i64 = 400;
+pub(super) const BAD_REQUEST: i64 = 400;
 /// After this code, the client logs in again.
 const NO_RIGHT: i64 = 403;
 
@@ -41,6 +41,10 @@ struct ServerCheck {
     support_ability_negotiation: bool,
 }
 
+pub(crate) fn connection_id(peer: SocketAddr) -> String {
+    format!("{}_{}", peer.ip().to_canonical(), peer.port())
+}
+
 /// Answers a request of the client at `peer`.
 pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, payload: &Payload) -> Payload {
     let error = |code, message: &str| {
@@ -53,7 +57,7 @@ pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, 
     let request = match ClientRequest::read(payload) {
         Ok(ClientRequest::ServerCheck) => {
             let fields = ServerCheck {
-                connection_id: format!("{}_{}", peer.ip().to_canonical(), peer.port()),
+                connection_id: connection_id(peer),
                 support_ability_negotiation: true,
             };
             return encode_success("ServerCheckResponse", fields);
@@ -80,6 +84,9 @@ pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, 
             Ok(caller) => {
                 caller
                     .scope(async {
+                        if let ClientRequest::FuzzyWatch(request) = request {
+                            return Box::pin(fuzzy_watch::answer(&context, request)).await;
+                        }
                         match config_request::answer(&context, request).await {
                             Ok(answer) => answer,
                             Err(request) => naming_request::answer(&context, *request).await,
@@ -114,7 +121,8 @@ async fn admit(
         | ClientRequest::ListenToConfigs { .. }
         | ClientRequest::QueryService { .. }
         | ClientRequest::SubscribeService { .. }
-        | ClientRequest::ListServices { .. } => (Role::Viewer, "read"),
+        | ClientRequest::ListServices { .. }
+        | ClientRequest::FuzzyWatch(_) => (Role::Viewer, "read"),
         _ => (Role::Client, "write"),
     };
     caller.require(role, action, "gRPC")?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
+use futures_util::{FutureExt, StreamExt, stream};
 use orana_core::MessageStream;
 use orana_node::{NodeConfig, NodeHandle};
 use orana_wire::nacos::config::{ConfigBatchListenRequest, ConfigListenContext, ConfigPublishRequest, NacosConfigKey};
@@ -226,6 +226,57 @@ async fn a_registration_gets_the_weight_that_was_set_before_or_after_the_start()
             .collect()
     });
     assert_eq!(weights, [300.0; 2]);
+}
+
+#[tokio::test]
+async fn fuzzy_watches_have_limits_and_a_cancelled_one_is_silent() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let frontend = frontend(dir.path()).await;
+    let mut client = TestClient::connect(&frontend, 1).await;
+    let register = |name: String| {
+        let service = ServiceId::new("", "", &name).expect("a service");
+        frontend
+            .naming
+            .register(&service, Instance::new("h", 1, BTreeMap::new()))
+            .expect("an instance")
+    };
+    let peer = client.peer;
+    let watch = async |pattern: &str, watch_type: &str| {
+        let body = serde_json::json!({"groupKeyPattern": pattern, "watchType": watch_type, "initializing": true});
+        let payload = Payload::new("NamingFuzzyWatchRequest", body.to_string(), HashMap::new());
+        let answer = request::answer(&frontend, peer, &payload).await;
+        serde_json::from_slice::<serde_json::Value>(answer.body()).expect("JSON")["errorCode"].take()
+    };
+    let mut sent = || {
+        let messages = std::iter::from_fn(|| client.stream.next().now_or_never()??.ok());
+        let bodies = messages.map(|message| String::from_utf8_lossy(&message).into_owned());
+        bodies
+            .map(|body| body.matches("ADD_SERVICE").count())
+            .collect::<Vec<_>>()
+    };
+    let registered = futures_util::future::try_join_all((0..501).map(|number| register(format!("a{number}"))));
+    registered.await.expect("registered");
+    assert_eq!(watch("public>>*", "WATCH").await, 400);
+    assert_eq!(watch("public>>*>>a*", "WATCH").await, 50311);
+    assert_eq!(sent(), [500, 0]);
+    assert_eq!(
+        [
+            watch("public>>*>>b*", "WATCH").await,
+            watch("public>>*>>b*", "CANCEL_WATCH").await
+        ],
+        [0, 0]
+    );
+    assert_eq!(watch("public>>*>>c*", "WATCH").await, 0);
+    assert_eq!(sent(), [0]);
+    for name in ["a", "b", "c"] {
+        register(name.to_owned()).await.expect("registered");
+    }
+    super::fuzzy_watch::update_watches(&frontend).await;
+    assert_eq!(sent(), [1], "only for `c`");
+    for number in 2..20 {
+        assert_eq!(watch(&format!("public>>*>>{number}"), "WATCH").await, 0);
+    }
+    assert_eq!(watch("public>>*>>d", "WATCH").await, 50310);
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@
 //! ```
 
 mod answer;
+mod client;
 mod instance;
 mod namespace;
 mod operator;
@@ -109,7 +110,11 @@ macro_rules! v2 {
 
 /// The paths below `/nacos`, without the configuration service.
 pub(super) fn routes() -> Router<AdminState> {
-    naming_v1().merge(naming_v2()).merge(naming_v3()).merge(console())
+    naming_v1()
+        .merge(naming_v2())
+        .merge(naming_v3())
+        .merge(operators())
+        .merge(console())
 }
 
 fn naming_v1() -> Router<AdminState> {
@@ -144,8 +149,7 @@ fn naming_v1() -> Router<AdminState> {
         .route("/nacos/v1/ns/health/instance", put(v1!(operator::set_health)))
         .route("/nacos/v1/ns/health/server", get(v1!(operator::naming_health)))
         .route("/nacos/v1/ns/health/checkers", get(v1!(operator::checkers)))
-        .route("/nacos/v1/ns/operator/metrics", get(v1!(operator::metrics)))
-        .route("/nacos/v1/ns/ops/metrics", get(v1!(operator::metrics)))
+        .route("/nacos/v1/ns/service/subscribers", get(v1!(client::subscribers_v1)))
         .route("/nacos/v1/ns/{*path}", any(operator::unknown_path))
 }
 
@@ -170,8 +174,18 @@ fn naming_v2() -> Router<AdminState> {
         .route("/nacos/v2/ns/service/list", get(v2!(service::list_v2)))
         .route("/nacos/v2/ns/health", put(v2!(operator::set_health)))
         .route("/nacos/v2/ns/health/instance", put(v2!(operator::set_health)))
-        .route("/nacos/v2/ns/operator/metrics", get(v2!(operator::metrics)))
-        .route("/nacos/v2/ns/ops/metrics", get(v2!(operator::metrics)))
+        .route("/nacos/v2/ns/client", get(v2!(client::get)))
+        .route("/nacos/v2/ns/client/list", get(v2!(client::list)))
+        .route("/nacos/v2/ns/client/publish/list", get(v2!(client::published)))
+        .route("/nacos/v2/ns/client/subscribe/list", get(v2!(client::subscribed)))
+        .route(
+            "/nacos/v2/ns/client/service/publisher/list",
+            get(v2!(client::publishers)),
+        )
+        .route(
+            "/nacos/v2/ns/client/service/subscriber/list",
+            get(v2!(client::subscribers_v2)),
+        )
 }
 
 /// The part that applications use.
@@ -180,6 +194,32 @@ fn naming_v3() -> Router<AdminState> {
     Router::new()
         .route("/nacos/v3/client/ns/instance", instance)
         .route("/nacos/v3/client/ns/instance/list", get(v2!(instance::list_array)))
+}
+
+/// The state of the server and of its members.
+fn operators() -> Router<AdminState> {
+    let (metrics, metrics_v2) = (get(v1!(operator::metrics)), get(v2!(operator::metrics)));
+    let switches = get(v1!(operator::switches)).put(operator::refuse_setting);
+    let switches_v2 = get(v2!(operator::switches)).put(operator::refuse_setting);
+    Router::new()
+        .route("/nacos/v1/ns/operator/metrics", metrics.clone())
+        .route("/nacos/v1/ns/ops/metrics", metrics)
+        .route("/nacos/v2/ns/operator/metrics", metrics_v2.clone())
+        .route("/nacos/v2/ns/ops/metrics", metrics_v2)
+        .route("/nacos/v1/ns/operator/switches", switches.clone())
+        .route("/nacos/v1/ns/ops/switches", switches)
+        .route("/nacos/v2/ns/operator/switches", switches_v2.clone())
+        .route("/nacos/v2/ns/ops/switches", switches_v2)
+        .route("/nacos/v1/ns/operator/log", put(operator::refuse_setting))
+        .route("/nacos/v1/ns/operator/push/state", get(v1!(operator::push_state)))
+        .route(
+            "/nacos/v1/ns/operator/distro/client",
+            get(v1!(operator::responsible_server)),
+        )
+        .route("/nacos/v1/core/cluster/nodes", get(v1!(operator::members)))
+        .route("/nacos/v1/core/cluster/self", get(v1!(operator::own_member)))
+        .route("/nacos/v1/core/cluster/self/health", get(v1!(operator::own_health)))
+        .route("/nacos/v1/core/cluster/health", get(v1!(operator::own_health)))
 }
 
 /// What belongs to the server as a whole.

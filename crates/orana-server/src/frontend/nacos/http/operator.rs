@@ -5,10 +5,13 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::{Caller, Credentials, Role, SessionTicket};
 use orana_node::unix_ms;
+use orana_state::InstanceAddress;
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
-use crate::frontend::nacos::naming::{DEFAULT_CLUSTER, NamingError};
+use crate::admin::http_address;
+use crate::frontend::nacos::grpc::push_counts;
+use crate::frontend::nacos::naming::{BeatSchedule, DEFAULT_CLUSTER, NamingError};
 
 /// The version of Nacos whose behaviour clients can expect.
 const NACOS_VERSION: &str = "2.5.1";
@@ -35,6 +38,78 @@ pub(super) async fn metrics(request: NamingRequest) -> Answered {
         "serviceCount": services.len(),
         "instanceCount": instances,
     })))
+}
+
+/// `GET /v1/ns/operator/switches`: those switches of Nacos that describe this server, too.
+pub(super) async fn switches(_request: NamingRequest) -> Answered {
+    Ok(Answer::Json(json!({
+        "clientBeatInterval": BeatSchedule::of_metadata(&Default::default())?.interval_ms,
+        "defaultInstanceEphemeral": true,
+        "healthCheckEnabled": true,
+        "autoChangeHealthCheckEnabled": true,
+        "lightBeatEnabled": true,
+        "pushEnabled": true,
+        "distroEnabled": false,
+        "overriddenServerStatus": null,
+    })))
+}
+
+/// `PUT …/switches` and `PUT …/log`. An `ok` without an effect would mislead the operator.
+pub(super) async fn refuse_setting(_request: NamingRequest) -> Response {
+    let text = "this server has neither the switches nor the logs of Nacos; `orana server --help` lists its settings";
+    (StatusCode::NOT_IMPLEMENTED, text).into_response()
+}
+
+/// `GET /v1/ns/operator/push/state`: the pushes of this member over gRPC.
+pub(super) async fn push_state(_request: NamingRequest) -> Answered {
+    let [acknowledged, sent] = push_counts();
+    let ratio = acknowledged as f64 / sent.max(1) as f64;
+    Ok(Answer::Json(
+        json!({"succeed": acknowledged, "total": sent, "ratio": ratio, "reset": false}),
+    ))
+}
+
+/// `GET /v1/ns/operator/distro/client`. Each member accepts each client.
+pub(super) async fn responsible_server(request: NamingRequest) -> Answered {
+    Ok(Answer::Json(
+        json!({"responsibleServer": request.parameters.header(header::HOST)}),
+    ))
+}
+
+fn describe_member(address: &str, state: &str) -> Value {
+    let InstanceAddress { host, port } = InstanceAddress::parse(address);
+    json!({"ip": host, "port": port, "address": address, "state": state, "extendInfo": {"version": NACOS_VERSION}})
+}
+
+/// The envelope of the answers about members in version 1.
+fn member_answer(data: Value) -> Answered {
+    Ok(Answer::Json(json!({"code": 200, "message": null, "data": data})))
+}
+
+/// `GET /v1/core/cluster/self`
+pub(super) async fn own_member(request: NamingRequest) -> Answered {
+    member_answer(describe_member(request.parameters.header(header::HOST), "UP"))
+}
+
+/// `GET /v1/core/cluster/nodes`: the HTTP addresses of the members, which serve the paths of Nacos, too. If
+/// no member has declared its address, the list contains the address of this request.
+pub(super) async fn members(request: NamingRequest) -> Answered {
+    let member = &request.server.member;
+    let mut members = Vec::new();
+    for summary in member.cluster_report().await.members {
+        let state = if summary.load.is_some() { "UP" } else { "DOWN" };
+        let address = member.read(|replicated| http_address(replicated, summary.member));
+        members.extend(address.map(|address| describe_member(&address, state)));
+    }
+    if members.is_empty() {
+        members.push(describe_member(request.parameters.header(header::HOST), "UP"));
+    }
+    member_answer(members.into())
+}
+
+/// `GET /v1/core/cluster/health`. A member that does not run refuses the request earlier.
+pub(super) async fn own_health(_request: NamingRequest) -> Answered {
+    member_answer("UP".into())
 }
 
 /// `GET /v1/ns/health/server`

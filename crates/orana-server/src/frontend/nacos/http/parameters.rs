@@ -1,6 +1,5 @@
 //! The parameters of a request. Clients put them into the query, into a form in the body, or into both.
 
-use std::ops::Range;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -8,21 +7,17 @@ use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use orana_core::percent;
+use orana_wire::nacos::{FormError, FormFields};
 
 use crate::frontend::nacos::naming::NamingError;
 
 /// Time in which a client must send the body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum number of parameters.
-const MAX_PARAMETERS: usize = 200;
 
 /// The parameters and headers of a request.
 #[derive(Debug, Default)]
 pub(crate) struct RequestParameters {
-    /// The positions of each name and value in `decoded`.
-    values: Vec<[Range<u32>; 2]>,
-    decoded: String,
+    fields: FormFields,
     pub(crate) headers: HeaderMap,
 }
 
@@ -40,11 +35,10 @@ impl RequestParameters {
     /// The parameters of a request without a body.
     pub(super) fn of_query(head: Parts) -> Result<RequestParameters, NamingError> {
         let mut parameters = RequestParameters {
-            values: Vec::with_capacity(8),
-            decoded: String::new(),
+            fields: FormFields::default(),
             headers: head.headers,
         };
-        parameters.add(head.uri.query().unwrap_or_default())?;
+        parameters.fields.add(head.uri.query().unwrap_or_default())?;
         Ok(parameters)
     }
 
@@ -60,62 +54,14 @@ impl RequestParameters {
         let body = tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, max_bytes)).await;
         let body = body.map_err(|_| invalid("it did not arrive in time".to_owned()))?;
         let body = body.map_err(|error| invalid(error.to_string()))?;
-        self.add(std::str::from_utf8(&body).map_err(|error| invalid(error.to_string()))?)
-    }
-
-    /// Splits and decodes in one pass, because names and values are short.
-    fn add(&mut self, encoded: &str) -> Result<(), NamingError> {
-        let mut decoded = std::mem::take(&mut self.decoded).into_bytes();
-        decoded.reserve(encoded.len() + 1);
-        // Query and body are far below 4 GiB.
-        let (mut start, mut equals, mut bytes) = (decoded.len() as u32, None, encoded.bytes());
-        loop {
-            let (next, at) = (bytes.next(), decoded.len() as u32);
-            // The separators stay, so that no character can begin in one text and end in the next one.
-            decoded.push(match next {
-                Some(b'%') => {
-                    let mut digit = || char::from(bytes.next()?).to_digit(16);
-                    let (high, low) = digit().zip(digit()).ok_or_else(|| encoding_error(encoded))?;
-                    (high * 16 + low) as u8
-                }
-                Some(b'+') => b' ',
-                Some(b'=') => {
-                    equals.get_or_insert(at);
-                    b'='
-                }
-                Some(b'&') | None => {
-                    if self.values.len() == MAX_PARAMETERS && at > start {
-                        return Err(NamingError::InvalidParameter("too many params".to_owned()));
-                    }
-                    match equals.take() {
-                        Some(equals) => self.values.push([start..equals, equals + 1..at]),
-                        None if at > start => self.values.push([start..at, at..at]),
-                        None => {}
-                    }
-                    start = at + 1;
-                    b'&'
-                }
-                Some(plain) => plain,
-            });
-            if next.is_none() {
-                break;
-            }
-        }
-        self.decoded = String::from_utf8(decoded).map_err(|_| encoding_error(encoded))?;
-        Ok(())
+        Ok(self
+            .fields
+            .add(std::str::from_utf8(&body).map_err(|error| invalid(error.to_string()))?)?)
     }
 
     /// The first value with one of these names; `None` if there is none.
     pub(crate) fn find(&self, names: &[&str]) -> Option<&str> {
-        let text = |range: &Range<u32>| self.decoded.get(range.start as usize..range.end as usize);
-        for name in names {
-            for [key, value] in &self.values {
-                if (key.end - key.start) as usize == name.len() && text(key) == Some(name) {
-                    return text(value);
-                }
-            }
-        }
-        None
+        names.iter().find_map(|name| self.fields.get(name))
     }
 
     /// The value without blanks around it; empty if it is missing.
@@ -158,11 +104,10 @@ impl RequestParameters {
     }
 }
 
-/// Names the first parameter that cannot be decoded.
-fn encoding_error(encoded: &str) -> NamingError {
-    let pair = encoded.split('&').find(|pair| percent::decode(pair).is_err());
-    let name = pair.and_then(|pair| pair.split('=').next()).unwrap_or_default();
-    NamingError::InvalidParameter(format!("Param '{name}' is not encoded correctly"))
+impl From<FormError> for NamingError {
+    fn from(error: FormError) -> NamingError {
+        NamingError::InvalidParameter(error.to_string())
+    }
 }
 
 #[cfg(test)]
@@ -204,22 +149,6 @@ mod tests {
                 .number::<u16>("port")
                 .is_err()
         );
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn each_name_and_value_is_decoded_alone(query in "([aé=&+%]|%26|%3D|%C3|%A9){0,12}") {
-            let pairs = query.split('&').filter(|pair| !pair.is_empty());
-            let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-            let decode = |text| percent::decode(text).ok().map(String::from);
-            let expected: Option<Vec<_>> = pairs.map(|(name, value)| Some([decode(name)?, decode(value)?])).collect();
-            let mut parameters = RequestParameters::default();
-            let found = parameters.add(&query).ok().map(|()| {
-                let text = |range: Range<u32>| parameters.decoded[range.start as usize..range.end as usize].to_owned();
-                parameters.values.iter().map(|pair| pair.clone().map(text)).collect()
-            });
-            proptest::prop_assert_eq!(found, expected);
-        }
     }
 
     #[tokio::test]

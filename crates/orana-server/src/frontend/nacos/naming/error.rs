@@ -19,6 +19,8 @@ pub(crate) enum NamingError {
     ServiceInUse(String),
     #[error("{0}")]
     UnknownInstance(String),
+    #[error("clientId [ {0} ] not exist")]
+    UnknownClient(String),
     #[error("the namespace {0} already exists")]
     NamespaceExists(String),
     #[error("namespaceId [ {0} ] not exist")]
@@ -53,7 +55,9 @@ impl NamingError {
             | NamingError::UnknownService(_)
             | NamingError::ServiceInUse(_)
             | NamingError::NamespaceExists(_) => StatusCode::BAD_REQUEST,
-            NamingError::UnknownInstance(_) | NamingError::UnknownNamespace(_) => StatusCode::NOT_FOUND,
+            NamingError::UnknownInstance(_) | NamingError::UnknownClient(_) | NamingError::UnknownNamespace(_) => {
+                StatusCode::NOT_FOUND
+            }
             NamingError::Refused(_) | NamingError::NoRandomness(_) | NamingError::Contested(_) => {
                 StatusCode::INTERNAL_SERVER_ERROR
             }
@@ -68,6 +72,7 @@ impl NamingError {
             NamingError::MissingParameter(_) => "parameter missing",
             NamingError::InvalidParameter(_) => "parameter validate error",
             NamingError::UnknownInstance(_) => "instance not found",
+            NamingError::UnknownClient(_) => "resource not found",
             NamingError::ServiceExists(_) => "service already exists",
             NamingError::UnknownService(_) => "service not exist",
             NamingError::ServiceInUse(_) => "service delete failure",
@@ -85,6 +90,7 @@ impl NamingError {
             NamingError::MissingParameter(_) => 10000,
             NamingError::InvalidParameter(_) => 20002,
             NamingError::UnknownInstance(_) => 21003,
+            NamingError::UnknownClient(_) => 20004,
             NamingError::ServiceExists(_) => 21007,
             NamingError::UnknownService(_) => 21008,
             NamingError::ServiceInUse(_) => 21009,

@@ -10,6 +10,7 @@
 mod beat;
 mod error;
 mod health_check;
+mod publication;
 mod registration;
 mod service_id;
 mod service_list;
@@ -33,6 +34,7 @@ use crate::instances::{InstanceCatalog, ServiceInstances, ServiceSubscription};
 
 pub(crate) use beat::{BeatSchedule, beat_interval};
 pub(crate) use error::NamingError;
+pub(crate) use publication::PublishedInstance;
 pub(crate) use registration::{DEFAULT_CLUSTER, PendingRegistration, propose};
 pub(crate) use service_id::{ServiceId, check_group, check_namespace};
 pub(crate) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
