@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -61,6 +62,9 @@ pub struct NodeConfig {
     pub mass_expiry: MassExpiryConfig,
     /// Time after which a lease ends if its connection was lost. Zero means that it lasts its whole period.
     pub lost_connection_grace: Duration,
+    /// Runs the searches for expired leases and nodes, which must not delay the heartbeats of a cluster.
+    /// `None` is the runtime that starts the node.
+    pub maintenance_runtime: Option<Handle>,
 }
 
 impl NodeConfig {
@@ -79,6 +83,7 @@ impl NodeConfig {
             reap_interval: Duration::from_secs(60),
             mass_expiry: MassExpiryConfig::default(),
             lost_connection_grace: Duration::ZERO,
+            maintenance_runtime: None,
         }
     }
 }
@@ -225,7 +230,7 @@ impl LocalNode {
                 .await
                 .map_err(StartError::OtherCluster)?;
         }
-        replica.lease_deadlines.reset(&replica.state.read(), Instant::now());
+        replica.lease_deadlines.reset(&replica.read_state(), Instant::now());
         let synchronizer = Arc::new(Synchronizer::default());
         {
             let (synchronizer, member, replica) = (synchronizer.clone(), cluster_member.clone(), replica.clone());
@@ -255,7 +260,8 @@ impl LocalNode {
             let (proposer, raft) = (node.proposer.clone(), node.raft.clone());
             tokio::spawn(async move { proposer.run(&raft).await })
         };
-        let maintenance_task = tokio::spawn(maintenance::run(Arc::downgrade(&node), config));
+        let runtime = config.maintenance_runtime.clone().unwrap_or_else(Handle::current);
+        let maintenance_task = runtime.spawn(maintenance::run(Arc::downgrade(&node), config));
         let recovery_task = tokio::spawn(recovery.run());
         node.tasks
             .lock()

@@ -1,6 +1,7 @@
 //! Group commit: joins all waiting commands into one batch, which costs one log entry and one flush. The
 //! next batch fills while the disk writes the current one, and is proposed as soon as that write is done.
-//! So the disk stays busy while the previous batch is applied and answered.
+//! So the disk stays busy while the previous batch is applied and answered. The leader of a cluster waits
+//! until its previous entry is applied.
 //!
 //! ```text
 //!  submit ─▶ queue ─▶ batch ─┬─▶ leader: one entry with the batches of all members ─▶ log ─▶ Replica::apply
@@ -36,7 +37,9 @@ const MAX_BATCH_BYTES: usize = 1 << 20;
 /// One batch is being written, one is being applied, and one is between the two.
 pub(crate) const MAX_UNAPPLIED_BATCHES: usize = 3;
 /// In a cluster each entry costs messages and a flush at every member, so fewer and larger ones are faster.
-const MAX_UNCOMMITTED_PROPOSALS: usize = 2;
+const MAX_UNCOMMITTED_ENTRIES: usize = 1;
+/// A follower has one batch in the uncommitted entry, and one that waits at the leader for the next entry.
+const MAX_UNANSWERED_BATCHES: usize = 2;
 /// Maximum number of batches of other members that wait for the next entry.
 const MAX_FORWARDED_BATCHES: usize = 64;
 /// Delay before a refused batch is sent again.
@@ -295,12 +298,16 @@ impl Proposer {
             }
             let is_written =
                 proposed.is_none() || outcomes.is_empty() || *durable_batch.borrow_and_update() == proposed;
+            let max_outcomes = match leader.is_own() {
+                true => MAX_UNCOMMITTED_ENTRIES,
+                false => MAX_UNANSWERED_BATCHES,
+            };
             let is_ready = is_open
                 && leader.is_known()
                 && retry_at.is_none()
                 && is_written
                 && unapplied.len() < MAX_UNAPPLIED_BATCHES
-                && (outcomes.len() < MAX_UNCOMMITTED_PROPOSALS || !raft.has_other_members());
+                && (outcomes.len() < max_outcomes || !raft.has_other_members());
             tokio::select! {
                 biased;
                 Ok(()) = applied.changed() => {}

@@ -14,12 +14,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_state::{
-    Command, CommandAction, CommandEffect, CommandOutcome, EnsembleMember, LeaseId, MemberBatch, Registration,
-    RegistrationOwner, State,
+    Command, CommandAction, CommandEffect, CommandOutcome, EnsembleMember, LeaseId, MemberBatch, RecordWrite,
+    Registration, RegistrationOwner, State, drain,
 };
-use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
 
+use crate::blocking::block_in_place;
 use crate::error::NodeError;
 use crate::fan_out::FanOutPool;
 use crate::leases::LeaseDeadlines;
@@ -31,6 +32,10 @@ use crate::watches::WatchRegistry;
 const MAX_APPLY_SLICE: Duration = Duration::from_millis(2);
 /// Number of commands between two checks of the clock.
 const COMMANDS_PER_CLOCK_CHECK: usize = 8;
+/// A command that changes more nodes can take long, because each node can have thousands of watchers.
+const MAX_NODES_OF_SHORT_COMMAND: usize = 64;
+/// Time for which a task waits for the lock of the state before another thread takes over the other tasks.
+const MAX_LOCK_WAIT: Duration = Duration::from_millis(20);
 
 /// Receives the outcomes of submitted commands.
 pub trait Completion: Send + Sync + 'static {
@@ -111,6 +116,17 @@ impl Replica {
     /// The random number of this run of the node.
     pub(crate) fn incarnation(&self) -> u64 {
         self.incarnation
+    }
+
+    /// Locks the state for a task that shares its thread with the engine.
+    pub(crate) fn read_state(&self) -> RwLockReadGuard<'_, State> {
+        let state = self.state.try_read_for(MAX_LOCK_WAIT);
+        state.unwrap_or_else(|| block_in_place(|| self.state.read()))
+    }
+
+    fn write_state(&self) -> RwLockWriteGuard<'_, State> {
+        let state = self.state.try_write_for(MAX_LOCK_WAIT);
+        state.unwrap_or_else(|| block_in_place(|| self.state.write()))
     }
 
     /// Returns the origin for batch `number` of this node. `waiters` are kept until the batch is applied.
@@ -215,7 +231,7 @@ impl Replica {
     pub(crate) fn publish_members(&self, index: u64, members: &[EnsembleMember], now: Instant) {
         let (mut changes, mut wakeups) = (Vec::new(), PendingWakeups::new(self.fan_out.clone()));
         {
-            let mut state = self.state.write();
+            let mut state = self.write_state();
             state.publish_members(index, members, &mut changes);
             self.watches.dispatch(&changes, now, &mut wakeups);
         }
@@ -287,7 +303,7 @@ impl EntryApplier<'_> {
     pub(crate) fn apply_slice(&mut self, now: Instant) -> bool {
         let replica = self.replica;
         let (mut changes, mut wakeups) = (Vec::new(), PendingWakeups::new(replica.fan_out.clone()));
-        let mut state = replica.state.write();
+        let mut state = replica.write_state();
         if let Some((index, at)) = self.unopened.take() {
             state.start_entry(index, at);
         }
@@ -300,9 +316,15 @@ impl EntryApplier<'_> {
                 is_complete = true;
                 break;
             };
-            let outcome = state.apply_observed(command, &mut changes, replica.instance_observer.get().map(Arc::as_ref));
-            replica.watches.dispatch(&changes, now, &mut wakeups);
-            changes.clear();
+            let is_long = can_take_long(&state, &command.action);
+            let mut apply = || {
+                let observer = replica.instance_observer.get().map(Arc::as_ref);
+                let outcome = state.apply_observed(command, &mut changes, observer);
+                replica.watches.dispatch(&changes, now, &mut wakeups);
+                changes.clear();
+                outcome
+            };
+            let outcome = if is_long { block_in_place(apply) } else { apply() };
             replica.track_lease(&state, command, &outcome, now);
             let is_revoked = outcome.result == Ok(CommandEffect::Revoked);
             let is_attached = outcome.result == Ok(CommandEffect::Attached);
@@ -381,6 +403,22 @@ impl EntryApplier<'_> {
         }
         false
     }
+}
+
+/// Whether a command can change so many nodes that it would delay heartbeats.
+fn can_take_long(state: &State, action: &CommandAction) -> bool {
+    let is_drain = |write: &RecordWrite| write.names.first().is_some_and(|area| **area == *drain::AREA);
+    let nodes = match action {
+        CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } | CommandAction::HoldBack { lease, .. } => {
+            state.lease(*lease).map_or(0, |lease| lease.owned as usize)
+        }
+        CommandAction::Multi(ops) => ops.len(),
+        // A drain searches directories for its instances.
+        CommandAction::Audited(change) if change.records.iter().any(is_drain) => usize::MAX,
+        CommandAction::Audited(change) => change.writes.len(),
+        _ => 1,
+    };
+    nodes > MAX_NODES_OF_SHORT_COMMAND
 }
 
 pub(crate) fn fail_completions(waiters: Vec<PendingCompletion>, error: &NodeError) {

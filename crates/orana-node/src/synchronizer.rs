@@ -66,7 +66,7 @@ impl Synchronizer {
             }
             let mut wakeups = PendingWakeups::default();
             {
-                let state = replica.state.read();
+                let state = replica.read_state();
                 for one in waiting {
                     let outcome = CommandOutcome {
                         zxid: state.zxid(),

@@ -359,3 +359,51 @@ async fn a_stopped_node_refuses_commands() {
     let refused = node.propose(create(None, "/a", NodeLifetime::Persistent)).await;
     assert!(matches!(refused, Err(NodeError::Stopping)), "{refused:?}");
 }
+
+/// Blocks the command that it observes, until a task on the same runtime has run.
+struct BlockingObserver {
+    runtime: tokio::runtime::Handle,
+    has_task_run: Mutex<Option<bool>>,
+}
+
+impl WatchObserver for BlockingObserver {
+    fn notify(&self, _event: &WatchEvent<'_>, _wakeups: &mut PendingWakeups) {
+        let (sender, receiver) = std::sync::mpsc::channel();
+        self.runtime.spawn(async move { sender.send(()) });
+        *self.has_task_run.lock() = Some(receiver.recv_timeout(Duration::from_secs(5)).is_ok());
+    }
+}
+
+#[test]
+fn other_tasks_run_while_a_session_with_many_nodes_ends() {
+    // As in a cluster, the engine has one thread, and the maintenance task has another runtime.
+    let runtime = || {
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        builder.worker_threads(1).enable_all().build().expect("a runtime")
+    };
+    let (engine, maintenance) = (runtime(), runtime());
+    let dir = tempfile::tempdir().expect("dir");
+    let config = NodeConfig {
+        maintenance_runtime: Some(maintenance.handle().clone()),
+        ..config(dir.path())
+    };
+    engine.block_on(async {
+        let node = NodeHandle::start(config, Default::default()).await.expect("start");
+        let session = lease(&node, 60_000).await;
+        let create = |number| node.propose(create(Some(session), &format!("/{number}"), NodeLifetime::Ephemeral));
+        futures_util::future::try_join_all((0..100).map(create))
+            .await
+            .expect("propose");
+        let observer = Arc::new(BlockingObserver {
+            runtime: tokio::runtime::Handle::current(),
+            has_task_run: Mutex::default(),
+        });
+        let watches = node.register_observer(observer.clone());
+        watches.add("/0", WatchKind::Data);
+        node.propose(Command::of_server(CommandAction::Revoke(session)))
+            .await
+            .expect("propose");
+        assert_eq!(*observer.has_task_run.lock(), Some(true));
+        node.stop(Duration::from_secs(1)).await;
+    });
+}

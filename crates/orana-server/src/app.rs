@@ -302,8 +302,8 @@ async fn serve(config: ServerConfig, mut shutdown: LocalBoxFuture<'_, ()>) -> Re
     Ok(())
 }
 
-/// The threads for the engine of a cluster and its peer connections. Heartbeats must not wait behind the
-/// requests of clients. A cluster of one has no heartbeats, and no such threads.
+/// The thread for the engine of a cluster and its peer connections. Heartbeats must not wait behind the
+/// requests of clients. A cluster of one has no heartbeats, and no such thread.
 #[derive(Default)]
 struct MemberRuntime(Option<tokio::runtime::Runtime>);
 
@@ -317,10 +317,11 @@ impl MemberRuntime {
         let Some(cluster) = cluster else {
             return NodeHandle::start(config, progress).await;
         };
-        // One thread can be busy with applying a large entry.
+        // A second worker would move the entries and the tree between the caches of two processors. During a
+        // long command, the node passes the other tasks to a new thread.
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder
-            .worker_threads(2)
+            .worker_threads(1)
             .thread_name("orana-member")
             .enable_all()
             .build();
@@ -464,6 +465,7 @@ fn member_config(config: &ServerConfig) -> NodeConfig {
             describe_client: crate::frontend::describe_client,
         },
         lost_connection_grace: config.lost_connection_grace,
+        maintenance_runtime: Some(tokio::runtime::Handle::current()),
     }
 }
 

@@ -29,6 +29,9 @@ use templates::NameTemplates;
 
 const CHUNK_NODES: usize = 64;
 const INDEX_SHARDS: usize = 256;
+/// The upper levels of a path have few and short names, and comparing them is faster than hashing one.
+const MAX_SCANNED_CHILDREN: u32 = 3;
+const MAX_SCANNED_NAME_BYTES: usize = 16;
 
 // Most entries are occupied. Boxing the node would cost an allocation each.
 #[allow(clippy::large_enum_variant)]
@@ -134,9 +137,19 @@ impl NodeTree {
     }
 
     pub(crate) fn child(&self, parent: NodeSlot, name: &[u8]) -> Option<NodeSlot> {
-        // A node without children needs no look-up in the index, which often misses the processor's cache.
-        self.node(parent).first_child.some()?;
-        self.find_in_index(self.index_key(parent, name), name)
+        // A look-up in the index often misses the processor's cache.
+        match self.node(parent).children {
+            0 => None,
+            ..=MAX_SCANNED_CHILDREN if name.len() <= MAX_SCANNED_NAME_BYTES => {
+                self.children(parent).find(|slot| self.has_name(self.node(*slot), name))
+            }
+            _ => self.find_in_index(self.index_key(parent, name), name),
+        }
+    }
+
+    #[inline]
+    fn has_name(&self, node: &TreeNode, name: &[u8]) -> bool {
+        *node.name == *name || (templates::split(&node.name).is_some() && self.templates.expand(&node.name) == name)
     }
 
     /// The registrations of one instance have one key, whichever protocol and kind they have.
@@ -164,7 +177,7 @@ impl NodeTree {
 
     /// Finds a child by name. `key` must be the index key of the same name.
     pub(crate) fn find_in_index(&self, key: IndexKey, name: &[u8]) -> Option<NodeSlot> {
-        let has_name = |node: &TreeNode| *node.name == *name || self.templates.expand(&node.name) == name;
+        let has_name = |node: &TreeNode| self.has_name(node, name);
         let is_wanted = |entry: &IndexEntry| self.candidate(key, entry).is_some_and(has_name);
         Some(self.index[key.shard].find(spread(key.hash), is_wanted)?.slot)
     }

@@ -13,7 +13,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
@@ -23,11 +23,15 @@ use tokio::sync::watch;
 use self::cache::EntryCache;
 use self::writer::{LogWriter, WriteJob};
 use super::{BatchOrigin, LogId, RaftEntry, TypeConfig, Vote};
+use crate::proposer::MAX_UNAPPLIED_BATCHES;
 use crate::store::{NodeStore, StoreError};
 
 /// Maximum encoded size of the cached entries. The cache avoids disk reads when entries are applied or
 /// replicated.
-const CACHED_BYTES: usize = 4 << 20;
+const MAX_CACHED_BYTES: usize = 4 << 20;
+/// An append leaves this much of older entries for a follower that is a little behind. With more, the memory
+/// of an entry has left the processor's cache before it is freed and used for the next one.
+const RETAINED_BYTES: usize = 256 << 10;
 
 /// Size after which a member that is far behind gets no further entries in one request.
 const MAX_STORED_BYTES: usize = 4 << 20;
@@ -86,7 +90,7 @@ impl RaftLog {
         };
         let shared = Arc::new(SharedLog {
             store,
-            cache: Mutex::new(EntryCache::new(CACHED_BYTES)),
+            cache: Mutex::default(),
             bounds: Mutex::new(bounds),
             committed: Mutex::default(),
             durable_batch,
@@ -94,6 +98,15 @@ impl RaftLog {
         });
         let writer = LogWriter::start(shared.clone())?;
         Ok(RaftLog { shared, writer })
+    }
+}
+
+impl SharedLog {
+    /// See [`EntryCache::evict`].
+    fn evict_entries(&self, entries: usize, bytes: usize) {
+        let evicted = self.cache.lock().evict(entries, bytes);
+        // Not while the cache is locked.
+        drop(evicted);
     }
 }
 
@@ -188,7 +201,12 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
             }
             self.shared.bounds.lock().last = Some(last.log_id);
         }
-        self.writer.send(WriteJob::Append { entries, callback }).await
+        self.writer.send(WriteJob::Append { entries, callback }).await?;
+        // This thread has decoded the entries, so it frees them faster than the writer thread.
+        let is_replicated = self.shared.has_other_members.load(Ordering::Relaxed);
+        let bytes = if is_replicated { RETAINED_BYTES } else { 0 };
+        self.shared.evict_entries(MAX_UNAPPLIED_BATCHES, bytes);
+        Ok(())
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {

@@ -83,7 +83,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn install_snapshot(&mut self, meta: &RaftSnapshotMeta, snapshot: SnapshotReader) -> io::Result<()> {
         let progress = watch::Sender::default();
         let state = crate::blocking::spawn_blocking(move || restore::read_snapshot(snapshot, &progress)).await??;
-        let previous = self.replica.replace_state(state, Instant::now());
+        let previous = crate::blocking::block_in_place(|| self.replica.replace_state(state, Instant::now()));
         *self.applied.lock() = meta.clone();
         crate::blocking::spawn_blocking(move || drop(previous));
         Ok(())

@@ -5,11 +5,11 @@ use std::ops::Range;
 use super::{LogId, RaftEntry};
 
 /// A contiguous range of entries that ends with the latest entry.
+#[derive(Default)]
 pub(super) struct EntryCache {
     entries: VecDeque<CachedEntry>,
     /// Total size of the entries whose `stored_bytes` is known.
     bytes: usize,
-    limit: usize,
 }
 
 struct CachedEntry {
@@ -20,14 +20,6 @@ struct CachedEntry {
 }
 
 impl EntryCache {
-    pub(super) fn new(limit: usize) -> Self {
-        Self {
-            entries: VecDeque::new(),
-            bytes: 0,
-            limit,
-        }
-    }
-
     pub(super) fn push(&mut self, entry: RaftEntry) {
         self.entries.push_back(CachedEntry {
             entry,
@@ -47,11 +39,11 @@ impl EntryCache {
         }
     }
 
-    /// Removes the oldest entries above the limit or above `max_entries`. Returns them, because freeing them
-    /// takes a while and the caller chooses when to do it.
-    pub(super) fn evict(&mut self, max_entries: usize) -> Vec<RaftEntry> {
+    /// Removes the oldest entries until at most `entries` entries or at most `bytes` bytes remain. Returns
+    /// them, because freeing them takes a while and the caller chooses when to do it.
+    pub(super) fn evict(&mut self, entries: usize, bytes: usize) -> Vec<RaftEntry> {
         let mut evicted = Vec::new();
-        while self.bytes > self.limit || self.entries.len() > max_entries {
+        while self.entries.len() > entries && self.bytes > bytes {
             let Some(oldest) = self.entries.pop_front_if(|held| held.stored_bytes.is_some()) else {
                 break;
             };

@@ -9,10 +9,11 @@ use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftS
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::vote::leader_id_adv::LeaderId;
 use openraft::{EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftLogReader, RaftSnapshotBuilder};
+use orana_state::{Command, CommandAction};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
-use super::{CACHED_BYTES, RaftLog, decode, encode};
+use super::{RETAINED_BYTES, RaftLog, decode, encode};
 use crate::membership::MemberAddresses;
 use crate::raft::state_machine::RaftSnapshotMeta;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry, LogId, Membership, RaftEntry, TypeConfig, Vote};
@@ -208,16 +209,17 @@ async fn the_cache_stays_within_its_limit_and_all_entries_are_readable() -> Test
     // Entries of about 30 bytes, far below the limit.
     log.blocking_append((0..100).map(|index| entry(1, index))).await?;
     assert_eq!(kept(&log), 100);
-    {
-        let mut cache = log.shared.cache.lock();
-        for index in 0..100 {
-            cache.mark_stored(log_id(1, index), CACHED_BYTES);
-        }
-    }
     for index in 100..120 {
-        log.blocking_append([entry(1, index)]).await?;
-        log.shared.cache.lock().mark_stored(log_id(1, index), 0);
+        let mut large = entry(1, index);
+        let EntryPayload::Normal(commands) = &mut large.payload else {
+            return Err("no commands".into());
+        };
+        let action = CommandAction::Reap("x".repeat(RETAINED_BYTES / 8).into());
+        commands.first.commands = Arc::new(vec![Command::of_server(action)]);
+        log.blocking_append([large]).await?;
     }
+    // The size of the last entry may have been unknown during its append.
+    assert!(matches!(kept(&log), 7 | 8), "{}", kept(&log));
     assert_eq!(
         ids(&all(&mut log).await?),
         (0..120).map(|i| log_id(1, i)).collect::<Vec<_>>()

@@ -2,7 +2,6 @@
 //! thread frees memory and disk space and keeps the journal reserve, so that appends do not wait for it.
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -11,15 +10,11 @@ use openraft::EntryPayload;
 use openraft::storage::IOFlushed;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{BatchOrigin, RaftEntry, SharedLog, TypeConfig, encode};
-use crate::proposer::MAX_UNAPPLIED_BATCHES;
+use super::{BatchOrigin, MAX_CACHED_BYTES, RaftEntry, SharedLog, TypeConfig, encode};
 use crate::store::StoreError;
 
 /// Far more than the engine sends during a flush. If the disk hangs, the engine waits when the queue is full.
 const MAX_QUEUED_JOBS: usize = 1024;
-/// A member without others reads an entry only to apply it. The next commands can then reuse the memory of
-/// older entries while it is still in the processor's cache.
-const MAX_CACHED_ENTRIES_ALONE: usize = MAX_UNAPPLIED_BATCHES;
 /// Interval between two checks whether memory of past appends can be released.
 const MEMORY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum age of the flushed marker while the log is being written.
@@ -156,7 +151,7 @@ impl WriterThread {
             }
             self.flush(&mut unflushed);
             // No caller waits for this thread now.
-            self.shared.evict_entries();
+            self.shared.evict_entries(0, MAX_CACHED_BYTES);
             self.refresh_marker();
         }
         self.shared.pass_committed();
@@ -191,7 +186,7 @@ impl WriterThread {
             }
             wait_for_disk().await;
             self.flush(&mut unflushed);
-            self.shared.evict_entries();
+            self.shared.evict_entries(0, MAX_CACHED_BYTES);
         }
     }
 
@@ -265,16 +260,6 @@ impl WriterThread {
 }
 
 impl SharedLog {
-    fn evict_entries(&self) {
-        let max_entries = match self.has_other_members.load(Ordering::Relaxed) {
-            true => usize::MAX,
-            false => MAX_CACHED_ENTRIES_ALONE,
-        };
-        let evicted = self.cache.lock().evict(max_entries);
-        // Not while the cache is locked.
-        drop(evicted);
-    }
-
     /// Writes the commit index if no flush has followed it. A member that starts without a majority shows its
     /// clients the entries up to this index.
     fn save_last_commit(&self) -> Result<(), StoreError> {
