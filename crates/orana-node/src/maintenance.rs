@@ -88,8 +88,8 @@ pub(crate) async fn run(node: Weak<LocalNode>, config: NodeConfig) {
     }
 }
 
-/// If this task ran much later than scheduled, the whole process was paused. Renewals could not be
-/// received during that time, so all leases are extended.
+/// If this task ran much later than scheduled, the process was paused or the threads of the clients were
+/// blocked. Renewals could not be received during that time, so all leases are extended.
 fn extend_leases_after_pause(node: &LocalNode, gap: Duration, interval: Duration, now: Instant) {
     let pause = gap.saturating_sub(interval);
     if pause > interval {

@@ -1,7 +1,7 @@
 //! Group commit: joins all waiting commands into one batch, which costs one log entry and one flush. The
-//! next batch fills while the disk writes the current one, and is proposed as soon as that write is done.
-//! So the disk stays busy while the previous batch is applied and answered. The leader of a cluster waits
-//! until its previous entry is applied.
+//! next batch fills while the disk writes the current one. A cluster of one proposes it as soon as that write
+//! is done, so the disk stays busy while the previous batch is applied and answered. A leader with followers
+//! waits until its previous entry is applied.
 //!
 //! ```text
 //!  submit ─▶ queue ─▶ batch ─┬─▶ leader: one entry with the batches of all members ─▶ log ─▶ Replica::apply
@@ -37,8 +37,8 @@ const MAX_BATCH_BYTES: usize = 1 << 20;
 /// One batch is being written, one is being applied, and one is between the two.
 pub(crate) const MAX_UNAPPLIED_BATCHES: usize = 3;
 /// In a cluster each entry costs messages and a flush at every member, so fewer and larger ones are faster.
-const MAX_UNCOMMITTED_ENTRIES: usize = 1;
-/// A follower has one batch in the uncommitted entry, and one that waits at the leader for the next entry.
+const MAX_UNAPPLIED_ENTRIES: usize = 1;
+/// A follower has one batch in the current entry, and one that waits at the leader for the next entry.
 const MAX_UNANSWERED_BATCHES: usize = 2;
 /// Maximum number of batches of other members that wait for the next entry.
 const MAX_FORWARDED_BATCHES: usize = 64;
@@ -299,7 +299,7 @@ impl Proposer {
             let is_written =
                 proposed.is_none() || outcomes.is_empty() || *durable_batch.borrow_and_update() == proposed;
             let max_outcomes = match leader.is_own() {
-                true => MAX_UNCOMMITTED_ENTRIES,
+                true => MAX_UNAPPLIED_ENTRIES,
                 false => MAX_UNANSWERED_BATCHES,
             };
             let is_ready = is_open

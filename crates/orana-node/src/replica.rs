@@ -29,7 +29,7 @@ use crate::wakeup::PendingWakeups;
 use crate::watches::WatchRegistry;
 
 /// Maximum time for which a slice locks the state, unless a single command takes longer.
-const MAX_APPLY_SLICE: Duration = Duration::from_millis(2);
+pub(crate) const MAX_APPLY_SLICE: Duration = Duration::from_millis(2);
 /// Number of commands between two checks of the clock.
 const COMMANDS_PER_CLOCK_CHECK: usize = 8;
 /// A command that changes more nodes can take long, because each node can have thousands of watchers.

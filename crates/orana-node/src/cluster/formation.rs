@@ -278,10 +278,11 @@ impl ClusterMember {
     /// It counts as soon as this member has a log. It is saved before, because the process can end in
     /// between.
     fn save_cluster(&self, cluster: ClusterId) -> Result<(), StoreError> {
-        self.raft.store()?.save_member(MemberIdentity {
+        let identity = MemberIdentity {
             member: self.member.0,
             cluster: Some(cluster.0),
-        })
+        };
+        crate::blocking::block_in_place(|| self.raft.store()?.save_member(identity))
     }
 
     /// Adds a new member to the cluster, or changes the addresses of a member. A new one votes once it has

@@ -14,8 +14,9 @@ use tokio::sync::watch;
 
 use super::log::read_from_store;
 use super::{LogId, Membership, TypeConfig, chunks};
+use crate::blocking::block_in_place;
 use crate::membership::MemberAddresses;
-use crate::replica::Replica;
+use crate::replica::{MAX_APPLY_SLICE, Replica};
 use crate::restore;
 use crate::store::{NodeStore, SnapshotReader, SnapshotWriter, StoreError};
 
@@ -45,7 +46,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
+        let mut yielded = Instant::now();
         while let Some((entry, responder)) = entries.try_next().await? {
+            // The stream of a backlog is always ready.
+            if yielded.elapsed() > MAX_APPLY_SLICE {
+                tokio::task::yield_now().await;
+                yielded = Instant::now();
+            }
             match entry.payload {
                 EntryPayload::Blank => {}
                 EntryPayload::Normal(commands) => {
@@ -83,14 +90,15 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn install_snapshot(&mut self, meta: &RaftSnapshotMeta, snapshot: SnapshotReader) -> io::Result<()> {
         let progress = watch::Sender::default();
         let state = crate::blocking::spawn_blocking(move || restore::read_snapshot(snapshot, &progress)).await??;
-        let previous = crate::blocking::block_in_place(|| self.replica.replace_state(state, Instant::now()));
+        let previous = block_in_place(|| self.replica.replace_state(state, Instant::now()));
         *self.applied.lock() = meta.clone();
         crate::blocking::spawn_blocking(move || drop(previous));
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<RaftSnapshot>> {
-        Ok(current_snapshot(&self.store)?)
+        // A new snapshot locks the list of snapshots during a flush.
+        Ok(block_in_place(|| current_snapshot(&self.store))?)
     }
 }
 

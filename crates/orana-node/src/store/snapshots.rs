@@ -9,7 +9,7 @@ mod migration;
 mod reader;
 mod writer;
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -202,11 +202,11 @@ impl Drop for SnapshotFile {
         if self.is_kept.load(Ordering::Acquire) {
             return;
         }
-        let deleted = OpenOptions::new()
-            .write(true)
-            .open(&self.path)
-            .and_then(|file: File| large_files::truncate_gradually(&file))
-            .and_then(|()| fs::remove_file(&self.path));
+        // The last reader can be a task that has sent the snapshot to another member.
+        let deleted = crate::blocking::block_in_place(|| {
+            large_files::truncate_gradually(&OpenOptions::new().write(true).open(&self.path)?)?;
+            fs::remove_file(&self.path)
+        });
         match deleted {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 // The next start deletes it.

@@ -39,8 +39,9 @@ impl EntryCache {
         }
     }
 
-    /// Removes the oldest entries until at most `entries` entries or at most `bytes` bytes remain. Returns
-    /// them, because freeing them takes a while and the caller chooses when to do it.
+    /// Removes the oldest entries until at most `entries` entries or at most `bytes` bytes remain. Entries
+    /// that are not in the store yet always stay. Returns the removed ones, because freeing them takes a
+    /// while and the caller chooses when to do it.
     pub(super) fn evict(&mut self, entries: usize, bytes: usize) -> Vec<RaftEntry> {
         let mut evicted = Vec::new();
         while self.entries.len() > entries && self.bytes > bytes {
