@@ -13,6 +13,9 @@ use crate::wakeup::WakeTarget;
 /// targets. When the queue is full, clients are woken on their own tasks.
 const MAX_QUEUED_BATCHES: usize = 512;
 
+/// A second thread takes over the batches of one that has to share its processor.
+const MIN_THREADS: usize = 2;
+
 /// Maximum number of threads in the pool.
 const MAX_THREADS: usize = 8;
 
@@ -24,7 +27,7 @@ pub(crate) struct FanOutPool(SyncSender<FanOutBatch>);
 
 impl FanOutPool {
     /// Starts one thread for every two processors, so that the other half is left for the clients' own
-    /// tasks.
+    /// tasks. With two or three processors, it starts two.
     ///
     /// # Errors
     /// The error of the operating system if a thread cannot be started.
@@ -32,7 +35,7 @@ impl FanOutPool {
         let processors = thread::available_parallelism().map_or(1, usize::from);
         let (to_threads, batches) = sync_channel(MAX_QUEUED_BATCHES);
         let batches = Arc::new(Mutex::new(batches));
-        for _ in 0..(processors / 2).clamp(1, MAX_THREADS) {
+        for _ in 0..(processors / 2).clamp(processors.min(MIN_THREADS), MAX_THREADS) {
             let batches = batches.clone();
             thread::Builder::new()
                 .name("orana-fan-out".to_owned())
