@@ -129,7 +129,10 @@ impl PeerService for ClusterMember {
     ) -> Pin<Box<dyn Future<Output = CallResult> + Send + 'static>> {
         if method == method::PROPOSE {
             // Before the future, because the order of batches matters.
-            let forwarded = decode::<CommandBatch>(&body).map(|batch| self.proposer.forward(batch));
+            let forwarded = postcard::take_from_bytes::<CommandBatch>(&body)
+                // Earlier versions send no term.
+                .map(|(batch, term)| self.proposer.forward(batch, decode(term).ok()))
+                .map_err(|error| format!("invalid batch of commands: {error}"));
             return Box::pin(async move {
                 let outcome = forwarded?.await;
                 outcome

@@ -72,6 +72,8 @@ struct PendingCommand {
 /// A batch of another member.
 struct ForwardedBatch {
     batch: CommandBatch,
+    /// The term of the leader to which the member has sent it.
+    term: Option<u64>,
     reply: oneshot::Sender<Result<(), String>>,
 }
 
@@ -205,14 +207,14 @@ impl Proposer {
 
     /// Queues a batch of another member for the next entry. The receiver gets an error if the batch was not
     /// written. It may be written anyway if the receiver gets nothing.
-    pub(crate) fn forward(&self, batch: CommandBatch) -> oneshot::Receiver<Result<(), String>> {
+    pub(crate) fn forward(&self, batch: CommandBatch, term: Option<u64>) -> oneshot::Receiver<Result<(), String>> {
         let (reply, outcome) = oneshot::channel();
         let mut queue = self.queue.lock();
         if queue.closed || queue.forwarded.len() >= MAX_FORWARDED_BATCHES {
             let _ = reply.send(Err("the leader is busy or stops".to_owned()));
             return outcome;
         }
-        queue.forwarded.push(ForwardedBatch { batch, reply });
+        queue.forwarded.push(ForwardedBatch { batch, term, reply });
         drop(queue);
         self.filled.notify_one();
         outcome
@@ -352,11 +354,19 @@ impl Proposer {
         own: Option<CommandBatch>,
     ) -> Pin<Box<dyn Future<Output = ProposalOutcome> + Send>> {
         let number = own.as_ref().map_or(u64::MAX, |batch| batch.origin.number);
-        if let (Leadership::Other { leader, .. }, Some(batch)) = (leader, &own) {
-            let outcome = raft.forward(leader, batch).await;
+        if let (Leadership::Other { leader, term }, Some(batch)) = (leader, &own) {
+            let outcome = raft.forward(leader, term, batch).await;
             return Box::pin(async move { (number, outcome.await) });
         }
-        let forwarded = std::mem::take(&mut self.queue.lock().forwarded);
+        let mut forwarded = std::mem::take(&mut self.queue.lock().forwarded);
+        // The sender may have restarted since, and another leader may have written its new batches. The state
+        // would take the first batch of the previous process for a further restart, and skip all new ones.
+        let is_outdated = |one: &mut ForwardedBatch| one.term.is_some_and(|term| leader != Leadership::Own { term });
+        for outdated in forwarded.extract_if(.., is_outdated) {
+            let _ = outdated
+                .reply
+                .send(Err("the batch was sent to the leader of another term".to_owned()));
+        }
         let (batches, replies): (Vec<_>, Vec<_>) = forwarded.into_iter().map(|one| (one.batch, one.reply)).unzip();
         let mut batches = own.into_iter().chain(batches);
         let Some(first) = batches.next() else {

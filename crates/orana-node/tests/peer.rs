@@ -208,3 +208,22 @@ async fn invalid_bytes_end_only_their_own_connection() {
     }
     assert_eq!(connection.call(ECHO, vec![1], TIMEOUT).await.unwrap(), [1]);
 }
+
+#[tokio::test]
+async fn late_calls_of_a_process_are_not_executed_after_its_successor_has_connected() {
+    let peer = start(hello(1, None)).await;
+    let previous = connect(&peer, &hello(2, None)).await.unwrap();
+    let other = connect(&peer, &hello(3, None)).await.unwrap();
+    let restarted = PeerHello {
+        incarnation: 1,
+        ..hello(2, None)
+    };
+    let first = connect(&peer, &restarted).await.unwrap();
+    let second = connect(&peer, &restarted).await.unwrap();
+    let late = previous.call(ORDER, Vec::new(), TIMEOUT).await;
+    assert!(matches!(late, Err(PeerError::Disconnected)), "{late:?}");
+    for (position, connection) in (0_u64..).zip([first, second, other]) {
+        let answer = connection.call(ORDER, Vec::new(), TIMEOUT).await.unwrap();
+        assert_eq!(answer, position.to_be_bytes());
+    }
+}

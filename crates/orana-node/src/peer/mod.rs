@@ -10,6 +10,7 @@
 mod connection;
 mod frame;
 mod handshake;
+mod incarnations;
 mod links;
 mod server;
 mod transport;

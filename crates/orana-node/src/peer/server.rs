@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use super::connection::{BUFFER_BYTES, HELLO_METHOD, MAX_HANDSHAKE_BYTES, MAX_MESSAGE_BYTES};
 use super::frame::{Frame, FrameKind};
 use super::handshake::{HandshakeRefusal, PeerHello};
+use super::incarnations::{IncarnationTable, PeerIncarnation};
 use super::transport::{IncomingStream, PeerListener, PeerStream};
 use super::warning_limiter::WarningLimiter;
 
@@ -62,6 +63,7 @@ pub async fn serve(
 ) {
     let mut connections = JoinSet::new();
     let warnings = Arc::new(WarningLimiter::default());
+    let incarnations = Arc::new(IncarnationTable::default());
     loop {
         let accepted = tokio::select! {
             biased;
@@ -72,7 +74,15 @@ pub async fn serve(
         match accepted {
             Ok((stream, address)) => {
                 let (service, warnings, stopping) = (service.clone(), warnings.clone(), stopping.clone());
-                connections.spawn(serve_connection(stream, address, service, warnings, stopping));
+                let incarnations = incarnations.clone();
+                connections.spawn(serve_connection(
+                    stream,
+                    address,
+                    service,
+                    warnings,
+                    incarnations,
+                    stopping,
+                ));
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept the connection of a member; retrying");
@@ -94,15 +104,16 @@ async fn serve_connection(
     address: String,
     service: Arc<dyn PeerService>,
     warnings: Arc<WarningLimiter>,
+    incarnations: Arc<IncarnationTable>,
     stopping: watch::Receiver<bool>,
 ) {
     let admit = |number| warnings.admit(&address, number, Instant::now());
     let handshake = async {
         let mut stream = incoming.await?;
-        let peer = receive_hello(&mut stream, &*service).await?;
+        let peer = receive_hello(&mut stream, &*service, &incarnations).await?;
         Ok::<_, Error>(peer.map(|peer| (stream, peer)))
     };
-    let (stream, peer) = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
+    let (stream, (peer, incarnation)) = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(Ok(connected))) => connected,
         Ok(Ok(Err(refusal))) => {
             if refusal != HandshakeRefusal::Itself && admit(refusal.member().map_or(0, |member| member.0)) {
@@ -125,7 +136,7 @@ async fn serve_connection(
         }
     };
     let member = peer.member;
-    if let Err(error) = execute_calls(stream, peer, &service, stopping).await {
+    if let Err(error) = execute_calls(stream, peer, &incarnation, &service, stopping).await {
         tracing::debug!(%address, %member, %error, "a member has disconnected");
     }
 }
@@ -141,15 +152,16 @@ fn is_closed(error: &Error) -> bool {
 async fn receive_hello(
     stream: &mut Box<dyn PeerStream>,
     service: &dyn PeerService,
-) -> std::io::Result<Result<PeerHello, HandshakeRefusal>> {
+    incarnations: &IncarnationTable,
+) -> std::io::Result<Result<(PeerHello, Arc<PeerIncarnation>), HandshakeRefusal>> {
     let Some(request) = Frame::read(stream, MAX_HANDSHAKE_BYTES).await? else {
         return Err(ErrorKind::UnexpectedEof.into());
     };
     let peer: PeerHello = postcard::from_bytes(&request.body)
         .map_err(|error| Error::new(ErrorKind::InvalidData, format!("no valid handshake: {error}")))?;
-    let admitted = service.admit(&peer);
+    let admitted = service.admit(&peer).map(|()| incarnations.record(&peer));
     let (kind, body) = match &admitted {
-        Ok(()) => (FrameKind::Response, postcard::to_allocvec(&service.hello())),
+        Ok(_) => (FrameKind::Response, postcard::to_allocvec(&service.hello())),
         Err(refusal) => (FrameKind::Failure, postcard::to_allocvec(refusal)),
     };
     let answer = Frame {
@@ -160,12 +172,13 @@ async fn receive_hello(
     };
     answer.write(stream).await?;
     stream.flush().await?;
-    Ok(admitted.map(|()| peer))
+    Ok(admitted.map(|incarnation| (peer, incarnation)))
 }
 
 async fn execute_calls(
     stream: Box<dyn PeerStream>,
     mut peer: PeerHello,
+    incarnation: &PeerIncarnation,
     service: &Arc<dyn PeerService>,
     mut stopping: watch::Receiver<bool>,
 ) -> std::io::Result<()> {
@@ -182,6 +195,9 @@ async fn execute_calls(
                 Some(done) = running.next(), if !running.is_empty() => done,
                 request = requests.recv(), if running.len() < MAX_CONCURRENT_CALLS => {
                     let Some(Frame { method, number, body, .. }) = request else { return Ok(()) };
+                    if incarnation.is_superseded() {
+                        return Err(Error::other("another process of the member has connected"));
+                    }
                     let result: Pin<Box<dyn Future<Output = CallResult> + Send>> = if method == HELLO_METHOD {
                         let renewed = postcard::from_bytes(&body).map(|renewed| peer = renewed);
                         let renewed = renewed.map(|()| Vec::new()).map_err(|error| error.to_string());

@@ -261,10 +261,15 @@ impl RaftEngine {
         })
     }
 
-    /// Sends a batch to the leader. The leader receives batches in the order of these calls.
-    pub(crate) async fn forward(&self, leader: MemberId, batch: &CommandBatch) -> BoxFuture<Result<(), String>> {
+    /// Sends a batch to the leader of `term`. The leader receives batches in the order of these calls.
+    pub(crate) async fn forward(
+        &self,
+        leader: MemberId,
+        term: u64,
+        batch: &CommandBatch,
+    ) -> BoxFuture<Result<(), String>> {
         let sent = async {
-            let body = postcard::to_allocvec(batch).map_err(|error| error.to_string())?;
+            let body = postcard::to_allocvec(&(batch, term)).map_err(|error| error.to_string())?;
             let connection = self.context.links.connected(leader, ConnectionPurpose::Log);
             let connection = connection.map_err(|error| error.to_string())?;
             let response = connection.send(super::method::PROPOSE, body).await;
