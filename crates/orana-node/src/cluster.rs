@@ -104,6 +104,10 @@ impl PeerService for ClusterMember {
     fn admit(&self, other: &PeerHello) -> Result<(), HandshakeRefusal> {
         let own = self.hello();
         own.check(other)?;
+        // The leader may have joined after the last list of members in this log. Only its entries can say so.
+        if matches!(self.raft.leader(), Leadership::Other { leader, .. } if leader == other.member) {
+            return Ok(());
+        }
         match (own.cluster, other.cluster) {
             // Without contact to a majority, or with only the beginning of the log, this member may not know
             // the latest members, and one of them may lead.
