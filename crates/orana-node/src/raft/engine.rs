@@ -2,28 +2,25 @@
 //!
 //! A single node is a cluster of one and runs the complete engine.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod members;
+
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use openraft::async_runtime::{Instant as _, WatchReceiver};
-use openraft::errors::{ChangeMembershipError, ClientWriteError, Fatal, RaftError};
+use openraft::errors::Fatal;
 use openraft::impls::ProgressResponder;
-use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
-use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
-use orana_state::EnsembleMember;
+use openraft::raft::TransferLeaderRequest;
+use openraft::{Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use super::network::RaftService;
-use super::new_cluster::FIRST_LEADER;
 use super::running_engine::{EngineContext, RunningEngine};
-use super::state_machine::{StateMachine, current_snapshot, ensemble};
-use super::{BatchOrigin, CommandBatch, CommandEntry, LogId, RaftEntry, TypeConfig, Vote};
+use super::state_machine::{StateMachine, current_snapshot};
+use super::{BatchOrigin, CommandBatch, CommandEntry, TypeConfig};
 use crate::error::StartError;
-use crate::membership::{ChangeRequest, MemberAddresses, MemberReport, MemberRole};
 use crate::peer::{CallResult, ConnectionPurpose, MemberId, PeerLinks};
 use crate::replica::Replica;
 use crate::restore::StartProgress;
@@ -169,37 +166,6 @@ impl RaftEngine {
         self.context.forget_leader();
         let store = service?.store.clone();
         Some(store.close().await)
-    }
-
-    /// Whether this member belongs to a cluster.
-    pub(crate) async fn is_initialized(&self) -> Result<bool, StartError> {
-        self.raft().is_initialized().await.map_err(start_error)
-    }
-
-    /// Forms a cluster of these members, each with the addresses that it reports.
-    pub(crate) async fn initialize(&self, members: BTreeMap<MemberId, MemberAddresses>) -> Result<(), StartError> {
-        let members: BTreeMap<u64, MemberAddresses> = members
-            .into_iter()
-            .map(|(member, addresses)| (member.0, addresses))
-            .collect();
-        let metrics = self.metrics();
-        if metrics.last_log_index.is_some() || metrics.current_term == 0 {
-            return self.raft().initialize(members).await.map_err(start_error);
-        }
-        // This member has voted for a founder that then lost its disk, and `initialize` is refused after a
-        // vote. So the first entry comes from the id 0, which no member has, and an election follows.
-        let members =
-            openraft::Membership::new(vec![members.keys().copied().collect()], members).map_err(start_error)?;
-        let request = AppendEntriesRequest {
-            vote: Vote::new_committed(metrics.current_term + 1, 0),
-            prev_log_id: None,
-            entries: vec![RaftEntry {
-                log_id: LogId::new(FIRST_LEADER, 0),
-                payload: openraft::EntryPayload::Membership(members),
-            }],
-            leader_commit: None,
-        };
-        self.raft().append_entries(request).await.map(drop).map_err(start_error)
     }
 
     /// Starts an election without waiting for a time-out. For the only voter.
@@ -361,152 +327,6 @@ impl RaftEngine {
         }
     }
 
-    /// Whether a member belongs to the cluster.
-    pub(crate) fn has_member(&self, member: MemberId) -> bool {
-        self.metrics()
-            .membership_config
-            .membership()
-            .get_node(&member.0)
-            .is_some()
-    }
-
-    /// The position in the log of the latest committed list of members, and whether it contains `member`.
-    pub(crate) fn find_in_members(&self, member: MemberId) -> Option<(u64, bool)> {
-        let members = self.metrics().committed_membership_config;
-        let since = members.log_id().as_ref()?.index;
-        Some((since, members.get_node(&member.0).is_some()))
-    }
-
-    /// Whether the cluster has more than one member.
-    pub(crate) fn has_other_members(&self) -> bool {
-        self.context.has_other_members.load(Ordering::Relaxed)
-    }
-
-    /// Whether a member has received the snapshot, or log entries that need none. Only the leader knows.
-    pub(crate) fn has_sent_state(&self, member: MemberId) -> bool {
-        let metrics = self.metrics();
-        let replication = metrics.replication.as_ref();
-        replication.is_some_and(|replication| replication.get(&member.0).is_some_and(Option::is_some))
-    }
-
-    /// All members, as this one sees them. Only the leader knows which ones are reachable.
-    pub(crate) fn members(&self) -> Vec<(MemberReport, MemberAddresses)> {
-        let metrics = self.metrics();
-        let membership = metrics.membership_config.membership().clone();
-        let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        let last = metrics.last_log_index.unwrap_or(0);
-        // An engine that has ended knows the leader of that time.
-        let leader = metrics.current_leader.filter(|_| metrics.running_state.is_ok());
-        let report = |(id, addresses): (&u64, &MemberAddresses)| {
-            let is_own = *id == metrics.id;
-            let matched = metrics.replication.as_ref().and_then(|replication| replication.get(id));
-            let acked = metrics.heartbeat.as_ref().and_then(|heartbeat| heartbeat.get(id));
-            let acked = acked.and_then(|acked| *acked).map(|acked| acked.into_inner().elapsed());
-            let report = MemberReport {
-                member: MemberId(*id),
-                role: if leader == Some(*id) {
-                    MemberRole::Leader
-                } else if voters.contains(id) {
-                    MemberRole::Follower
-                } else {
-                    MemberRole::Learner
-                },
-                is_reachable: is_own || acked.is_some_and(|since| since < MAX_QUORUM_SILENCE * 4),
-                lag: if is_own {
-                    0
-                } else {
-                    last - matched
-                        .and_then(|matched| matched.as_ref())
-                        .map_or(0, |id| id.index)
-                        .min(last)
-                },
-            };
-            (report, addresses.clone())
-        };
-        membership.nodes().map(report).collect()
-    }
-
-    /// The members, as clients are told. `None` while several voters are being changed.
-    pub(crate) fn ensemble(&self) -> Option<Vec<EnsembleMember>> {
-        ensemble(self.metrics().membership_config.membership())
-    }
-
-    /// Adds a member that receives the log but does not vote.
-    ///
-    /// # Errors
-    /// The reason for which the change was not made.
-    pub(crate) async fn add_learner(&self, member: MemberId, addresses: MemberAddresses) -> Result<(), String> {
-        let added = self.raft().add_learner(member.0, addresses, false).await;
-        added.map(drop).map_err(|error| describe_change_error(&error))
-    }
-
-    /// Changes the addresses of a member.
-    ///
-    /// # Errors
-    /// The reason for which the change was not made.
-    pub(crate) async fn set_addresses(&self, member: MemberId, addresses: MemberAddresses) -> Result<(), String> {
-        let nodes = BTreeMap::from([(member.0, addresses)]);
-        self.change_membership(ChangeMembers::SetNodes(nodes), true).await
-    }
-
-    /// Changes the members. The caller has checked that the change is safe.
-    ///
-    /// # Errors
-    /// The reason for which the change was not made.
-    pub(crate) async fn change_members(&self, change: ChangeRequest) -> Result<(), String> {
-        let voters: BTreeSet<u64> = self.metrics().membership_config.membership().voter_ids().collect();
-        let change = match change {
-            ChangeRequest::Promote(member) => ChangeMembers::AddVoterIds(BTreeSet::from([member.0])),
-            ChangeRequest::Remove(member) if voters.contains(&member.0) => {
-                ChangeMembers::RemoveVoters(BTreeSet::from([member.0]))
-            }
-            ChangeRequest::Remove(member) => ChangeMembers::RemoveNodes(BTreeSet::from([member.0])),
-            ChangeRequest::Replace(removed, added) if !voters.contains(&removed.0) => ChangeMembers::Batch(vec![
-                ChangeMembers::AddVoterIds(BTreeSet::from([added.0])),
-                ChangeMembers::RemoveNodes(BTreeSet::from([removed.0])),
-            ]),
-            ChangeRequest::Replace(removed, added) => {
-                let voters = voters.into_iter().filter(|voter| *voter != removed.0).chain([added.0]);
-                ChangeMembers::ReplaceAllVoters(voters.collect())
-            }
-            ChangeRequest::Transfer(next) => {
-                return self
-                    .raft()
-                    .trigger()
-                    .transfer_leader(next.0)
-                    .await
-                    .map_err(|error| error.to_string());
-            }
-        };
-        self.change_membership(change, false).await
-    }
-
-    /// The position in the log of a change of several voters that lacks the second of its two steps.
-    pub(crate) fn half_change(&self) -> Option<u64> {
-        let metrics = self.metrics();
-        let (latest, committed) = (&metrics.membership_config, &metrics.committed_membership_config);
-        let is_half = latest.membership().get_joint_config().len() > 1 && latest.log_id() == committed.log_id();
-        latest.log_id().as_ref().filter(|_| is_half).map(|id| id.index)
-    }
-
-    /// Makes the second step.
-    ///
-    /// # Errors
-    /// The reason for which it was not made.
-    pub(crate) async fn complete_change(&self) -> Result<(), String> {
-        self.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false)
-            .await
-    }
-
-    async fn change_membership(
-        &self,
-        change: ChangeMembers<u64, MemberAddresses>,
-        keeps_removed: bool,
-    ) -> Result<(), String> {
-        let changed = self.raft().change_membership(change, keeps_removed).await;
-        changed.map(drop).map_err(|error| describe_change_error(&error))
-    }
-
     pub(crate) fn status(&self) -> EngineStatus {
         let metrics = self.metrics();
         let index = |id: Option<super::LogId>| id.map_or(0, |id| id.index);
@@ -591,18 +411,6 @@ impl RaftEngine {
         if let Err(error) = self.raft().shutdown().await {
             tracing::warn!(%error, "the raft engine did not shut down cleanly");
         }
-    }
-}
-
-fn describe_change_error(error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> String {
-    match error.api_error() {
-        Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => {
-            "another change of the members is not complete yet; try again in a moment".to_owned()
-        }
-        Some(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => {
-            "the leader has changed or has lost its majority meanwhile; repeat the command".to_owned()
-        }
-        _ => error.to_string(),
     }
 }
 
