@@ -107,6 +107,26 @@ fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
 }
 
 #[test]
+fn the_peer_port_refuses_connections_until_the_state_is_loaded() {
+    let previous = Server::start("late-port", &["--admin", "off"]);
+    let data = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("late-port");
+    let ports = [(); 2].map(|()| TcpListener::bind(("127.0.0.1", 0)).expect("a free port"));
+    let [peer, http] = ports.map(|port| port.local_addr().expect("an address").to_string());
+    thread::scope(|scope| {
+        // This server waits for the lock of the data directory.
+        let starting = scope.spawn(|| Server::start_with_data(&data, &["--peer", &peer, "--http", &http]));
+        while orana(&["status", "--check", "live", "--http", &http]).0 != 0 {
+            assert!(!starting.is_finished(), "the server has ended");
+            thread::sleep(Duration::from_millis(20));
+        }
+        assert!(TcpStream::connect(&peer).is_err());
+        drop(previous);
+        let _started = starting.join().expect("a server");
+        assert!(TcpStream::connect(&peer).is_ok());
+    });
+}
+
+#[test]
 fn members_are_listed_transferred_removed_and_added() {
     let mut servers = Server::start_cluster("cluster", 3, &["--admin", "127.0.0.1:0"]);
     let addresses: Vec<String> = servers.iter().map(own_address).collect();

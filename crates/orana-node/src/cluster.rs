@@ -8,6 +8,7 @@ mod report;
 mod upgrade;
 
 use std::fmt;
+use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -49,8 +50,9 @@ const MAX_LEADER_WAIT: Duration = Duration::from_secs(3);
 
 /// How a member finds the others.
 pub struct ClusterConfig {
-    /// Accepts the connections of other members.
-    pub listener: Box<dyn PeerListener>,
+    /// Opens the port for other members. It is called after the state is loaded, which can take seconds. The
+    /// others take an open port for a member that can vote, and would disconnect their clients meanwhile.
+    pub listen: Box<dyn FnOnce() -> io::Result<Box<dyn PeerListener>> + Send>,
     /// Connects to other members.
     pub transport: Arc<dyn PeerTransport>,
     /// The addresses of all members, this one included. Empty to join the cluster of `join`.

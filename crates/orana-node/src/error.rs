@@ -57,6 +57,9 @@ pub enum StartError {
     /// The operating system refused to start a thread.
     #[error("cannot start a fan-out thread: {0}; raise the process limit (`ulimit -u`)")]
     Threads(std::io::Error),
+    /// The port for other members cannot be opened.
+    #[error("cannot listen for other members (setting `peer`): {0}; check that no other server uses this address")]
+    PeerPort(std::io::Error),
     /// The data directory belongs to a member of a cluster, but the node was started alone.
     #[error(
         "the data directory belongs to a cluster of {members} members; start this member with `--peer` and `--peers` as before"

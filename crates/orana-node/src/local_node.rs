@@ -211,7 +211,8 @@ impl LocalNode {
                     peer: cluster.peer_address.unwrap_or_default(),
                     client: cluster.client_address,
                 });
-                peer_tasks.spawn(peer::serve(cluster.listener, cluster_member.clone(), stop));
+                let listener = (cluster.listen)().map_err(StartError::PeerPort)?;
+                peer_tasks.spawn(peer::serve(listener, cluster_member.clone(), stop));
                 cluster_member.watch_removal(&mut peer_tasks)?;
                 cluster_member
                     .find_cluster(&cluster.peers, cluster.join.as_deref(), &progress)

@@ -84,8 +84,9 @@ impl Member {
         let (cable, disk_reserve) = (self.cable.clone(), self.disk_reserve);
         let config = NodeConfig { disk_reserve, ..config };
         let starting = runtime.spawn(async move {
+            let listener = CableListener(bind(&address).await, cable.clone());
             let cluster = ClusterConfig {
-                listener: Box::new(CableListener(bind(&address).await, cable.clone())),
+                listen: Box::new(|| Ok(Box::new(listener))),
                 transport: Arc::new(cable),
                 peers,
                 join: None,

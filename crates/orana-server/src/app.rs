@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::LocalBoxFuture;
 use orana_access::{AccessControl, Frontend};
 use orana_admin::{AdminApi, AdminConfig, ClientPort};
-use orana_node::peer::{PeerListener, PeerTransport, TcpTransport};
+use orana_node::peer::{PeerTransport, TcpTransport};
 use orana_node::{ClusterConfig, MassExpiryConfig, NodeConfig, NodeHandle, StartError, StartProgress};
 use orana_tls::{TlsError, TlsIdentity, TlsPolicy};
 use tokio::sync::watch;
@@ -378,27 +378,28 @@ fn tls_policy(
     }
 }
 
-/// Listens for the other members of a cluster, if there are any.
+/// Reserves the port for the other members of a cluster, if there are any.
 async fn cluster_config(
     config: &ServerConfig,
     identity: Option<&Arc<TlsIdentity>>,
 ) -> Result<Option<ClusterConfig>, ServerError> {
-    let listener = bind("peer", config.peer, async |address| {
-        bind_socket(address)?.listen(ACCEPT_BACKLOG)
-    });
-    let Some((listener, _)) = listener.await? else {
+    let Some((socket, _)) = bind("peer", config.peer, async |address| bind_socket(address)).await? else {
         return Ok(None);
     };
-    let bound = listener.local_addr().ok().filter(|_| config.peers.is_empty());
-    let (listener, transport): (Box<dyn PeerListener>, Arc<dyn PeerTransport>) = match identity.cloned() {
-        Some(identity) => {
-            let transport = Arc::new(TlsTransport(identity.clone()));
-            (Box::new(TlsPeerListener { listener, identity }), transport)
-        }
-        None => (Box::new(listener), Arc::new(TcpTransport)),
+    let bound = socket.local_addr().ok().filter(|_| config.peers.is_empty());
+    let identity = identity.cloned();
+    let transport: Arc<dyn PeerTransport> = match &identity {
+        Some(identity) => Arc::new(TlsTransport(identity.clone())),
+        None => Arc::new(TcpTransport),
     };
     Ok(Some(ClusterConfig {
-        listener,
+        listen: Box::new(|| {
+            let listener = socket.listen(ACCEPT_BACKLOG)?;
+            Ok(match identity {
+                Some(identity) => Box::new(TlsPeerListener { listener, identity }),
+                None => Box::new(listener),
+            })
+        }),
         transport,
         peers: config.peers.clone(),
         join: config.join.clone(),

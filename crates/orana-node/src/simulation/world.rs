@@ -171,8 +171,9 @@ impl World {
         // The operator corrects the list when the cluster has other members.
         let all = self.members.iter().enumerate();
         let listed = all.filter(|(other, member)| member.is_wanted || *other == number);
+        let listener = self.network.listen(&member.address, number);
         let cluster = ClusterConfig {
-            listener: Box::new(self.network.listen(&member.address, number)),
+            listen: Box::new(|| Ok(Box::new(listener))),
             transport: Arc::new(SimulatedTransport {
                 network: self.network.clone(),
                 member: number,
