@@ -136,6 +136,13 @@ async fn serve_connection(
         }
     };
     let member = peer.member;
+    if incarnation.is_duplicate() && admit(member.0) {
+        tracing::warn!(
+            %address,
+            %member,
+            "two processes run as the same member and displace each other; stop the one with the copied data directory"
+        );
+    }
     if let Err(error) = execute_calls(stream, peer, &incarnation, &service, stopping).await {
         tracing::debug!(%address, %member, %error, "a member has disconnected");
     }
