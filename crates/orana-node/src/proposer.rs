@@ -359,14 +359,7 @@ impl Proposer {
             return Box::pin(async move { (number, outcome.await) });
         }
         let mut forwarded = std::mem::take(&mut self.queue.lock().forwarded);
-        // The sender may have restarted since, and another leader may have written its new batches. The state
-        // would take the first batch of the previous process for a further restart, and skip all new ones.
-        let is_outdated = |one: &mut ForwardedBatch| one.term.is_some_and(|term| leader != Leadership::Own { term });
-        for outdated in forwarded.extract_if(.., is_outdated) {
-            let _ = outdated
-                .reply
-                .send(Err("the batch was sent to the leader of another term".to_owned()));
-        }
+        refuse_outdated(&mut forwarded, leader);
         let (batches, replies): (Vec<_>, Vec<_>) = forwarded.into_iter().map(|one| (one.batch, one.reply)).unzip();
         let mut batches = own.into_iter().chain(batches);
         let Some(first) = batches.next() else {
@@ -428,6 +421,17 @@ impl Proposer {
     }
 }
 
+/// Removes the batches that were sent to the leader of another term. Their sender may have restarted since,
+/// and another leader may have written its new batches. The state would take the first batch of the previous
+/// process for a further restart, and skip all new ones.
+fn refuse_outdated(forwarded: &mut Vec<ForwardedBatch>, leader: Leadership) {
+    let is_outdated = |one: &mut ForwardedBatch| one.term.is_some_and(|term| leader != Leadership::Own { term });
+    for outdated in forwarded.extract_if(.., is_outdated) {
+        let reason = "the batch was sent to the leader of another term";
+        let _ = outdated.reply.send(Err(reason.to_owned()));
+    }
+}
+
 async fn wait_until(time: Option<Instant>) {
     match time {
         Some(time) => tokio::time::sleep_until(time).await,
@@ -447,4 +451,36 @@ fn drain_batch(pending: &mut Vec<PendingCommand>) -> (Vec<Command>, Vec<PendingC
     let batch = pending.drain(..count);
     let (commands, waiters) = batch.map(|one| (one.command, one.waiter)).unzip();
     (commands, waiters, bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft::BatchOrigin;
+
+    #[test]
+    fn a_batch_for_another_term_is_refused() {
+        let forward = |term| {
+            let origin = BatchOrigin {
+                node_id: 1,
+                incarnation: 1,
+                number: 0,
+            };
+            let batch = CommandBatch {
+                origin,
+                commands: Arc::default(),
+            };
+            let (reply, outcome) = oneshot::channel();
+            (ForwardedBatch { batch, term, reply }, outcome)
+        };
+        let (mut batches, mut outcomes): (Vec<_>, Vec<_>) =
+            [Some(4), Some(5), None, Some(6)].map(forward).into_iter().unzip();
+        refuse_outdated(&mut batches, Leadership::Own { term: 5 });
+        // Earlier versions send no term.
+        assert_eq!(batches.iter().map(|one| one.term).collect::<Vec<_>>(), [Some(5), None]);
+        let is_refused = outcomes
+            .iter_mut()
+            .map(|outcome| matches!(outcome.try_recv(), Ok(Err(_))));
+        assert_eq!(is_refused.collect::<Vec<_>>(), [true, false, false, true]);
+    }
 }

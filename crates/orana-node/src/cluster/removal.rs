@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 use super::{ANSWER_TIMEOUT, ClusterMember, decode};
+use crate::blocking::block_in_place;
 use crate::error::StartError;
 use crate::peer::{ConnectionPurpose, HandshakeRefusal, MemberId, PeerError, PeerService};
 use crate::raft::method;
@@ -109,7 +110,7 @@ impl ClusterMember {
     pub(super) fn accept_removal(&self, refusal: HandshakeRefusal) {
         tracing::error!("this member serves no clients any more: {refusal}");
         if let HandshakeRefusal::Removed { cluster, since, .. } = refusal
-            && let Err(error) = self.raft.store().and_then(|store| store.save_removal(cluster.0, since))
+            && let Err(error) = block_in_place(|| self.raft.store()?.save_removal(cluster.0, since))
         {
             tracing::warn!(%error, "cannot save that this member was removed; it will ask the others after a restart");
         }

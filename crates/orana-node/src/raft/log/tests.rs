@@ -13,7 +13,7 @@ use orana_state::{Command, CommandAction};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
-use super::{RETAINED_BYTES, RaftLog, decode, encode};
+use super::{MAX_CACHED_BYTES, RETAINED_BYTES, RaftLog, decode, encode};
 use crate::membership::MemberAddresses;
 use crate::raft::state_machine::RaftSnapshotMeta;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry, LogId, Membership, RaftEntry, TypeConfig, Vote};
@@ -209,20 +209,30 @@ async fn the_cache_stays_within_its_limit_and_all_entries_are_readable() -> Test
     // Entries of about 30 bytes, far below the limit.
     log.blocking_append((0..100).map(|index| entry(1, index))).await?;
     assert_eq!(kept(&log), 100);
-    for index in 100..120 {
+    let large = |index, bytes| {
         let mut large = entry(1, index);
-        let EntryPayload::Normal(commands) = &mut large.payload else {
-            return Err("no commands".into());
-        };
-        let action = CommandAction::Reap("x".repeat(RETAINED_BYTES / 8).into());
-        commands.first.commands = Arc::new(vec![Command::of_server(action)]);
-        log.blocking_append([large]).await?;
+        if let EntryPayload::Normal(commands) = &mut large.payload {
+            let action = CommandAction::Reap("x".repeat(bytes).into());
+            commands.first.commands = Arc::new(vec![Command::of_server(action)]);
+        }
+        large
+    };
+    for index in 100..120 {
+        log.blocking_append([large(index, RETAINED_BYTES / 8)]).await?;
     }
     // The size of the last entry may have been unknown during its append.
     assert!(matches!(kept(&log), 7 | 8), "{}", kept(&log));
+    // An append keeps the latest entries of any size. The writer removes them when it has time.
+    log.blocking_append([large(120, MAX_CACHED_BYTES + 1)]).await?;
+    let emptied = async {
+        while kept(&log) > 0 {
+            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(std::time::Duration::from_secs(10), emptied).await?;
     assert_eq!(
         ids(&all(&mut log).await?),
-        (0..120).map(|i| log_id(1, i)).collect::<Vec<_>>()
+        (0..=120).map(|i| log_id(1, i)).collect::<Vec<_>>()
     );
     Ok(())
 }
