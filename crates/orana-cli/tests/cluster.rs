@@ -6,13 +6,13 @@ mod scripted;
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use running::Server;
+use running::{Server, free_address};
 use scripted::orana;
 use serde_json::Value;
 
@@ -110,8 +110,7 @@ fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
 fn the_peer_port_refuses_connections_until_the_state_is_loaded() {
     let previous = Server::start("late-port", &["--admin", "off"]);
     let data = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("late-port");
-    let ports = [(); 2].map(|()| TcpListener::bind(("127.0.0.1", 0)).expect("a free port"));
-    let [peer, http] = ports.map(|port| port.local_addr().expect("an address").to_string());
+    let (peer, http) = (free_address(), free_address());
     thread::scope(|scope| {
         // This server waits for the lock of the data directory.
         let starting = scope.spawn(|| Server::start_with_data(&data, &["--peer", &peer, "--http", &http]));
@@ -198,8 +197,7 @@ fn members_are_listed_transferred_removed_and_added() {
     assert_eq!(members(&after).len(), 2);
 
     // The printed command line starts a further member.
-    let free = TcpListener::bind(("127.0.0.1", 0)).and_then(|listener| listener.local_addr());
-    let fourth = &free.expect("a free port").to_string();
+    let fourth = &free_address();
     let (code, text, error) = cluster(&servers[0], &["add", fourth]);
     assert_eq!(code, 0, "{error}");
     let line = text.lines().last().expect("a command line").trim();

@@ -107,10 +107,11 @@ impl Member {
     }
 
     fn kill(&mut self) {
-        self.node = None;
+        // The runtime ends first. Otherwise the dropped node could say goodbye, which a killed process does not.
         if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_background();
+            runtime.shutdown_timeout(Duration::from_secs(5));
         }
+        self.node = None;
     }
 
     fn node(&self) -> &NodeHandle {

@@ -5,8 +5,21 @@ use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
+
+/// An address for a server that is started later. Its port is below those that the system assigns, so a server
+/// with the port 0 cannot get it meanwhile.
+#[allow(dead_code, reason = "not used by all tests")]
+pub(crate) fn free_address() -> String {
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+    let next = || 10_000 + (std::process::id() % 100 * 100 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 10_000;
+    let mut addresses = (0..10_000).map(|_| format!("127.0.0.1:{}", next()));
+    addresses
+        .find(|address| TcpListener::bind(address).is_ok())
+        .expect("a free port")
+}
 
 /// A server process. It is killed when dropped.
 pub(crate) struct Server {
@@ -45,9 +58,11 @@ impl Server {
             .spawn()
             .expect("the server starts");
         let mut lines = BufReader::new(process.stderr.take().expect("standard error")).lines();
+        let mut log = String::new();
         let ready = lines
             .by_ref()
             .map_while(Result::ok)
+            .inspect(|line| log.extend([line, "\n"]))
             .find(|line| line.starts_with("ready zookeeper="));
         // Keep reading, so that the server never blocks on a full pipe.
         thread::spawn(move || lines.count());
@@ -55,22 +70,17 @@ impl Server {
             process,
             ready: ready.unwrap_or_default(),
         };
-        assert!(!server.ready.is_empty(), "the server exited before it was ready");
+        assert!(
+            !server.ready.is_empty(),
+            "the server exited before it was ready:\n{log}"
+        );
         server
     }
 
     /// Starts the members of a new cluster with additional settings.
     #[allow(dead_code, reason = "not used by all tests")]
     pub(crate) fn start_cluster(name: &str, count: usize, settings: &[&str]) -> Vec<Server> {
-        // Bound at the same time, so that the ports differ.
-        let reserved: Vec<_> = (0..count)
-            .map(|_| TcpListener::bind(("127.0.0.1", 0)).expect("a free port"))
-            .collect();
-        let peers: Vec<_> = reserved
-            .iter()
-            .map(|port| port.local_addr().expect("an address").to_string())
-            .collect();
-        drop(reserved);
+        let peers: Vec<_> = (0..count).map(|_| free_address()).collect();
         let all = peers.join(",");
         thread::scope(|scope| {
             let start = |peer: &String| {
