@@ -105,21 +105,8 @@ pub(crate) fn run(selection: Selection<'_>, length: Length, resume: bool) -> Res
         }
         report.add(&step.name, outcome);
     };
-    // Builds come first, because later steps need their results. Steps that must run alone follow. The
-    // remaining groups run their steps concurrently.
-    for concurrency in [
-        ConcurrencyGroup::Builds,
-        ConcurrencyGroup::Nothing,
-        ConcurrencyGroup::Scenarios,
-        ConcurrencyGroup::FuzzTargets,
-    ] {
-        let group: Vec<_> = steps.iter().filter(|step| step.concurrency == concurrency).collect();
-        let lanes = if concurrency == ConcurrencyGroup::Nothing {
-            1
-        } else {
-            MAX_CONCURRENT_STEPS
-        };
-        let queue = Mutex::new(group.into_iter());
+    let run_group = |concurrency, lanes| {
+        let queue = Mutex::new(steps.iter().filter(move |step| step.concurrency == concurrency));
         thread::scope(|scope| {
             for _ in 0..lanes {
                 scope.spawn(|| {
@@ -129,7 +116,20 @@ pub(crate) fn run(selection: Selection<'_>, length: Length, resume: bool) -> Res
                 });
             }
         });
-    }
+    };
+    // Builds come first, because later steps need their results.
+    run_group(ConcurrencyGroup::Builds, MAX_CONCURRENT_STEPS);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            if let Err(error) = step::lower_priority() {
+                println!("the checks in the background may disturb tests that measure time: {error:#}");
+            }
+            run_group(ConcurrencyGroup::Background, 1);
+        });
+        run_group(ConcurrencyGroup::Nothing, 1);
+        run_group(ConcurrencyGroup::Scenarios, MAX_CONCURRENT_STEPS);
+        run_group(ConcurrencyGroup::FuzzTargets, MAX_CONCURRENT_STEPS);
+    });
     Ok(report.finish())
 }
 
@@ -176,10 +176,10 @@ fn steps(selection: Selection<'_>, length: Length) -> Result<Vec<Step>> {
         {
             step.prepares = true;
         }
-        if row.builds
-            && let Some(step) = steps.last_mut()
+        if let Some(concurrency) = row.concurrency
+            && let Some(step) = steps.pop()
         {
-            step.concurrency = ConcurrencyGroup::Builds;
+            steps.push(step.concurrency(concurrency));
         }
     }
     Ok(steps)

@@ -15,7 +15,10 @@ use orana_interop::{
 use orana_registry::{
     RegistryError,
     backend::{BACKENDS, RegistryBackend},
-    suite::{RegistryTestClient, RegistryUnderTest, ScenarioResult, TestCapability, TestLogin, selected_scenarios},
+    suite::{
+        RegistryScenario, RegistryTestClient, RegistryUnderTest, ScenarioResult, TestCapability, TestLogin,
+        selected_scenarios,
+    },
 };
 
 /// How often clients fetch changes.
@@ -40,22 +43,24 @@ const CACHE_TIME: Duration = Duration::from_secs(1);
 #[test]
 fn the_back_end_passes_the_contract_suite_with_eureka() {
     run_scenario("eureka-suite", 1, |scenario| {
-        run_suite(EurekaServer::launch(scenario, &[])?)
+        run_suite(EurekaServer::launch(scenario, &[])?, selected_scenarios())
     });
 }
 
 #[test]
 fn the_back_end_passes_the_contract_suite_with_orana() {
     run_scenario("eureka-suite-orana", 0, |scenario| {
-        run_suite(EurekaServer::launch_orana(scenario)?)
+        // A server repeats its changes in each delta for three minutes. With a shared one, all later clients
+        // would parse those of the largest scenario several times per second.
+        selected_scenarios().try_for_each(|one| run_suite(EurekaServer::launch_orana(scenario)?, [one]))
     });
 }
 
-fn run_suite(server: EurekaServer) -> Result<()> {
+fn run_suite(server: EurekaServer, scenarios: impl IntoIterator<Item = &'static RegistryScenario>) -> Result<()> {
     let is_orana = server.orana().is_some();
     let server = SharedServer::new(server);
     let mut failures = Vec::new();
-    for scenario in selected_scenarios() {
+    for scenario in scenarios {
         // A runtime for each scenario isolates its clients.
         let lease = if scenario.needs.is_empty() {
             DEFAULT_LEASE

@@ -5,6 +5,7 @@ use std::io;
 use anyhow::Result;
 
 use super::Length;
+use super::step::ConcurrencyGroup;
 use crate::install;
 
 /// Parts of the test command that can be chosen by name.
@@ -28,9 +29,8 @@ pub(super) struct StepRow {
     pub(super) from: Length,
     /// Steps above this one that must pass first.
     pub(super) needs: &'static [&'static str],
-    /// The step does not measure time, so it may run at the same time as other builds, before all other
-    /// steps. Steps that share a build directory wait for each other.
-    pub(super) builds: bool,
+    /// The group of the step, if it does not run alone.
+    pub(super) concurrency: Option<ConcurrencyGroup>,
     pub(super) kind: StepKind,
 }
 
@@ -79,14 +79,14 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
             "warnings",
         ],
     )
-    .builds(),
+    .in_background(),
     cargo_with(
         "documents",
         StepPart::Checks,
         &["doc", "--locked", "--workspace", "--no-deps"],
         &[("RUSTDOCFLAGS", "-D warnings")],
     )
-    .builds(),
+    .in_background(),
     cargo(
         "doc tests",
         StepPart::Unit,
@@ -188,7 +188,7 @@ const fn row(name: &'static str, part: StepPart, kind: StepKind) -> StepRow {
         part,
         from: Length::Short,
         needs: &[],
-        builds: false,
+        concurrency: None,
         kind,
     }
 }
@@ -233,7 +233,12 @@ impl StepRow {
     }
 
     const fn builds(mut self) -> StepRow {
-        self.builds = true;
+        self.concurrency = Some(ConcurrencyGroup::Builds);
+        self
+    }
+
+    const fn in_background(mut self) -> StepRow {
+        self.concurrency = Some(ConcurrencyGroup::Background);
         self
     }
 

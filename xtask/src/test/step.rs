@@ -25,11 +25,15 @@ pub(super) struct Step {
     work: StepAction,
 }
 
-/// Steps of one group may run at the same time. Groups run one after the other.
+/// Steps of one group may run at the same time. Groups run one after the other, except `Background`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConcurrencyGroup {
-    /// Builds.
+    /// Steps that do not measure time, before all others. Those with the same build directory wait for each
+    /// other.
     Builds,
+    /// Checks that no other step needs. They have their own build directory, and get only the processor time
+    /// that the later groups leave while they wait for time-outs.
+    Background,
     /// Steps that run alone.
     Nothing,
     /// Scenarios.
@@ -61,7 +65,12 @@ impl Step {
     }
 
     /// Sets the group of the step.
-    pub(super) fn concurrency(self, concurrency: ConcurrencyGroup) -> Step {
+    pub(super) fn concurrency(mut self, concurrency: ConcurrencyGroup) -> Step {
+        if concurrency == ConcurrencyGroup::Background {
+            // Cargo locks a build directory, so the other steps would wait for this one.
+            let directory = paths::built("checks");
+            self.work = self.work.with(&[("CARGO_TARGET_DIR", &directory.to_string_lossy())]);
+        }
         Step { concurrency, ..self }
     }
 
@@ -174,6 +183,16 @@ pub(super) fn run(command: &mut Command, log: &mut File) -> Result<()> {
         }
         thread::sleep(Duration::from_millis(50));
     }
+}
+
+/// Lets this thread and the programs that it starts run only while a processor is idle.
+pub(super) fn lower_priority() -> Result<()> {
+    let thread = fs::read_link("/proc/thread-self")?;
+    let thread = thread.file_name().context("the thread has no id")?;
+    let changed = Command::new("chrt").args(["--idle", "--pid", "0"]).arg(thread).status();
+    let status = changed.context("cannot start `chrt`; install util-linux")?;
+    ensure!(status.success(), "`chrt` ended with {status}");
+    Ok(())
 }
 
 /// Kills a process and its descendants. Parents are killed first, so that they cannot start new children.
