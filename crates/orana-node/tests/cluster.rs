@@ -107,7 +107,7 @@ impl Member {
     }
 
     fn kill(&mut self) {
-        // The runtime ends first. Otherwise the dropped node could say goodbye, which a killed process does not.
+        // The runtime ends first. A dropped node could say goodbye, which a killed process does not.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_timeout(Duration::from_secs(5));
         }

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// An address for a server that is started later. Its port is below those that the system assigns, so a server
-/// with the port 0 cannot get it meanwhile.
+/// An address for a server that is started later. Its port is below those that the system assigns, so a
+/// server with the port 0 cannot get it meanwhile.
 #[allow(dead_code, reason = "not used by all tests")]
 pub(crate) fn free_address() -> String {
     static TAKEN: AtomicU32 = AtomicU32::new(0);
