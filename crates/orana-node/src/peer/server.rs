@@ -140,7 +140,8 @@ async fn serve_connection(
         tracing::warn!(
             %address,
             %member,
-            "two processes run as the same member and displace each other; stop the one with the copied data directory"
+            "two processes run as the same member and displace each other: a data directory was copied; stop both, \
+             remove the member, and start it with an empty data directory"
         );
     }
     if let Err(error) = execute_calls(stream, peer, &incarnation, &service, stopping).await {
