@@ -119,13 +119,18 @@ pub(crate) fn run(selection: Selection<'_>, length: Length, resume: bool) -> Res
     };
     // Builds come first, because later steps need their results.
     run_group(ConcurrencyGroup::Builds, MAX_CONCURRENT_STEPS);
+    let run_in_background = |concurrency| {
+        if let Err(error) = step::lower_priority() {
+            println!("the steps in the background may disturb tests that measure time: {error:#}");
+        }
+        run_group(concurrency, 1);
+    };
     thread::scope(|scope| {
-        scope.spawn(|| {
-            if let Err(error) = step::lower_priority() {
-                println!("the checks in the background may disturb tests that measure time: {error:#}");
-            }
-            run_group(ConcurrencyGroup::Background, 1);
-        });
+        scope.spawn(|| run_in_background(ConcurrencyGroup::Product));
+        run_group(ConcurrencyGroup::CrateTests, 1);
+    });
+    thread::scope(|scope| {
+        scope.spawn(|| run_in_background(ConcurrencyGroup::Checks));
         run_group(ConcurrencyGroup::Nothing, 1);
         run_group(ConcurrencyGroup::Scenarios, MAX_CONCURRENT_STEPS);
         run_group(ConcurrencyGroup::FuzzTargets, MAX_CONCURRENT_STEPS);

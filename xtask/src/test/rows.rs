@@ -5,7 +5,7 @@ use std::io;
 use anyhow::Result;
 
 use super::Length;
-use super::step::ConcurrencyGroup;
+use super::step::ConcurrencyGroup::{self, Builds, Checks, CrateTests, Product};
 use crate::install;
 
 /// Parts of the test command that can be chosen by name.
@@ -53,17 +53,17 @@ pub(super) const PEERS_FEATURE: &str = "orana-interop/peers";
 
 /// All steps, in order.
 pub(super) const STEP_ROWS: &[StepRow] = &[
-    cargo("format", StepPart::Checks, &["fmt", "--all", "--check"]).builds(),
-    row("arrows", StepPart::Checks, StepKind::Call(|_| crate::arrows::check())).builds(),
-    row("names", StepPart::Checks, StepKind::Call(crate::names::check)).builds(),
+    cargo("format", StepPart::Checks, &["fmt", "--all", "--check"]).group(Builds),
+    row("arrows", StepPart::Checks, StepKind::Call(|_| crate::arrows::check())).group(Builds),
+    row("names", StepPart::Checks, StepKind::Call(crate::names::check)).group(Builds),
     row(
         "comments",
         StepPart::Checks,
         StepKind::Call(|_| crate::comments::check()),
     )
-    .builds(),
+    .group(Builds),
     // The longest build starts early, so that the others run beside it.
-    row("r-nacos", StepPart::Preparation, StepKind::Call(install::rnacos)).builds(),
+    row("r-nacos", StepPart::Preparation, StepKind::Call(install::rnacos)).group(Builds),
     cargo(
         "lints",
         StepPart::Checks,
@@ -79,22 +79,22 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
             "warnings",
         ],
     )
-    .in_background(),
+    .group(Checks),
     cargo_with(
         "documents",
         StepPart::Checks,
         &["doc", "--locked", "--workspace", "--no-deps"],
         &[("RUSTDOCFLAGS", "-D warnings")],
     )
-    .in_background(),
+    .group(Checks),
     cargo(
         "doc tests",
         StepPart::Unit,
         &["test", "--locked", "--workspace", "--doc"],
     )
-    .builds(),
+    .group(Builds),
     // With optimised code, a simulated world takes a tenth of the time.
-    simulation("simulation", &[("SEEDS", "100")]).builds(),
+    simulation("simulation", &[("SEEDS", "100")]).group(Builds),
     simulation("simulation of 10,000 worlds", &[("SEEDS", "10000")]).long(),
     // Tests use the features of the whole workspace. Choosing packages by name would enable other
     // features and rebuild their dependents.
@@ -115,8 +115,9 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
             "--skip",
             "simulation::",
         ],
-    ),
-    row("integration", StepPart::Unit, StepKind::Integration),
+    )
+    .group(CrateTests),
+    row("integration", StepPart::Unit, StepKind::Integration).group(CrateTests),
     row("peers", StepPart::Preparation, StepKind::Call(install::peers)),
     // The binary for the scenarios; `scenarios.rs` has its path.
     cargo(
@@ -124,7 +125,7 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
         StepPart::Preparation,
         &["build", "--locked", "--release", "--bins", "-p", "orana-cli"],
     )
-    .builds(),
+    .group(Product),
     cargo(
         "scenarios",
         StepPart::Interop,
@@ -136,7 +137,8 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
             PEERS_FEATURE,
             "--no-run",
         ],
-    ),
+    )
+    .group(CrateTests),
     row("interop", StepPart::Interop, StepKind::Scenarios).needs(&["peers", "r-nacos", "product"]),
     row("deny", StepPart::Deny, StepKind::Call(install::run_deny)).long(),
     bench(
@@ -232,13 +234,8 @@ impl StepRow {
         self
     }
 
-    const fn builds(mut self) -> StepRow {
-        self.concurrency = Some(ConcurrencyGroup::Builds);
-        self
-    }
-
-    const fn in_background(mut self) -> StepRow {
-        self.concurrency = Some(ConcurrencyGroup::Background);
+    const fn group(mut self, group: ConcurrencyGroup) -> StepRow {
+        self.concurrency = Some(group);
         self
     }
 

@@ -59,7 +59,7 @@ const SCENARIOS: &[Scenario] = &[
     file("governance_live").alone().with(&[("CHANGES", "60", "1000")]),
     file("governance_java")
         .long_tests(&["dubbo_27", "providers_in_java"])
-        .with(&[("EVERY", "3", "1")]),
+        .with(&[("EVERY", "6", "1")]),
     file("hostile").alone().orana_only(),
     file("tls_clients").alone().orana_only(),
     file("slow_clients").alone().orana_only(),
@@ -78,12 +78,12 @@ const SCENARIOS: &[Scenario] = &[
     file("cli"),
     file("dubbo_interface").long_tests(&["a_dubbo_27"]),
     file("dubbo_application")
-        .long_tests(&["register_both_ways", "one_after_the_other"])
+        .long_tests(&["register_both_ways", "one_after_the_other", "with_dubbo_2_"])
         .with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
     file("triple_examples").orana_only(),
     file("dubbo_rules").long_only(),
     file("governance_provider").long_only(),
-    file("dubbo_restart"),
+    file("dubbo_restart").long_only(),
     file("dubbo_swap")
         .long_tests(&["go_applications", "an_empty_tree"])
         .orana_only(),
@@ -93,7 +93,7 @@ const SCENARIOS: &[Scenario] = &[
         .with(&[("NODES", "2000", "100000"), ("PROVIDERS", "100", "5000")]),
     file("sdk_drills").with(&[("PAUSE", "3", "300")]),
     file("sdk_drills_java"),
-    file("sdk_matrix"),
+    file("sdk_matrix").long_tests(&["dubbo_27"]),
     file("sdk_examples"),
     file("sdk_impostors"),
     file("sdk_deadlines").orana_only(),
@@ -121,6 +121,7 @@ const SCENARIOS: &[Scenario] = &[
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
     file("registry_multicast")
+        .long_tests(&["dubbo_27"])
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
     file("registry_eureka_peers").long_only().orana_only(),
@@ -129,7 +130,10 @@ const SCENARIOS: &[Scenario] = &[
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
     file("registry_redis").orana_only().with(&[("SUITE", "short", "long")]),
-    file("registry_simple").orana_only().with(&[("SUITE", "short", "long")]),
+    file("registry_simple")
+        .long_tests(&["on_dubbo_26"])
+        .orana_only()
+        .with(&[("SUITE", "short", "long")]),
     file("registry_redis_java").long_only().orana_only(),
     file("registry_zookeeper").with(&[("SUITE", "short", "long")]),
     file("rust_client"),

@@ -25,15 +25,19 @@ pub(super) struct Step {
     work: StepAction,
 }
 
-/// Steps of one group may run at the same time. Groups run one after the other, except `Background`.
+/// Steps of one group may run at the same time. Groups run one after the other, except two in the
+/// background. These get only the processor time that tests leave while they wait for time-outs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConcurrencyGroup {
     /// Steps that do not measure time, before all others. Those with the same build directory wait for each
     /// other.
     Builds,
-    /// Checks that no other step needs. They have their own build directory, and get only the processor time
-    /// that the later groups leave while they wait for time-outs.
-    Background,
+    /// The tests without peers and the build of the scenarios, one at a time.
+    CrateTests,
+    /// The binary for the scenarios, in the background of `CrateTests`.
+    Product,
+    /// Checks that no other step needs, in the background of all later groups.
+    Checks,
     /// Steps that run alone.
     Nothing,
     /// Scenarios.
@@ -66,7 +70,7 @@ impl Step {
 
     /// Sets the group of the step.
     pub(super) fn concurrency(mut self, concurrency: ConcurrencyGroup) -> Step {
-        if concurrency == ConcurrencyGroup::Background {
+        if concurrency == ConcurrencyGroup::Checks {
             // Cargo locks a build directory, so the other steps would wait for this one.
             let directory = paths::built("checks");
             self.work = self.work.with(&[("CARGO_TARGET_DIR", &directory.to_string_lossy())]);
