@@ -264,6 +264,9 @@ impl ClientConnection {
                 queue.push_frame(&session::connect_response(*lease, secret, *timeout_ms, *read_only));
                 // Set once, because a connection opens one session.
                 let _ = self.session.set(session);
+                // The task reads no requests without a session. The fan-out pool would send the response
+                // without waking it.
+                self.wakeup.notify();
             }
             (ReplyKind::Session { .. }, _) => queue.close(CloseState::Now),
             (ReplyKind::Close, _) => {
