@@ -264,9 +264,6 @@ impl ClientConnection {
                 queue.push_frame(&session::connect_response(*lease, secret, *timeout_ms, *read_only));
                 // Set once, because a connection opens one session.
                 let _ = self.session.set(session);
-                // The task reads no requests without a session. The fan-out pool would send the response
-                // without waking it.
-                self.wakeup.notify();
             }
             (ReplyKind::Session { .. }, _) => queue.close(CloseState::Now),
             (ReplyKind::Close, _) => {
@@ -377,14 +374,9 @@ impl ClientConnection {
     /// Wakes the connection task if the queue has work for it.
     fn notify_task(&self, queue: &mut ResponseQueue, wakeups: &mut PendingWakeups) {
         let news = queue.has_output() || queue.hold_until.is_some() || queue.close_state != CloseState::Open;
-        if news {
-            self.request_wakeup(queue, wakeups);
-        }
-    }
-
-    fn request_wakeup(&self, queue: &mut ResponseQueue, wakeups: &mut PendingWakeups) {
         // The upgrade fails if the connection is being dropped. Then no task needs the wake-up.
-        if !std::mem::replace(&mut queue.wakeup_pending, true)
+        if news
+            && !std::mem::replace(&mut queue.wakeup_pending, true)
             && let Some(me) = self.weak_self.upgrade()
         {
             wakeups.push(me);
@@ -417,7 +409,7 @@ impl Completion for ClientConnection {
         self.notify_task(&mut queue, wakeups);
     }
 
-    fn failed(&self, tag: u64, error: &NodeError, wakeups: &mut PendingWakeups) {
+    fn failed(&self, tag: u64, error: &NodeError, _: &mut PendingWakeups) {
         let mut queue = self.queue.lock();
         let code = failure_code(error);
         // The connection will close. Later requests must not take effect without this one.
@@ -425,7 +417,8 @@ impl Completion for ClientConnection {
         queue.resolve(tag, WriteResult::Failed(code));
         // The reply may need the state, which is not accessible here. The connection task queues it.
         queue.needs_advance = true;
-        self.request_wakeup(&mut queue, wakeups);
+        // Not through `wakeup_pending`: the task may clear that flag after it has read `needs_advance`.
+        self.wakeup.notify();
     }
 }
 

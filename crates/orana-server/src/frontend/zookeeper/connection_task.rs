@@ -241,6 +241,7 @@ impl ConnectionTask {
         drop(writer);
         let has_session = self.connection.session.get().is_some();
         let has_capacity = (has_session || !self.handshake_done) && self.connection.request_capacity(&queue) > 0;
+        queue.task_is_paused = !has_capacity || self.frontend.stop_deadline().is_some();
         QueueStatus {
             close_state: queue.close_state,
             hold_until: queue.hold_until,

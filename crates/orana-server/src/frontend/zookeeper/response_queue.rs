@@ -96,6 +96,9 @@ pub(super) struct ResponseQueue {
     pub(super) close_state: CloseState,
     /// Whether the connection task was or will be woken for the current content.
     pub(super) wakeup_pending: bool,
+    /// Whether the connection task waits for more than input: for its session, for room for further
+    /// requests, or for the last reply before the server stops. The fan-out pool must then wake it.
+    pub(super) task_is_paused: bool,
     pub(super) max_bytes: usize,
     pub(super) overflowed: bool,
     pub(super) identities: ClientIdentities,
@@ -136,6 +139,7 @@ impl ResponseQueue {
             last_zxid: 0,
             close_state: CloseState::Open,
             wakeup_pending: false,
+            task_is_paused: false,
             max_bytes,
             overflowed: false,
             identities,
@@ -360,6 +364,7 @@ impl ResponseQueue {
             && self.queued_bytes <= at_most
             && self.close_state == CloseState::Open
             && self.hold_until.is_none()
+            && !self.task_is_paused
             && !self.needs_advance
             && !self.close_when_drained
     }
