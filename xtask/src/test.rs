@@ -20,6 +20,7 @@ use self::passed_steps::PassedSteps;
 use self::report::{Report, StepOutcome};
 use self::rows::{StepKind, StepPart, StepRow};
 use self::step::{ConcurrencyGroup, Step, StepAction};
+use crate::paths;
 
 /// The steps to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,10 +48,12 @@ pub(crate) enum Length {
     Long,
 }
 
-/// Steps of one concurrency group that run at the same time. Scenarios mostly wait for time-outs, and the
-/// test rig limits the number of Java processes. A fuzz target or the last crate of a build uses one
+/// Builds or fuzz targets that run at the same time. A fuzz target or the last crate of a build uses one
 /// processor.
 const MAX_CONCURRENT_STEPS: usize = 2;
+/// Scenario files that run at the same time. They often wait for time-outs, and the test rig limits the
+/// number of Java processes.
+const MAX_CONCURRENT_SCENARIOS: usize = 3;
 
 impl<'a> Selection<'a> {
     fn selects(self, row: &StepRow, length: Length) -> bool {
@@ -132,7 +135,7 @@ pub(crate) fn run(selection: Selection<'_>, length: Length, resume: bool) -> Res
     thread::scope(|scope| {
         scope.spawn(|| run_in_background(ConcurrencyGroup::Checks));
         run_group(ConcurrencyGroup::Nothing, 1);
-        run_group(ConcurrencyGroup::Scenarios, MAX_CONCURRENT_STEPS);
+        run_group(ConcurrencyGroup::Scenarios, MAX_CONCURRENT_SCENARIOS);
         run_group(ConcurrencyGroup::FuzzTargets, MAX_CONCURRENT_STEPS);
     });
     Ok(report.finish())
@@ -161,11 +164,14 @@ fn steps(selection: Selection<'_>, length: Length) -> Result<Vec<Step>> {
     let mut steps = Vec::new();
     for row in rows {
         match &row.kind {
-            StepKind::Cargo(arguments, variables) => steps.push(Step::new(
-                row.name,
-                row.needs,
-                StepAction::cargo(arguments).with(variables),
-            )),
+            StepKind::Cargo(arguments, variables) => {
+                let mut action = StepAction::cargo(arguments).with(variables);
+                if row.concurrency == Some(ConcurrencyGroup::Checks) {
+                    // Cargo locks a build directory, so the other steps would wait for this one.
+                    action = action.with(&[("CARGO_TARGET_DIR", &paths::built("checks").to_string_lossy())]);
+                }
+                steps.push(Step::new(row.name, row.needs, action));
+            }
             StepKind::Call(function) => steps.push(Step::new(row.name, row.needs, StepAction::Call(*function))),
             StepKind::Integration => steps.push(integration::step(row.name, row.needs)?),
             StepKind::Scenarios => steps.extend(scenarios::steps(

@@ -3,6 +3,7 @@
 //! their output for failure messages. The scenarios themselves are in `tests/`.
 
 pub mod admin_client;
+mod class_archive;
 pub mod cli_check;
 pub mod cluster_drill;
 pub mod differential;

@@ -2,7 +2,7 @@
 //! changed.
 
 use std::{
-    fmt,
+    env, fmt,
     fs::{self, File},
     hash::{DefaultHasher, Hash, Hasher},
     path::{Path, PathBuf},
@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use crate::{paths, process::LogFile};
+use crate::{class_archive, paths, process::LogFile};
 
 /// A peer program that can be built and started.
 pub trait PeerProgram: fmt::Debug + Send + Sync {
@@ -76,6 +76,11 @@ const OPENED_PACKAGES: &[&str] = &[
 impl JavaProgram {
     /// Builds the project and returns its class path.
     pub fn class_path(&self) -> Result<String> {
+        Ok(class_path(&self.built()?))
+    }
+
+    /// Builds the project and returns the directory with the results.
+    fn built(&self) -> Result<PathBuf> {
         let source = paths::sources().join("java").join(self.project);
         let mut watched = vec![source.clone()];
         watched.extend(
@@ -83,9 +88,13 @@ impl JavaProgram {
                 .iter()
                 .map(|other| paths::sources().join("java").join(other)),
         );
-        let built = build(&Path::new("java").join(self.project), &watched, |built, log| {
+        build(&Path::new("java").join(self.project), &watched, |built, log| {
             let maven = |offline: &[&str]| {
                 let mut command = Command::new("mvn");
+                if env::var_os("MAVEN_OPTS").is_none() {
+                    // Maven ends before the optimising compiler pays off.
+                    command.env("MAVEN_OPTS", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1");
+                }
                 command
                     .args(["-q", "-B"])
                     .args(offline)
@@ -97,20 +106,28 @@ impl JavaProgram {
             };
             // Tries the local Maven repository first.
             maven(&["-o"]).or_else(|_| maven(&[]))
-        })?;
-        Ok(format!(
-            "{}:{}",
-            built.join("classes").display(),
-            built.join("lib").join("*").display()
-        ))
+        })
     }
+}
+
+/// The libraries of a Maven project, in the notation of a class path.
+const LIBRARIES: &str = "lib/*";
+
+/// The libraries come first, because the class path must begin with that of the class archive.
+fn class_path(built: &Path) -> String {
+    format!(
+        "{}:{}",
+        built.join(LIBRARIES).display(),
+        built.join("classes").display()
+    )
 }
 
 impl PeerProgram for JavaProgram {
     fn command(&self, home: &Path) -> Result<Command> {
-        let class_path = self.class_path()?;
+        let built = self.built()?;
         let mut command = java(home);
-        command.args(["-cp", &class_path, self.main]);
+        command.arg(class_archive::jvm_option(&built, &built.join(LIBRARIES))?);
+        command.args(["-cp", &class_path(&built), self.main]);
         Ok(command)
     }
 }
@@ -251,7 +268,7 @@ fn fingerprint(path: &Path, hasher: &mut DefaultHasher) -> Result<()> {
 }
 
 /// Runs a build command. Its output goes to `log`.
-fn run(command: &mut Command, log: &LogFile) -> Result<()> {
+pub(crate) fn run(command: &mut Command, log: &LogFile) -> Result<()> {
     let status = command.stdout(log.open()?).stderr(log.open()?).status();
     let status = status.with_context(|| format!("cannot run `{command:?}`"))?;
     if !status.success() {

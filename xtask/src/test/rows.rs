@@ -90,7 +90,7 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
     cargo(
         "doc tests",
         StepPart::Unit,
-        &["test", "--locked", "--workspace", "--doc"],
+        &["test", "--locked", "--workspace", "--features", PEERS_FEATURE, "--doc"],
     )
     .group(Builds),
     // With optimised code, a simulated world takes a tenth of the time.

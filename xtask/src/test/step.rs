@@ -69,12 +69,7 @@ impl Step {
     }
 
     /// Sets the group of the step.
-    pub(super) fn concurrency(mut self, concurrency: ConcurrencyGroup) -> Step {
-        if concurrency == ConcurrencyGroup::Checks {
-            // Cargo locks a build directory, so the other steps would wait for this one.
-            let directory = paths::built("checks");
-            self.work = self.work.with(&[("CARGO_TARGET_DIR", &directory.to_string_lossy())]);
-        }
+    pub(super) fn concurrency(self, concurrency: ConcurrencyGroup) -> Step {
         Step { concurrency, ..self }
     }
 
