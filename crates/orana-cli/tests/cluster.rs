@@ -232,6 +232,34 @@ fn members_are_listed_transferred_removed_and_added() {
 }
 
 #[test]
+fn a_lost_member_is_replaced_in_one_step() {
+    let settings = ["--admin", "127.0.0.1:0"];
+    let mut servers = Server::start_cluster("replace", 3, &settings);
+    let addresses: Vec<String> = servers.iter().map(own_address).collect();
+    let (lost, new) = (&addresses[2], &free_address());
+    drop(servers.pop());
+    let joining = ["--peer", new, "--join", &addresses[0]];
+    let added = Server::start("replace-new", &[&joining[..], &settings].concat());
+    wait_for(&servers[0], "joined", |document| {
+        let is_new = |member: &Value| member["address"] == **new && member["role"] != "learner";
+        members(document).iter().any(is_new)
+    });
+    // A voter keeps its vote.
+    let (code, out, error) = cluster(&servers[0], &["promote", new]);
+    assert!(code == 0 && out.contains("has a vote"), "{out}{error}");
+
+    let (code, _, error) = cluster(&servers[0], &["replace", new, lost]);
+    assert!(code == 1 && error.contains("name the old member first"), "{error}");
+    let (code, out, error) = cluster(&servers[0], &["replace", lost, new]);
+    assert!(code == 0 && out.contains("has replaced"), "{out}{error}");
+    let after = wait_for(&added, "three members", |document| members(document).len() == 3);
+    assert!(
+        members(&after).iter().all(|member| member["address"] != **lost),
+        "{after}"
+    );
+}
+
+#[test]
 fn a_server_alone_lists_itself_and_refuses_pages_of_other_sites() {
     let server = Server::start("cluster-alone", &["--admin", "127.0.0.1:0"]);
     let document = document(&server);

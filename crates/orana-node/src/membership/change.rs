@@ -89,6 +89,9 @@ pub enum ChangeRefusal {
         /// The required number.
         majority: usize,
     },
+    /// The member that should take the place of another one does not answer.
+    #[error("the replacement {0} is not reachable; name the old member first, and then its running replacement")]
+    UnreachableReplacement(MemberId),
 }
 
 /// A learner with at most this many missing entries may become a voter.
@@ -116,6 +119,9 @@ pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(
     let (removed, added) = match change {
         ChangeRequest::Promote(added) => (None, Some(added)),
         ChangeRequest::Remove(removed) => (Some(removed), None),
+        ChangeRequest::Replace(_, added) if !find(added)?.is_reachable => {
+            return Err(ChangeRefusal::UnreachableReplacement(added));
+        }
         ChangeRequest::Replace(removed, added) => (Some(removed), Some(added)),
         ChangeRequest::Transfer(next) => {
             let member = find(next)?;
