@@ -9,7 +9,10 @@ use std::time::{Duration, Instant};
 use orana_node::{NodeConfig, NodeHandle, restore_backup};
 use orana_state::{AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, State, WriteOp};
 
-/// Written by the first version. Must stay readable for ever. If the format
+/// Written by `orana server --snapshot-log-entries 30` of commit c95eedc, in format 1. A ZooKeeper client
+/// made the writes of [`write_directory`]. Must stay readable for ever.
+const DIRECTORY_OF_C95EEDC: &str = "tests/golden/directory-c95eedc.bin";
+/// Written in format 2 by the last version without a cluster. Must stay readable for ever. If the format
 /// changes, write another one beside it with `UPDATE_GOLDEN=1`.
 const DIRECTORY: &str = "tests/golden/directory-1.bin";
 /// A backup of the same data. The same rules apply.
@@ -127,7 +130,12 @@ fn unpack(packed: &Path, dir: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_data_directory_of_the_first_version_opens_with_all_its_data() {
+async fn a_data_directory_of_format_1_opens_as_a_cluster_of_one() {
+    check_directory(&Path::new(env!("CARGO_MANIFEST_DIR")).join(DIRECTORY_OF_C95EEDC)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_data_directory_of_format_2_opens_as_a_cluster_of_one() {
     let golden = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(DIRECTORY);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         let dir = tempfile::tempdir().expect("dir");
@@ -141,8 +149,13 @@ async fn a_data_directory_of_the_first_version_opens_with_all_its_data() {
             .expect("write");
         packed.finish().expect("write");
     }
+    check_directory(&golden).await;
+}
+
+/// Starts a node with a packed directory, and checks its data and its writes.
+async fn check_directory(golden: &Path) {
     let dir = tempfile::tempdir().expect("dir");
-    unpack(&golden, dir.path());
+    unpack(golden, dir.path());
     let mut digest = None;
     // The second start reads what this version has added.
     for start in 0..2 {
