@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Sessions last from one to ten seconds.
-const TICK: Duration = Duration::from_millis(500);
+pub const TICK: Duration = Duration::from_millis(500);
 /// The session time-out of writers, in milliseconds.
 pub const SESSION_MS: i32 = 10_000;
 /// How long sessions write before and after a failure.
@@ -39,12 +39,27 @@ pub fn run_cluster(
     measures: bool,
     test: impl FnOnce(&TestScenario, &mut TestCluster) -> Result<()>,
 ) {
+    let start = |scenario: &TestScenario| Ok((TestCluster::start(scenario, product, 3, TICK)?, ()));
+    run_cluster_with(name, measures, start, |scenario, cluster, ()| test(scenario, cluster));
+}
+
+/// Like [`run_cluster`], with the cluster that `start` returns. The second result of `start` is passed to
+/// `test`.
+///
+/// # Panics
+/// If the scenario fails, like any test.
+pub fn run_cluster_with<T>(
+    name: &str,
+    measures: bool,
+    start: impl FnOnce(&TestScenario) -> Result<(TestCluster, T)>,
+    test: impl FnOnce(&TestScenario, &mut TestCluster, &T) -> Result<()>,
+) {
     static MACHINE: RwLock<()> = RwLock::new(());
     let _alone = measures.then(|| MACHINE.write().unwrap_or_else(PoisonError::into_inner));
     let _shared = (!measures).then(|| MACHINE.read().unwrap_or_else(PoisonError::into_inner));
     run_scenario(name, 0, |scenario| {
-        let mut cluster = TestCluster::start(scenario, product, 3, TICK)?;
-        test(scenario, &mut cluster)?;
+        let (mut cluster, parts) = start(scenario)?;
+        test(scenario, &mut cluster, &parts)?;
         for number in cluster.running() {
             health::ensure_healthy(cluster.server(number))?;
         }

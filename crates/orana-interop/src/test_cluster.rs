@@ -114,6 +114,15 @@ impl TestCluster {
         }
     }
 
+    /// Restarts the server of [`TestCluster::of_one`] with a port for other members, so that they can join.
+    pub fn restart_with_peer_port(&mut self, scenario: &TestScenario, tick: Duration) -> Result<()> {
+        let peer = scenario.reserve_port()?;
+        (self.peers, self.tick) = (vec![peer], tick);
+        self.terminate(0)?;
+        self.server(0).change_setting("peer", &format!("127.0.0.1:{peer}"));
+        self.restart(&[0])
+    }
+
     /// Starts a further member, which joins the cluster of member `of`. Returns its number.
     pub fn join(&mut self, scenario: &TestScenario, of: usize) -> Result<usize> {
         let peer = scenario.reserve_port()?;

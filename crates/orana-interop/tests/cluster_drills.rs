@@ -11,12 +11,15 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana_interop::{
-    ServerProduct, TestCluster, TestScenario,
-    cluster_drill::{self, SESSION_MS, WRITE_TIME, finish, kills, wait_for_new_voters, writers},
+    ServerProduct, ServerSetup, TestCluster, TestScenario,
+    cluster_drill::{
+        self, SESSION_MS, TICK, WRITE_TIME, finish, kills, run_cluster_with, wait_for_new_voters, writers,
+    },
     health, http,
     node_writer::{NodeWriter, WriterGroup},
     requests::{self, NodeMode},
     scenario::eventually,
+    sdk_drill::BlackholeProxy,
 };
 
 const SHORT_SESSION_MS: i32 = 2_000;
@@ -26,6 +29,8 @@ const PRESENT_VERSION: &str = "1";
 const NEXT_VERSION: &str = "2";
 /// Longer than members need to notice the version of another one.
 const UPGRADE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Longer than the members need to connect again after a cut.
+const RETURN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Number of kills from which on the machine must be idle, and short waits are expected.
 const LONG_FORM: usize = 50;
 
@@ -124,9 +129,72 @@ fn a_frozen_leader_is_replaced_and_returns() {
         let mut frozen = waiting.stop()?;
         frozen.push(moving);
         finish(cluster, frozen)?;
-        let limit = if kills()? < LONG_FORM { 3_000 } else { 1_500 };
-        ensure!(longest <= Duration::from_millis(limit), "a write took {longest:.1?}");
-        Ok(())
+        ensure_silent_leader_was_replaced(longest)
+    });
+}
+
+/// Checks the longest wait of a write.
+fn ensure_silent_leader_was_replaced(longest: Duration) -> Result<()> {
+    let limit = if kills()? < LONG_FORM { 3_000 } else { 1_500 };
+    ensure!(longest <= Duration::from_millis(limit), "a write took {longest:.1?}");
+    Ok(())
+}
+
+/// Starts members that reach each other through proxies only. The proxy from member `i` to member `j` has the
+/// number `3 * i + j`, so each member has a list of its own.
+fn start_behind_proxies(scenario: &TestScenario) -> Result<(TestCluster, Vec<BlackholeProxy>)> {
+    let peers: Vec<u16> = (0..3).map(|_| scenario.reserve_port()).collect::<Result<_>>()?;
+    let proxies = (0..9).map(|number| BlackholeProxy::new(peers[number % 3]));
+    let proxies: Vec<_> = proxies.collect::<Result<_>>()?;
+    let orana = ServerProduct::Orana;
+    let cluster = TestCluster::start_with(scenario, orana, 3, TICK, |member, setup| {
+        let own = proxies[3 * member..][..3].iter();
+        let list: Vec<_> = own.map(|proxy| format!("127.0.0.1:{}", proxy.port())).collect();
+        let setup = setup.setting(orana, "peer", &format!("127.0.0.1:{}", peers[member]));
+        setup.setting(orana, "peers", &format!("{list:?}"))
+    })?;
+    Ok((cluster, proxies))
+}
+
+#[test]
+fn a_leader_without_a_network_is_replaced_and_returns() {
+    run_cluster_with("cluster-cut", true, start_behind_proxies, |_, cluster, proxies| {
+        let (followers, leader) = cluster.roles()?;
+        let writing = WriterGroup::start(writers(cluster, "cut", &followers, 8)?);
+        thread::sleep(WRITE_TIME);
+        // A member also tries the address that the other one reports: the proxy from that one to itself.
+        let is_cut = |from, to| from == leader || to == leader || from == to;
+        let cut = (0..9).filter(|number| is_cut(number / 3, number % 3));
+        thread::scope(|scope| {
+            let cutting: Vec<_> = cut.map(|at| scope.spawn(move || proxies[at].drop_packets())).collect();
+            cutting.into_iter().try_for_each(|cut| cut.join().expect("no panic"))
+        })?;
+        thread::sleep(Duration::from_secs(2));
+        ensure!(cluster.roles()?.1 != leader, "the leader still reaches the others");
+        proxies.iter().for_each(BlackholeProxy::forward_packets);
+        eventually(RETURN_TIMEOUT, || {
+            ensure!(cluster.server(leader).leading_term()?.is_none(), "two members lead");
+            Ok(())
+        })?;
+        ensure_silent_leader_was_replaced(finish(cluster, writing.stop()?)?)
+    });
+}
+
+#[test]
+fn a_single_server_grows_to_three_members_and_keeps_its_sessions() {
+    let start = |scenario: &TestScenario| {
+        let server = scenario.start_server(ServerSetup::new(ServerProduct::Orana).tick(TICK))?;
+        Ok((TestCluster::of_one(server), ()))
+    };
+    run_cluster_with("cluster-grow", false, start, |scenario, cluster, ()| {
+        let writing = WriterGroup::start(writers(cluster, "grow", &[0], 2)?);
+        thread::sleep(WRITE_TIME);
+        cluster.restart_with_peer_port(scenario, TICK)?;
+        for count in 1..3 {
+            cluster.join(scenario, 0)?;
+            wait_for_new_voters(cluster, count)?;
+        }
+        finish(cluster, writing.stop()?).map(drop)
     });
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use orana_node::peer::{
     CallResult, ClusterId, ConnectionEnd, ConnectionPurpose, HandshakeRefusal, MemberId, PROTOCOL_VERSION,
-    PeerConnection, PeerError, PeerHello, PeerService, TcpTransport, serve,
+    PeerConnection, PeerError, PeerHello, PeerLinks, PeerService, TcpTransport, serve,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -102,6 +102,28 @@ async fn calls_return_results_failures_and_time_outs() {
     assert_eq!(echoed.unwrap(), large);
     let failed = connection.call(FAIL, Vec::new(), TIMEOUT).await.unwrap_err();
     assert_eq!(failed.to_string(), "the member answered: the reason");
+}
+
+#[tokio::test]
+async fn the_address_in_the_own_list_is_dialled_before_the_reported_one() {
+    // Two servers stand for two ways to one member.
+    let way = |name: &str| {
+        start(PeerHello {
+            program_version: name.into(),
+            ..hello(1, Some(7))
+        })
+    };
+    let (listed, reported) = (way("listed").await, way("reported").await);
+    let links = PeerLinks::new(Arc::new(TcpTransport), hello(2, Some(7)), &[listed.address]);
+    links.set_members(&[(MemberId(1), reported.address.clone())].into());
+    let dial = async || {
+        let connection = links.open(MemberId(1), ConnectionPurpose::Snapshot).await.unwrap();
+        connection.peer().program_version.clone()
+    };
+    assert_eq!(dial().await, "listed");
+    listed.stop.send_replace(true);
+    listed.serving.await.unwrap();
+    assert_eq!(dial().await, "reported");
 }
 
 #[tokio::test]

@@ -272,6 +272,15 @@ fn contradictory_values_are_rejected() {
 }
 
 #[test]
+fn a_peer_port_that_other_machines_can_reach_needs_certificates() {
+    for address in ["0.0.0.0:7711", "[::]:7711", "192.0.2.1:7711"] {
+        let refusal = refusal(&flag("peer", address));
+        assert!(refusal.contains("`certificates` is not set"), "{refusal}");
+    }
+    assert!(ServerConfig::load(&flag("peer", "127.0.0.1:7711")).is_ok());
+}
+
+#[test]
 fn an_address_for_clients_is_one_that_they_can_reach() {
     assert!(refusal(&flag("client-address", "a:2181")).contains("needs `peer`"));
     let member = |client| {
