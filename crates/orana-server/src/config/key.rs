@@ -407,7 +407,7 @@ pub const KEYS: &[SettingKey] = &[
     SettingKey {
         name: "dubbo-session-timeout",
         doc: "Time after which a silent dubbo:// application is disconnected; also how long its registrations \
-         are kept after a server restart",
+         are kept after a server restart or the loss of its member",
         field: SettingField::Duration(
             |c| &mut c.dubbo_session_timeout,
             MIN_DUBBO_SESSION_TIMEOUT..=MAX_DUBBO_SESSION_TIMEOUT,
