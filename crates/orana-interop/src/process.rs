@@ -9,8 +9,8 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use rustix::process::Pid;
 pub use rustix::process::Signal;
+use rustix::process::{Pid, WaitId, WaitIdOptions};
 
 /// A child process. Dropping it kills it.
 #[derive(Debug)]
@@ -52,9 +52,14 @@ impl ChildProcess {
         self.wait(timeout)
     }
 
-    /// Sends SIGSTOP. The process pauses and its sockets stay open.
+    /// Sends SIGSTOP and waits until the process has paused. Its sockets stay open.
     pub fn pause(&self) -> Result<()> {
-        self.signal(Signal::STOP)
+        self.signal(Signal::STOP)?;
+        // On a busy machine, some threads run on after the signal and may answer another request.
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        rustix::process::waitid(WaitId::Pid(Pid::from_child(&self.child)), options)
+            .with_context(|| format!("cannot wait until {} has paused", self.what))?;
+        Ok(())
     }
 
     /// Sends SIGCONT.

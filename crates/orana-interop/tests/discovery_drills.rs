@@ -132,8 +132,12 @@ fn run_drills(protocol: &str) {
 
         let five = ["a", "b", "c", "d", "e"].map(|name| start(name, RegisterMode::All, 100));
         providers.extend(runtime.block_on(try_join_all(five))?);
-        let mapping = tree.data("/dubbo/mapping/org.example.Stock")?.unwrap_or_default();
-        ensure!(String::from_utf8(mapping)?.split(',').count() == 8);
+        // A start waits only a second for the instance after the interface is registered.
+        eventually(TIMEOUT, || {
+            let mapping = tree.data("/dubbo/mapping/org.example.Stock")?.unwrap_or_default();
+            ensure!(String::from_utf8(mapping)?.split(',').count() == 8);
+            Ok(())
+        })?;
         finish("five applications publish their mappings", &providers)?;
 
         for (step, first) in [

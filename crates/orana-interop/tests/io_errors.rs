@@ -6,7 +6,7 @@
 #![cfg(feature = "peers")]
 
 use std::{
-    env, fs, thread,
+    env, thread,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -19,7 +19,6 @@ use orana_interop::{
     raw_client::RawClient,
     requests::{self, NodeMode},
     run_scenario,
-    scenario::eventually,
 };
 use orana_wire::zookeeper::ErrorCode;
 
@@ -79,7 +78,7 @@ fn fail_and_repair(server: &mut TestServer, disk: &mut FailingDisk, failure: Dis
     let mut writer = RawClient::connect(port, SESSION_MS)?;
     // No flush may be in progress. Linux reports some flushes as successful if they coincide with such
     // an intervention, unlike with a real failure.
-    pause_completely(server)?;
+    server.process()?.pause()?;
     disk.fail()?;
     server.process()?.resume()?;
     // The other clients may all have closed their sessions. This write reaches the log and changes nothing.
@@ -129,22 +128,6 @@ fn fail_and_repair(server: &mut TestServer, disk: &mut FailingDisk, failure: Dis
     thread::sleep(WRITE_TIME);
     health::ensure_healthy(server)?;
     server.kill()
-}
-
-/// Pauses the server and waits until none of its threads is in a system call.
-fn pause_completely(server: &mut TestServer) -> Result<()> {
-    let process = server.process()?;
-    process.pause()?;
-    let threads = format!("/proc/{}/task", process.id());
-    eventually(REACTION_TIMEOUT, || {
-        for thread in fs::read_dir(&threads)? {
-            let stat = fs::read_to_string(thread?.path().join("stat"))?;
-            // `5 (a name) T …`
-            let state = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
-            ensure!(state == Some('T'), "a thread is in state {state:?}");
-        }
-        Ok(())
-    })
 }
 
 fn seed() -> Result<u64> {
