@@ -100,7 +100,7 @@ impl JavaProgram {
                     .args(offline)
                     .arg(format!("-Dbuilt={}", built.display()));
                 command
-                    .args(["package", "dependency:copy-dependencies"])
+                    .args(["compile", "dependency:copy-dependencies"])
                     .current_dir(&source);
                 run(&mut command, log)
             };

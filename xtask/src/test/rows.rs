@@ -83,7 +83,16 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
     cargo_with(
         "documents",
         StepPart::Checks,
-        &["doc", "--locked", "--workspace", "--no-deps"],
+        // With an example, the dependencies have the same features as in `lints` and are not checked again.
+        &[
+            "doc",
+            "--locked",
+            "--workspace",
+            "--no-deps",
+            "--lib",
+            "--bin=xtask",
+            "--example=direct",
+        ],
         &[("RUSTDOCFLAGS", "-D warnings")],
     )
     .group(Checks),
