@@ -55,6 +55,7 @@ const SCENARIOS: &[Scenario] = &[
     file("cluster_outage").alone().orana_only(),
     file("cluster_members").orana_only(),
     file("cluster_sessions").alone().with(&[("KILLS", "3", "200")]),
+    file("discovery_drills").alone(),
     file("flush_order").orana_only(),
     file("governance_live").alone().with(&[("CHANGES", "60", "1000")]),
     file("governance_java")
