@@ -55,8 +55,11 @@ fn each_request_has_the_answer_that_clients_depend_on() {
         // The status of an operator.
         expect("PUT", "apps/SHOP/a1/status?value=OUT_OF_SERVICE", 200)?;
         ensure!(status_of("a1")? == "OUT_OF_SERVICE");
-        let overrides = server.request("GET", "serverinfo/statusoverrides", "")?;
-        ensure!(overrides.contains("\"a1\":\"OUT_OF_SERVICE\""), "{overrides}");
+        // Netflix's server has this path, but Spring Cloud's does not.
+        if server.orana().is_some() {
+            let overrides = server.request("GET", "serverinfo/statusoverrides", "")?;
+            ensure!(overrides.contains("\"a1\":\"OUT_OF_SERVICE\""), "{overrides}");
+        }
         ensure!(status("POST", "apps/SHOP", &instance("a1", 1002))? == 204);
         ensure!(status_of("a1")? == "OUT_OF_SERVICE", "the application cannot change it");
         expect("DELETE", "apps/SHOP/a1/status", 200)?;
