@@ -59,7 +59,7 @@ const SCENARIOS: &[Scenario] = &[
     file("flush_order").orana_only(),
     file("governance_live").alone().with(&[("CHANGES", "60", "1000")]),
     file("governance_java")
-        .long_tests(&["dubbo_27", "providers_in_java"])
+        .long_tests(&["dubbo_27", "providers_in_"])
         .with(&[("EVERY", "6", "1")]),
     file("hostile").alone().orana_only(),
     file("tls_clients").alone().orana_only(),
@@ -73,15 +73,22 @@ const SCENARIOS: &[Scenario] = &[
         .orana_only()
         .with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
     file("hessian_java").long_tests(&["of_dubbo_2"]).orana_only(),
-    file("simple_registry").orana_only(),
+    file("simple_registry").long_tests(&["after_a_restart"]).orana_only(),
     file("simple_registry_clients").orana_only(),
     file("rig"),
     file("cli"),
-    file("dubbo_interface").long_tests(&["a_dubbo_27"]),
+    file("cli_registry").long_tests(&["a_dubbo_27"]),
+    file("registry_java").long_tests(&["dubbo_27"]),
+    file("dubbo_interface").long_tests(&["a_dubbo_27", "call_each_other"]),
     file("dubbo_application")
-        .long_tests(&["register_both_ways", "one_after_the_other", "with_dubbo_2_"])
+        .long_tests(&[
+            "register_both_ways",
+            "one_after_the_other",
+            "with_dubbo_2_",
+            "remote_metadata",
+        ])
         .with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
-    file("triple_examples").orana_only(),
+    file("triple_examples").long_tests(&["all_clients"]).orana_only(),
     file("dubbo_rules").long_only(),
     file("governance_provider").long_only(),
     file("dubbo_restart").long_only(),
@@ -93,7 +100,7 @@ const SCENARIOS: &[Scenario] = &[
         .orana_only()
         .with(&[("NODES", "2000", "100000"), ("PROVIDERS", "100", "5000")]),
     file("sdk_drills").with(&[("PAUSE", "3", "300")]),
-    file("sdk_drills_java"),
+    file("sdk_drills_java").long_only(),
     file("sdk_matrix").long_tests(&["dubbo_27"]),
     file("sdk_examples"),
     file("sdk_impostors"),
@@ -101,7 +108,7 @@ const SCENARIOS: &[Scenario] = &[
     file("nacos_grpc").orana_only(),
     file("nacos_watches").orana_only(),
     file("eureka_clients").long_tests(&["a_real_server"]),
-    file("nacos_clients").orana_only(),
+    file("nacos_clients").long_tests(&["across_registries"]).orana_only(),
     file("nacos_requests").orana_only(),
     file("mixed_clients").orana_only().long_only(),
     file("registry_orana").orana_only().with(&[("SUITE", "short", "long")]),
@@ -121,7 +128,9 @@ const SCENARIOS: &[Scenario] = &[
         .long_only()
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
+    // A first list counts as complete after 100 ms without a response.
     file("registry_multicast")
+        .alone()
         .long_tests(&["dubbo_27"])
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
@@ -132,7 +141,7 @@ const SCENARIOS: &[Scenario] = &[
         .with(&[("SUITE", "short", "long")]),
     file("registry_redis").orana_only().with(&[("SUITE", "short", "long")]),
     file("registry_simple")
-        .long_tests(&["on_dubbo_26"])
+        .long_tests(&["on_dubbo_2"])
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
     file("registry_redis_java").long_only().orana_only(),
