@@ -161,8 +161,8 @@ impl RegistryClient {
         retry(|| self.watch(&query)).await
     }
 
-    /// Starts watches until the first lists are as expected, or empty. Some registries notify other
-    /// clients with a delay. Returns the last watch after the time limit.
+    /// Starts watches until the first lists are as expected. Some registries notify other clients with a
+    /// delay. Returns the last watch after the time limit, and at once a watch that lacks its first snapshot.
     pub(super) async fn watch_until(
         &self,
         query: &ServiceQuery,
@@ -172,7 +172,9 @@ impl RegistryClient {
         let deadline = Instant::now() + limit;
         loop {
             let reader = self.watch(query).await?;
-            if reader.known.is_empty() || expected(&reader) || Instant::now() > deadline {
+            // A watch of all interfaces has no snapshot while the client knows no interface.
+            let lacks_snapshot = reader.known.is_empty() && !query.any_interface();
+            if lacks_snapshot || expected(&reader) || Instant::now() > deadline {
                 return Ok(reader);
             }
             drop(reader);
