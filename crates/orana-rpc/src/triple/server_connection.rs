@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use h2::{Ping, PingPong, Reason};
 use orana_tls::AcceptedStream;
 use tokio::sync::Notify;
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 
 use super::batched_socket::BatchedSocket;
@@ -126,7 +126,17 @@ async fn serve_requests(shared: Arc<ServerState>, socket: AcceptedStream, peer: 
     let send_budget = Arc::new(SendBudget::new(shared.options.max_queued_bytes));
     let mut closing = pin!(control.closing.notified().fuse());
     let mut calls = JoinSet::new();
+    let log_failure = |ended: Result<(), JoinError>| {
+        if let Err(error) = ended {
+            tracing::error!(%peer, %error, "request task failed");
+        }
+    };
     loop {
+        // On a busy connection `select!` accepts requests faster than it removes finished calls, and these
+        // would count against the limit.
+        while let Some(ended) = calls.try_join_next() {
+            log_failure(ended);
+        }
         tokio::select! {
             accepted = socket.drive(connection.accept()) => match accepted {
                 Some(Ok((_, mut respond))) if calls.len() >= MAX_RUNNING_CALLS => {
@@ -147,9 +157,7 @@ async fn serve_requests(shared: Arc<ServerState>, socket: AcceptedStream, peer: 
                 }
                 None => break,
             },
-            Some(ended) = calls.join_next() => if let Err(error) = ended {
-                tracing::error!(%peer, %error, "request task failed");
-            },
+            Some(ended) = calls.join_next() => log_failure(ended),
             () = &mut closing => connection.graceful_shutdown(),
             () = &mut caller_gone => {
                 tracing::debug!(%peer, "the caller does not answer pings");

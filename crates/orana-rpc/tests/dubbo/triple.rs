@@ -176,3 +176,19 @@ async fn invalid_callers_affect_only_themselves() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn finished_calls_do_not_count_against_the_limit_of_a_busy_connection() {
+    let served = serve(|_| {}).await;
+    let invoker = connect(served.port(), "").await.unwrap();
+    let mut callers = tokio::task::JoinSet::new();
+    for _ in 0..1000 {
+        let invoker = Arc::clone(&invoker);
+        callers.spawn(async move {
+            for _ in 0..12 {
+                shop::pause(&*invoker, 1).await.unwrap();
+            }
+        });
+    }
+    callers.join_all().await;
+}
