@@ -171,5 +171,9 @@ async fn caller(mut call: EchoCall, phase: Arc<AtomicU8>) -> (Vec<u32>, u64) {
         if ended == FINISHED {
             return (nanos, failed);
         }
+        if !right {
+            // Without a connection a call fails without waiting, and the timer would never run.
+            tokio::task::yield_now().await;
+        }
     }
 }

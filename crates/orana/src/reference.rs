@@ -204,6 +204,9 @@ impl Reference {
         arguments: EncodedArguments,
         defined: Option<&MethodDefinition>,
     ) -> Result<RpcReply> {
+        // Without a provider or a connection, a call ends without waiting. A loop of such calls would keep
+        // its thread, and the tasks that reconnect would never run.
+        tokio::task::consume_budget().await;
         let invocation = self.invocation(method, arguments, defined);
         if invocation.options.deadline.is_some()
             && let Some(over) = check_deadline(&invocation, Instant::now())

@@ -199,3 +199,16 @@ async fn a_json_caller_gets_a_stream_as_events_and_its_error_as_the_last_one() -
     );
     Ok(())
 }
+
+#[tokio::test]
+async fn calls_that_fail_at_once_leave_the_thread_to_other_tasks() -> Result<()> {
+    let (application, provider, _) = bank("memory://late-provider");
+    let client = application.consumer().refer::<BankClient>().check(false).await?;
+    let _provider = tokio::spawn(provider.start());
+    // A timer of the runtime could not end the loop.
+    let start = std::time::Instant::now();
+    while let Err(error) = client.balance(0).await {
+        assert!(start.elapsed() < Duration::from_secs(30), "{error}");
+    }
+    Ok(())
+}
