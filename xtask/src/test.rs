@@ -1,6 +1,7 @@
 //! `cargo xtask test`: selects the steps, runs them, some of them at the same time, and reports their
 //! results.
 
+mod check_directory;
 mod fuzz;
 mod integration;
 mod passed_steps;
@@ -20,7 +21,6 @@ use self::passed_steps::PassedSteps;
 use self::report::{Report, StepOutcome};
 use self::rows::{StepKind, StepPart, StepRow};
 use self::step::{ConcurrencyGroup, Step, StepAction};
-use crate::paths;
 
 /// The steps to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,8 +167,7 @@ fn steps(selection: Selection<'_>, length: Length) -> Result<Vec<Step>> {
             StepKind::Cargo(arguments, variables) => {
                 let mut action = StepAction::cargo(arguments).with(variables);
                 if row.concurrency == Some(ConcurrencyGroup::Checks) {
-                    // Cargo locks a build directory, so the other steps would wait for this one.
-                    action = action.with(&[("CARGO_TARGET_DIR", &paths::built("checks").to_string_lossy())]);
+                    action = action.with(&[("CARGO_TARGET_DIR", &check_directory::path().to_string_lossy())]);
                 }
                 steps.push(Step::new(row.name, row.needs, action));
             }
@@ -235,6 +234,15 @@ mod tests {
         }
         let all = names(Selection::Everything, Length::Long).unwrap();
         let rest: Vec<_> = all.iter().filter(|name| !parts.contains(*name)).collect();
-        assert_eq!(rest, ["format", "arrows", "names", "comments", "lints", "documents"]);
+        let checks = [
+            "format",
+            "arrows",
+            "names",
+            "comments",
+            "lints",
+            "documents",
+            "check directory",
+        ];
+        assert_eq!(rest, checks);
     }
 }

@@ -4,8 +4,8 @@ use std::io;
 
 use anyhow::Result;
 
-use super::Length;
 use super::step::ConcurrencyGroup::{self, Builds, Checks, CrateTests, Product};
+use super::{Length, check_directory};
 use crate::install;
 
 /// Parts of the test command that can be chosen by name.
@@ -146,6 +146,12 @@ pub(super) const STEP_ROWS: &[StepRow] = &[
             PEERS_FEATURE,
             "--no-run",
         ],
+    )
+    .group(CrateTests),
+    row(
+        "check directory",
+        StepPart::Checks,
+        StepKind::Call(|_| check_directory::prepare()),
     )
     .group(CrateTests),
     row("interop", StepPart::Interop, StepKind::Scenarios).needs(&["peers", "r-nacos", "product"]),
