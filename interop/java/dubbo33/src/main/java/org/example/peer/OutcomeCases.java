@@ -158,10 +158,23 @@ final class OutcomeCases {
             } catch (RpcException e) {
                 long millis = (System.nanoTime() - start) / 1_000_000;
                 boolean inTime = millis >= SHORT_TIMEOUT && millis < 4_500;
-                return (e.isTimeout() ? "timeout" : "code " + e.getCode()) + (inTime ? " in time" : " after " + millis);
+                return (isTimeout(e) ? "timeout" : e.toString()) + (inTime ? " in time" : " after " + millis);
             }
         });
         cases.answers("timeout.next-call", "x", () -> config.get().echoString("x"));
+    }
+
+    /**
+     * Over Triple, two timers of the consumer end a call at the same time. The one of {@code DeadlineFuture}
+     * reports a status of gRPC without Dubbo's code for a time-out.
+     */
+    private static boolean isTimeout(RpcException error) {
+        for (Throwable cause = error; cause != null; cause = cause.getCause()) {
+            if (String.valueOf(cause.getMessage()).contains("timeout by scan timer")) {
+                return true;
+            }
+        }
+        return error.isTimeout();
     }
 
     private void uncalledStub() {
