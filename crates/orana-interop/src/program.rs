@@ -73,6 +73,14 @@ const OPENED_PACKAGES: &[&str] = &[
     "util.concurrent",
 ];
 
+/// Options for a JVM that ends before the optimising compiler pays off, and runs released libraries.
+const QUICK_START_OPTIONS: [&str; 4] = [
+    "-XX:+UseSerialGC",
+    "-XX:TieredStopAtLevel=1",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
+];
+
 impl JavaProgram {
     /// Builds the project and returns its class path.
     pub fn class_path(&self) -> Result<String> {
@@ -92,8 +100,7 @@ impl JavaProgram {
             let maven = |offline: &[&str]| {
                 let mut command = Command::new("mvn");
                 if env::var_os("MAVEN_OPTS").is_none() {
-                    // Maven ends before the optimising compiler pays off.
-                    command.env("MAVEN_OPTS", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1");
+                    command.env("MAVEN_OPTS", QUICK_START_OPTIONS.join(" "));
                 }
                 command
                     .args(["-q", "-B"])
@@ -167,7 +174,9 @@ impl PeerProgram for PythonProgram {
                     log,
                 )?;
                 let mut pip = Command::new(built.join("venv/bin/python"));
-                run(pip.args(["-m", "pip", "install", "-q", "-r"]).arg(&requirements), log)
+                // A peer imports few of the installed modules.
+                pip.args(["-m", "pip", "install", "-q", "--no-compile", "-r"]);
+                run(pip.arg(&requirements), log)
             },
         )?;
         let mut command = Command::new(built.join("venv/bin/python"));
@@ -200,12 +209,9 @@ impl PeerProgram for NodeProgram {
 /// A small JVM that starts quickly, since many of them run concurrently.
 pub fn java(home: &Path) -> Command {
     let mut command = Command::new("java");
-    command.args([
-        "-Xmx256m",
-        "-XX:+UseSerialGC",
-        "-XX:TieredStopAtLevel=1",
-        "-XX:+ExitOnOutOfMemoryError",
-    ]);
+    command
+        .args(["-Xmx256m", "-XX:+ExitOnOutOfMemoryError"])
+        .args(QUICK_START_OPTIONS);
     command.args(["-Djava.net.preferIPv4Stack=true", "-Dfile.encoding=UTF-8"]);
     command.args([
         // For programs that log through slf4j.

@@ -33,7 +33,11 @@ fn clients_find_each_other_through_a_restart_and_follow_an_operator() {
             }
         }
 
-        let python = format!("apps/PYTHON/127.0.0.1:python:{}", applications[2].port);
+        let python = applications.iter().find(|application| application.name == "python");
+        let python = format!(
+            "apps/PYTHON/127.0.0.1:python:{}",
+            python.context("an application")?.port
+        );
         server.request("PUT", &format!("{python}/status?value=OUT_OF_SERVICE"), "")?;
         wait_for_status(&mut applications, "python", "OUT_OF_SERVICE")?;
         server.request("DELETE", &format!("{python}/status?value=UP"), "")?;
@@ -138,20 +142,23 @@ impl EurekaApplication {
     }
 }
 
-/// Starts all applications at once, in this order: Spring Cloud 2025 and 2021, Python, JavaScript.
+/// Starts all applications at once, in this order: Spring Cloud 2025 and 2021, Python, JavaScript. The
+/// short form leaves out Spring Cloud 2021.
 fn start_applications(scenario: &TestScenario, server: &EurekaServer) -> Result<Vec<EurekaApplication>> {
     let node = NodeProgram {
         project: "eureka",
         script: "application.js",
     };
-    let mut applications = vec![
-        start_spring(scenario, server, "spring2025", "eurekaclient")?,
-        start_spring(scenario, server, "spring2021", "eurekaclient2021")?,
+    let mut applications = vec![start_spring(scenario, server, "spring2025", "eurekaclient")?];
+    if !std::env::var("SUITE").is_ok_and(|suite| suite == "short") {
+        applications.push(start_spring(scenario, server, "spring2021", "eurekaclient2021")?);
+    }
+    applications.extend([
         start_python(scenario, server)?,
         EurekaApplication::start(scenario, "node", &node, |port| {
             vec![server.service_url(), port.to_string()]
         })?,
-    ];
+    ]);
     for application in &mut applications {
         application.peer.wait_for("READY", START_TIMEOUT)?;
     }

@@ -39,7 +39,9 @@ const SCENARIOS: &[Scenario] = &[
     file("console")
         .orana_only()
         .with(&[("SUITE", "short", "long"), ("MEMBERS", "1", "3")]),
-    file("dubbo_intents").orana_only().with(&[("MEMBERS", "1", "3")]),
+    file("dubbo_intents")
+        .orana_only()
+        .with(&[("MEMBERS", "1", "3"), ("EVERY", "3", "1")]),
     file("dubbo_monitor").orana_only().long_only(),
     file("differential")
         .alone()
@@ -60,7 +62,7 @@ const SCENARIOS: &[Scenario] = &[
     file("governance_live").alone().with(&[("CHANGES", "60", "1000")]),
     file("governance_java")
         .long_tests(&["dubbo_27", "providers_in_"])
-        .with(&[("EVERY", "6", "1")]),
+        .with(&[("EVERY", "12", "1")]),
     file("hostile").alone().orana_only(),
     file("tls_clients").alone().orana_only(),
     file("slow_clients").alone().orana_only(),
@@ -72,8 +74,10 @@ const SCENARIOS: &[Scenario] = &[
     file("several_registries")
         .orana_only()
         .with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
-    file("hessian_java").long_tests(&["of_dubbo_2"]).orana_only(),
-    file("simple_registry").long_tests(&["after_a_restart"]).orana_only(),
+    file("hessian_java").long_only().orana_only(),
+    file("simple_registry")
+        .long_tests(&["after_a_restart", "of_27_and_26"])
+        .orana_only(),
     file("simple_registry_clients").orana_only(),
     file("rig"),
     file("cli"),
@@ -88,7 +92,9 @@ const SCENARIOS: &[Scenario] = &[
             "remote_metadata",
         ])
         .with(&[("NACOS_SUBJECT", "orana", "rnacos"), ("SUITE", "short", "long")]),
-    file("triple_examples").long_tests(&["all_clients"]).orana_only(),
+    file("triple_examples")
+        .long_tests(&["all_clients", "all_servers"])
+        .orana_only(),
     file("dubbo_rules").long_only(),
     file("governance_provider").long_only(),
     file("dubbo_restart").long_only(),
@@ -107,7 +113,9 @@ const SCENARIOS: &[Scenario] = &[
     file("sdk_deadlines").orana_only(),
     file("nacos_grpc").orana_only(),
     file("nacos_watches").orana_only(),
-    file("eureka_clients").long_tests(&["a_real_server"]),
+    file("eureka_clients")
+        .long_tests(&["a_real_server"])
+        .with(&[("SUITE", "short", "long")]),
     file("nacos_clients").long_tests(&["across_registries"]).orana_only(),
     file("nacos_requests").orana_only(),
     file("mixed_clients").orana_only().long_only(),
@@ -131,7 +139,7 @@ const SCENARIOS: &[Scenario] = &[
     // A first list counts as complete after 100 ms without a response.
     file("registry_multicast")
         .alone()
-        .long_tests(&["dubbo_27"])
+        .long_tests(&["dubbo_27", "two_hosts"])
         .orana_only()
         .with(&[("SUITE", "short", "long")]),
     file("registry_eureka_peers").long_only().orana_only(),
