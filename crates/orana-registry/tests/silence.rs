@@ -134,6 +134,8 @@ async fn requests_wait_again_after_a_reconnect() {
 #[tokio::test(start_paused = true)]
 async fn a_long_outage_causes_one_warning() {
     let warnings = Arc::new(AtomicUsize::new(0));
+    // With only one dispatcher, `tracing` lets the thread of another test disable a call site for all.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let _log = tracing::subscriber::set_default(Log(Arc::clone(&warnings)));
     let status = watch::Sender::new(ConnectionStatus::Connecting);
     let registry = silent_registry("check=false", &status);

@@ -162,6 +162,8 @@ mod tests {
     #[tokio::test]
     async fn the_exported_provider_span_is_a_child_of_the_consumer_span() {
         let exporter = Exporter::default();
+        // With only one dispatcher, `tracing` lets the thread of another test disable a call site for all.
+        let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
         let _taking = tracing::subscriber::set_default(tracing_subscriber::registry().with(exporter.clone()));
         let page = tracing::info_span!("page");
         let around = exporter.trace_parent(&page).unwrap();

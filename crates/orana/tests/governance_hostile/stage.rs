@@ -135,6 +135,8 @@ pub(crate) async fn reached(reference: &Reference) -> Result<BTreeSet<String>, E
 pub(crate) struct Warnings {
     log: LogBuffer,
     _guard: DefaultGuard,
+    /// With only one dispatcher, `tracing` lets the thread of another test disable a call site for all.
+    _second: tracing::Dispatch,
 }
 
 #[derive(Clone, Default)]
@@ -151,6 +153,7 @@ impl Warnings {
             .finish();
         Warnings {
             log,
+            _second: tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new()),
             _guard: tracing::subscriber::set_default(subscriber),
         }
     }
