@@ -1,6 +1,6 @@
 //! Running consumers of Dubbo 2.7.23, 3.3.6 and the SDK obey each intent of the API and its undo, and lose no
 //! call in a deployment with drains. `MEMBERS` sets the size of the cluster; with several, each intent is
-//! tried for the service and for the application. `EVERY=3` tries every third intent that moves calls.
+//! tried for the service and for the application.
 
 #![cfg(feature = "peers")]
 
@@ -159,8 +159,7 @@ impl RunningSystem {
     fn check_intents(&mut self) -> Result<()> {
         let [old, new] = self.ports.map(|port| format!("{HOST}:{port}"));
         let port = self.ports[0];
-        let every = std::env::var("EVERY").map_or(Ok(1), |text| text.parse())?;
-        let shares = [
+        for (intent, percent) in [
             (json!({"intent": "weight", "address": old, "weight": 25}), 17..=23),
             (
                 json!({"intent": "weight", "application": "shop", "address": new, "weight": 25}),
@@ -179,8 +178,7 @@ impl RunningSystem {
                 json!({"intent": "tag", "application": "shop", "tag": "gray", "address": old}),
                 0..=0,
             ),
-        ];
-        for (intent, percent) in shares.into_iter().step_by(every) {
+        ] {
             self.check(intent, |calls| {
                 share(calls, port).is_some_and(|share| percent.contains(&share))
             })?;

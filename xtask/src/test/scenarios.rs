@@ -41,7 +41,8 @@ const SCENARIOS: &[Scenario] = &[
         .with(&[("SUITE", "short", "long"), ("MEMBERS", "1", "3")]),
     file("dubbo_intents")
         .orana_only()
-        .with(&[("MEMBERS", "1", "3"), ("EVERY", "3", "1")]),
+        .long_only()
+        .with(&[("MEMBERS", "1", "3")]),
     file("dubbo_monitor").orana_only().long_only(),
     file("differential")
         .alone()
@@ -102,7 +103,7 @@ const SCENARIOS: &[Scenario] = &[
         .long_tests(&["go_applications", "an_empty_tree"])
         .orana_only(),
     file("import")
-        .long_tests(&["of_nacos"])
+        .long_tests(&["of_nacos", "of_eureka"])
         .orana_only()
         .with(&[("NODES", "2000", "100000"), ("PROVIDERS", "100", "5000")]),
     file("sdk_drills").with(&[("PAUSE", "3", "300")]),

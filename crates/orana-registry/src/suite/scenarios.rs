@@ -53,7 +53,7 @@ pub const SCENARIOS: &[RegistryScenario] = &[
     Scenario::new("special characters are preserved", &[], |p| {
         Box::pin(special_characters::special_characters(p))
     }),
-    Scenario::new("two thousand providers form one list", &[], |p| {
+    Scenario::new("the providers of eight processes form one list", &[], |p| {
         Box::pin(many::providers(p))
     }),
     Scenario::new(
