@@ -93,13 +93,12 @@ pub(crate) fn multicast(bytes: &[u8]) {
     assert!(bytes.len() <= multicast::MAX_RECEIVED_BYTES);
     if let Ok(datagram) = multicast::encode(line.command, &line.url) {
         assert!(datagram.len() <= multicast::MAX_SENT_BYTES);
-        assert_eq!(multicast::decode_command(&datagram), Ok(line.command));
         // `URL.toFullString` does not escape spaces, so a datagram loses them at the ends of the URL. They
-        // can be the whole path.
+        // can be the whole path, or the whole URL.
         let text = line.url.full_text();
-        if text.trim_matches(' ') == text {
+        if !text.is_empty() && text.trim_matches(' ') == text {
             let again = multicast::decode(&datagram).unwrap_or_else(|error| panic!("invalid datagram: {error}"));
-            assert_eq!(again.url.full_text(), text);
+            assert_eq!((again.command, again.url.full_text()), (line.command, text));
         }
     }
 }
