@@ -127,6 +127,22 @@ async fn the_address_in_the_own_list_is_dialled_before_the_reported_one() {
 }
 
 #[tokio::test]
+async fn the_error_for_a_stopped_member_names_its_own_address() {
+    let own = hello(2, Some(7));
+    let (stopped, itself) = (start(hello(1, Some(7))).await, start(own.clone()).await);
+    let third = start(hello(3, Some(7))).await;
+    stopped.stop.send_replace(true);
+    stopped.serving.await.unwrap();
+    let listed = [stopped.address.clone(), itself.address.clone(), third.address.clone()];
+    let links = PeerLinks::new(Arc::new(TcpTransport), own, &listed);
+    links.set_members(&[(MemberId(1), stopped.address.clone())].into());
+    let dialled = links.open(MemberId(1), ConnectionPurpose::Snapshot).await;
+    let error = dialled.map(drop).unwrap_err();
+    assert!(error.is_refused_by_system(), "{error}");
+    assert!(error.to_string().contains(&stopped.address), "{error}");
+}
+
+#[tokio::test]
 async fn calls_arrive_in_order() {
     let peer = start(hello(1, None)).await;
     let connection = connect(&peer, &hello(2, None)).await.unwrap();

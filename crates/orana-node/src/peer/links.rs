@@ -302,22 +302,24 @@ impl SharedLinks {
                 .filter(|(_, last)| last.is_none_or(|last| last == member));
             candidates.map(|(address, _)| address.clone()).collect()
         };
-        // A refusal tells the operator what to do, above all one by the member itself.
-        let priority = |error: &PeerError| match error {
-            PeerError::Refused(HandshakeRefusal::Cluster { by, .. }) => 1 + u8::from(*by == member),
-            _ => 0,
+        // A refusal tells the operator what to do, above all one by the member itself. Otherwise the reported
+        // address has the cause: the first attempt also dials this member and the other ones.
+        let priority = |address: &str, error: &PeerError| match error {
+            PeerError::Refused(HandshakeRefusal::Cluster { by, .. }) => 3 + u8::from(*by == member),
+            PeerError::Refused(refusal) if *refusal != HandshakeRefusal::Itself => 2,
+            _ => u8::from(address == reported),
         };
-        let mut failure = not_connected(member, "its address is not known");
+        let (mut highest, mut failure) = (0, not_connected(member, "its address is not known"));
         // At the same time, because an address of another member that is down may not answer at all.
         let mut dialling: FuturesUnordered<_> = configured
             .iter()
-            .map(|address| self.dial_member(member, address, purpose))
+            .map(|address| async move { (address, self.dial_member(member, address, purpose).await) })
             .collect();
-        while let Some(dialled) = dialling.next().await {
+        while let Some((address, dialled)) = dialling.next().await {
             match dialled {
                 Ok(connection) => return Ok(connection),
-                Err(error) if priority(&error) < priority(&failure) => {}
-                Err(error) => failure = error,
+                Err(error) if priority(address, &error) < highest => {}
+                Err(error) => (highest, failure) = (priority(address, &error), error),
             }
         }
         if reported.is_empty() || configured.iter().any(|address| address == reported) {
