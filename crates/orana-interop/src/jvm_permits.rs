@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 
 use crate::paths;
 
-/// Number of permits, unless `INTEROP_SEATS` is set.
+/// Number of permits, unless `INTEROP_JVMS` is set.
 const DEFAULT_PERMITS: usize = 6;
 
 /// Permits that are held until this value is dropped.
@@ -18,24 +18,24 @@ pub struct JvmPermits {
 
 /// Waits until `wanted` permits are free and acquires them, in the order of the requests.
 pub fn acquire(wanted: usize) -> Result<JvmPermits> {
-    let all = env::var("INTEROP_SEATS")
+    let all = env::var("INTEROP_JVMS")
         .ok()
         .and_then(|text| text.parse().ok())
         .unwrap_or(DEFAULT_PERMITS);
     ensure!(
         wanted <= all,
-        "{wanted} JVM permits requested, but INTEROP_SEATS is {all}"
+        "{wanted} JVM permits requested, but INTEROP_JVMS is {all}"
     );
-    let dir = paths::output_directory("seats")?;
-    let door = File::create(dir.join("door"))?;
-    door.lock()?;
+    let dir = paths::output_directory("jvm-permits")?;
+    let queue = File::create(dir.join("queue"))?;
+    queue.lock()?;
     loop {
         let mut taken = Vec::new();
-        for seat in 0..all {
+        for permit in 0..all {
             if taken.len() == wanted {
                 break;
             }
-            let file = File::create(dir.join(seat.to_string()))?;
+            let file = File::create(dir.join(permit.to_string()))?;
             if file.try_lock().is_ok() {
                 taken.push(file);
             }

@@ -150,7 +150,7 @@ fn start_applications(scenario: &TestScenario, server: &EurekaServer) -> Result<
         script: "application.js",
     };
     let mut applications = vec![start_spring(scenario, server, "spring2025", "eurekaclient")?];
-    if !std::env::var("SUITE").is_ok_and(|suite| suite == "short") {
+    if std::env::var("SUITE").is_ok_and(|suite| suite == "long") {
         applications.push(start_spring(scenario, server, "spring2021", "eurekaclient2021")?);
     }
     applications.extend([
