@@ -1,7 +1,7 @@
 //! Compares the block of arrows in ARCHITECTURE.md with the dependencies between the crates.
 //!
 //! Each crate below `crates/` has one line, which lists exactly its dependencies on other crates of the
-//! workspace. Development dependencies do not count, except those of `orana-interop`, which contains only
+//! workspace. Development dependencies do not count, except those of `orana-tests`, which contains only
 //! tests. The block may have lines for crates that do not exist yet.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ use crate::paths;
 type Arrows = BTreeMap<String, BTreeSet<String>>;
 
 /// The crate whose development dependencies count as well.
-const ALL_TESTS: &str = "orana-interop";
+const ALL_TESTS: &str = "orana-tests";
 
 /// Fails with every difference between the document and the workspace.
 pub(crate) fn check() -> Result<()> {

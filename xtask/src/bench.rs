@@ -13,7 +13,7 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<ExitCode> {
     let folder = paths::repository().join("bench").join(name);
     let package =
         std::fs::read_to_string(folder.join("Cargo.toml")).with_context(|| format!("cannot find bench/{name}"))?;
-    if package.contains("orana-interop") || package.contains("bench-zookeeper") {
+    if package.contains("orana-tests") || package.contains("bench-zookeeper") {
         install::packages(&mut io::stdout())?;
     }
     let words = arguments.iter().flat_map(|argument| argument.split(','));

@@ -28,7 +28,7 @@ usage: cargo xtask COMMAND
                         check everything, or one part; --long: every scenario also with the original product, all drills
                         in full, fuzzing, licences, benchmarks; --resume: without the steps that passed on this commit
     unit                unit, property and golden tests only
-    interop [NAME]      the scenarios against real peers (of crates/orana-interop/tests/NAME.rs only);
+    interop [NAME]      the scenarios against real peers (of tests/tests/NAME.rs only);
                         SUBJECT=zookeeper runs them with the original server
     fuzz [TARGET]       FUZZ_SECONDS says how long each (300)
     deny                licences, bans and sources of dependencies

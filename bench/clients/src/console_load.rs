@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
-use orana_interop::admin_client::{AdminClient, keep_alive, register_all, registration_path};
-use orana_interop::frontends::FrontendPorts;
-use orana_interop::raw_client::{RawClient, ReceivedFrame, WAIT_TIMEOUT};
-use orana_interop::requests::{self, NodeMode};
+use orana_tests::admin_client::{AdminClient, keep_alive, register_all, registration_path};
+use orana_tests::frontends::FrontendPorts;
+use orana_tests::raw_client::{RawClient, ReceivedFrame, WAIT_TIMEOUT};
+use orana_tests::requests::{self, NodeMode};
 
 const SERVICES: usize = 10_000;
 const CHANGES_PER_BATCH: usize = 20;

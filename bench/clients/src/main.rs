@@ -15,9 +15,9 @@ mod workload;
 
 use anyhow::{Result, ensure};
 use clap::Parser;
-use orana_interop::TestScenario;
-use orana_interop::frontends::FrontendCluster;
-use orana_interop::nacos_server::{NacosProduct, NacosServer};
+use orana_tests::TestScenario;
+use orana_tests::frontends::FrontendCluster;
+use orana_tests::nacos_server::{NacosProduct, NacosServer};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use http_load::HttpTarget;

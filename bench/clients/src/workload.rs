@@ -151,7 +151,7 @@ async fn pushes(target: HttpTarget) -> Result<Vec<f64>> {
         sleep(Duration::from_millis(1200)).await;
         starts.push(Instant::now());
         let path = format!("/nacos/v1/ns/instance?{}", instance(number));
-        tokio::task::spawn_blocking(move || orana_interop::http::request(target.port, "POST", &path, "", "")).await??;
+        tokio::task::spawn_blocking(move || orana_tests::http::request(target.port, "POST", &path, "", "")).await??;
     }
     let mut delays = Vec::new();
     for (times, _watch) in timeout(Duration::from_secs(10), subscribers.join_all()).await? {

@@ -14,7 +14,7 @@ use bench_zookeeper::{
     product::{MeasuredProduct, Product},
     usage::UsageMeter,
 };
-use orana_interop::{
+use orana_tests::{
     raw_client::{ConnectOptions, RawClient, SessionKey},
     requests::{self, NodeMode},
     scenario::eventually,

@@ -14,7 +14,7 @@ use bench_zookeeper::{
     setup,
     usage::UsageMeter,
 };
-use orana_interop::{raw_client::RawClient, requests, scenario::eventually};
+use orana_tests::{raw_client::RawClient, requests, scenario::eventually};
 
 use crate::failover::wait_for_leader;
 

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use bench_zookeeper::{benchmark::RoundResult, product::MeasuredProduct, setup, usage::UsageMeter};
 use bytes::BytesMut;
-use orana_interop::{
+use orana_tests::{
     raw_client::{RawClient, SessionKey, WAIT_TIMEOUT},
     requests::{self, NodeMode},
 };

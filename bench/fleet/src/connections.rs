@@ -7,9 +7,9 @@ use bench_zookeeper::benchmark::memory::settled;
 use bench_zookeeper::usage::UsageMeter;
 use futures_util::{StreamExt, TryStreamExt, future, stream};
 use orana_core::ServiceUrl;
-use orana_interop::raw_client::{ConnectOptions, RawClient, WAIT_TIMEOUT};
-use orana_interop::{ServerProduct, ServerSetup, TestScenario, TestServer, requests};
-use orana_registry::Registry;
+use orana_discovery::Registry;
+use orana_tests::raw_client::{ConnectOptions, RawClient, WAIT_TIMEOUT};
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, requests};
 use orana_wire::zookeeper::ClientRequest;
 use rustix::process::{Resource, getrlimit, setrlimit};
 

@@ -14,10 +14,10 @@ use anyhow::{Result, ensure};
 use bench_zookeeper::benchmark::memory::settled;
 use bench_zookeeper::product::{MeasuredProduct, Product};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use orana_interop::admin_client::{keep_alive, register_all};
-use orana_interop::raw_client::RawClient;
-use orana_node::{NodeConfig, NodeHandle};
+use orana_member::{MemberConfig, MemberHandle};
 use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
+use orana_tests::admin_client::{keep_alive, register_all};
+use orana_tests::raw_client::RawClient;
 
 /// As in the server.
 #[global_allocator]
@@ -66,7 +66,7 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-async fn create(member: &NodeHandle, path: String) -> Result<()> {
+async fn create(member: &MemberHandle, path: String) -> Result<()> {
     let write = WriteOp::Create {
         data: Some(providers::host(&path).into()),
         path: path.into(),
@@ -81,7 +81,7 @@ async fn create(member: &NodeHandle, path: String) -> Result<()> {
     Ok(())
 }
 
-async fn create_all(member: &NodeHandle, paths: impl Iterator<Item = String>) -> Result<()> {
+async fn create_all(member: &MemberHandle, paths: impl Iterator<Item = String>) -> Result<()> {
     stream::iter(paths)
         .map(|path| create(member, path))
         .buffered(2_048)
@@ -91,8 +91,8 @@ async fn create_all(member: &NodeHandle, paths: impl Iterator<Item = String>) ->
 
 async fn measure_member() -> Result<bool> {
     let directory = tempfile::tempdir()?;
-    let config = NodeConfig::new(directory.path());
-    let member = NodeHandle::start(config.clone(), Default::default()).await?;
+    let config = MemberConfig::new(directory.path());
+    let member = MemberHandle::start(config.clone(), Default::default()).await?;
     create(&member, "/dubbo".into()).await?;
     for suffix in ["", "/providers"] {
         let path = |index| {
@@ -123,11 +123,11 @@ async fn measure_member() -> Result<bool> {
     member.stop(STOP_TIMEOUT).await;
     drop(member);
 
-    let eager = NodeConfig {
+    let eager = MemberConfig {
         snapshot_log_entries: 1,
         ..config.clone()
     };
-    let member = NodeHandle::start(eager, Default::default()).await?;
+    let member = MemberHandle::start(eager, Default::default()).await?;
     let (start, filled, mut slowest) = (Instant::now(), member.status().last_log, Duration::ZERO);
     while member.status().last_snapshot <= filled {
         let before = start.elapsed();
@@ -146,7 +146,7 @@ async fn measure_member() -> Result<bool> {
     drop(member);
 
     let start = Instant::now();
-    let member = NodeHandle::start(config, Default::default()).await?;
+    let member = MemberHandle::start(config, Default::default()).await?;
     is_met &= report("start, s", start.elapsed().as_secs_f64(), ..=15.0);
     ensure!(
         providers::paths(APPLICATIONS - 1).all(|path| member.read(|state| state.node(&path).is_some())),

@@ -5,8 +5,8 @@ pub(crate) const INTERFACES: usize = 100;
 pub(crate) const INSTANCES: usize = 50;
 
 const CAPTURES: [&str; 2] = [
-    include_str!("../../../crates/orana-core/tests/golden/urls/dubbo-2.7.23.txt"),
-    include_str!("../../../crates/orana-core/tests/golden/urls/dubbo-3.3.6.txt"),
+    include_str!("../../../crates/shared/orana-core/tests/golden/urls/dubbo-2.7.23.txt"),
+    include_str!("../../../crates/shared/orana-core/tests/golden/urls/dubbo-3.3.6.txt"),
 ];
 
 /// Spreads consecutive numbers.

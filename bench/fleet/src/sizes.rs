@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use bench_zookeeper::benchmark::memory::settled;
 use bench_zookeeper::usage::UsageMeter;
-use orana_interop::raw_client::{RawClient, ReceivedFrame, WAIT_TIMEOUT};
-use orana_interop::requests::{self, NodeMode};
-use orana_interop::{ServerProduct, ServerSetup, TestScenario};
+use orana_tests::raw_client::{RawClient, ReceivedFrame, WAIT_TIMEOUT};
+use orana_tests::requests::{self, NodeMode};
+use orana_tests::{ServerProduct, ServerSetup, TestScenario};
 use orana_wire::zookeeper::ClientRequest;
 
 use crate::providers;

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use orana_cluster::load_balance::LoadBalancers;
-use orana_cluster::{Cluster, ClusterInvoker, Directory, DirectoryOptions, GovernanceRules};
 use orana_core::{
     BoxFuture, Connector, EncodedArguments, Invocation, Invoker, RpcError, RpcReply, ServiceKey, ServiceMethod,
     ServiceUrl, UrlPool,
 };
+use orana_routing::load_balance::LoadBalancers;
+use orana_routing::{Cluster, ClusterInvoker, Directory, DirectoryOptions, GovernanceRules};
 
 pub(crate) const SERVICE: &str = "org.example.orders.OrderService";
 

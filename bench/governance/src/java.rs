@@ -1,12 +1,12 @@
 //! Runs the same measurement with Dubbo Java 3.3.6 (the program `PickBenchmark` in
-//! `interop/java/governance`) and parses its output.
+//! `tests/peers/java/governance`) and parses its output.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
-use orana_interop::program::{JavaProgram, java};
+use orana_tests::program::{JavaProgram, java};
 use serde::Deserialize;
 
 const JAVA: JavaProgram = JavaProgram {

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use orana_cluster::load_balance::LOAD_BALANCES;
-use orana_cluster::{Cluster, ClusterInvoker};
 use orana_core::{Invocation, UrlPool};
+use orana_routing::load_balance::LOAD_BALANCES;
+use orana_routing::{Cluster, ClusterInvoker};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
@@ -195,7 +195,7 @@ impl Bench {
 /// A complete directory with calls for it.
 struct MeasuredDirectory<'b> {
     handle: &'b Handle,
-    directory: Arc<orana_cluster::Directory>,
+    directory: Arc<orana_routing::Directory>,
     calls: Arc<Vec<Invocation>>,
 }
 

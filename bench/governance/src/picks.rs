@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use orana_cluster::cluster::FailfastCluster;
-use orana_cluster::{Cluster, ClusterInvoker, Picker};
 use orana_core::{BoxFuture, Invocation, Invoker, RpcError, RpcReply};
+use orana_routing::cluster::FailfastCluster;
+use orana_routing::{Cluster, ClusterInvoker, Picker};
 use tokio::runtime::Handle;
 
 use crate::allocator::allocations;

@@ -6,8 +6,8 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use orana_cluster::{Directory, Picker};
 use orana_core::{Invoker, ServiceUrl, UrlPool};
+use orana_routing::{Directory, Picker};
 use tokio::runtime::Handle;
 
 use crate::fleet::{self, ProviderWeights};

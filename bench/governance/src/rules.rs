@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use orana_cluster::configurator::{Configurators, OverrideContext, ServiceSide};
-use orana_cluster::router::{ConditionRouter, MockSelector, RouterChain, TagRouter};
-use orana_cluster::{Configurator, GovernanceRules, Router};
+use orana_routing::configurator::{Configurators, OverrideContext, ServiceSide};
+use orana_routing::router::{ConditionRouter, MockSelector, RouterChain, TagRouter};
+use orana_routing::{Configurator, GovernanceRules, Router};
 use orana_wire::rule;
 
 use crate::fleet::{APPLICATION, CONSUMER, SERVICE};

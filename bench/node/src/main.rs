@@ -1,5 +1,5 @@
-//! Measures a server node with many tree nodes (default: one million): the slowest write during a
-//! snapshot, compared with the same writes before, and the start time. `cargo run --release -p bench-node
+//! Measures a server member with many tree members (default: one million): the slowest write during a
+//! snapshot, compared with the same writes before, and the start time. `cargo run --release -p bench-member
 //! [NODES]`.
 #![allow(clippy::print_stdout)] // the program prints its results
 
@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use orana_node::{Completion, NodeConfig, NodeError, NodeHandle, PendingWakeups};
+use orana_member::{Completion, MemberConfig, MemberError, MemberHandle, PendingWakeups};
 use orana_state::{AclEntry, Command, CommandAction, CommandOutcome, NodeLifetime, State, WriteOp};
 use tokio::sync::mpsc;
 
-/// Number of nodes per directory.
+/// Number of members per directory.
 const SIBLINGS: usize = 1000;
 /// Minimum duration of each measurement.
 const MIN_DURATION: Duration = Duration::from_secs(3);
@@ -23,68 +23,68 @@ async fn main() -> Result<()> {
         None => 1_000_000,
     };
     let dir = tempfile::tempdir()?;
-    let config = NodeConfig {
+    let config = MemberConfig {
         tick: Duration::from_secs(2),
         event_window: Duration::from_millis(50),
         max_outstanding_bytes: 64 << 20,
         // The benchmark triggers snapshots itself.
         snapshot_log_bytes: u64::MAX,
         snapshot_log_entries: u64::MAX,
-        ..NodeConfig::new(dir.path())
+        ..MemberConfig::new(dir.path())
     };
-    let node = NodeHandle::start(config.clone(), Default::default()).await?;
+    let member = MemberHandle::start(config.clone(), Default::default()).await?;
     let started = Instant::now();
-    fill(&node, "", nodes).await?;
+    fill(&member, "", nodes).await?;
     println!("{nodes} nodes written in {:.1} s", started.elapsed().as_secs_f64());
-    let before = slowest_write(&node, "before", || true).await?;
+    let before = slowest_write(&member, "before", || true).await?;
     println!(
         "slowest of sequential writes without a snapshot: {:.1} ms",
         millis(before)
     );
-    node.stop(Duration::from_secs(5)).await;
-    drop(node);
+    member.stop(Duration::from_secs(5)).await;
+    drop(member);
 
     // Starts with the same data and a limit that triggers a snapshot immediately.
-    let config = NodeConfig {
+    let config = MemberConfig {
         snapshot_log_entries: 1,
         ..config
     };
-    let node = start(&config, "from the log").await?;
-    let snapshot = node.status().last_snapshot;
-    let during = slowest_write(&node, "during", || node.status().last_snapshot > snapshot).await?;
+    let member = start(&config, "from the log").await?;
+    let snapshot = member.status().last_snapshot;
+    let during = slowest_write(&member, "during", || member.status().last_snapshot > snapshot).await?;
     println!(
         "slowest of sequential writes during a snapshot: {:.1} ms",
         millis(during)
     );
-    ensure!(node.status().last_snapshot > snapshot, "no snapshot was written");
-    fill(&node, "more-", nodes / 4).await?;
-    let burst = node.status().last_log;
-    let after = slowest_write(&node, "after", || node.status().last_snapshot > burst).await?;
+    ensure!(member.status().last_snapshot > snapshot, "no snapshot was written");
+    fill(&member, "more-", nodes / 4).await?;
+    let burst = member.status().last_log;
+    let after = slowest_write(&member, "after", || member.status().last_snapshot > burst).await?;
     println!(
         "slowest during a snapshot right after {} more nodes: {:.1} ms",
         nodes / 4,
         millis(after)
     );
-    node.stop(Duration::from_secs(5)).await;
-    drop(node);
-    let config = NodeConfig {
+    member.stop(Duration::from_secs(5)).await;
+    drop(member);
+    let config = MemberConfig {
         snapshot_log_entries: u64::MAX,
         ..config
     };
-    let node = start(&config, "from snapshot and log").await?;
-    ensure!(node.state_stats().nodes > nodes, "nodes are missing");
-    node.stop(Duration::from_secs(5)).await;
+    let member = start(&config, "from snapshot and log").await?;
+    ensure!(member.state_stats().nodes > nodes, "nodes are missing");
+    member.stop(Duration::from_secs(5)).await;
     Ok(())
 }
 
-async fn start(config: &NodeConfig, how: &str) -> Result<NodeHandle> {
+async fn start(config: &MemberConfig, how: &str) -> Result<MemberHandle> {
     let started = Instant::now();
-    let node = NodeHandle::start(config.clone(), Default::default()).await?;
+    let member = MemberHandle::start(config.clone(), Default::default()).await?;
     println!("start {how}: {:.2} s", started.elapsed().as_secs_f64());
-    Ok(node)
+    Ok(member)
 }
 
-async fn fill(node: &NodeHandle, prefix: &str, nodes: usize) -> Result<()> {
+async fn fill(member: &MemberHandle, prefix: &str, nodes: usize) -> Result<()> {
     let (results, mut done) = mpsc::unbounded_channel();
     let completion: Arc<dyn Completion> = Arc::new(ResultSender(results));
     let (mut sent, mut finished) = (0, 0);
@@ -96,14 +96,14 @@ async fn fill(node: &NodeHandle, prefix: &str, nodes: usize) -> Result<()> {
                 0 => format!("/{prefix}directory-{directory}"),
                 at => format!("/{prefix}directory-{directory}/provider-{at}-of-an-application-with-a-name"),
             };
-            node.submit(create(&path), 256, completion.clone(), 0);
+            member.submit(create(&path), 256, completion.clone(), 0);
             sent += 1;
             sibling += 1;
             if sibling > SIBLINGS {
                 (directory, sibling) = (directory + 1, 0);
             }
         }
-        let ok = done.recv().await.context("the node has stopped")?;
+        let ok = done.recv().await.context("the member has stopped")?;
         ensure!(ok, "a write was refused");
         finished += 1;
     }
@@ -112,13 +112,13 @@ async fn fill(node: &NodeHandle, prefix: &str, nodes: usize) -> Result<()> {
 
 /// Makes sequential writes until `is_done` returns true, at least for the minimum duration. Returns the
 /// duration of the slowest write.
-async fn slowest_write(node: &NodeHandle, phase: &str, is_done: impl Fn() -> bool) -> Result<Duration> {
+async fn slowest_write(member: &MemberHandle, phase: &str, is_done: impl Fn() -> bool) -> Result<Duration> {
     let (started, mut slowest_write, mut number) = (Instant::now(), Duration::ZERO, 0u64);
     let mut last_check = started;
     loop {
         let write_started = Instant::now();
         let path = format!("/slowest-{phase}-{number}");
-        let outcome = node.propose(create(&path)).await?;
+        let outcome = member.propose(create(&path)).await?;
         ensure!(outcome.result.is_ok(), "a write was refused");
         slowest_write = slowest_write.max(write_started.elapsed());
         number += 1;
@@ -160,7 +160,7 @@ impl Completion for ResultSender {
         let _ = self.0.send(outcome.result.is_ok());
     }
 
-    fn failed(&self, _tag: u64, _error: &NodeError, _wakeups: &mut PendingWakeups) {
+    fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {
         let _ = self.0.send(false);
     }
 }

@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use orana_interop::peer::PeerProcess;
+use orana_tests::peer::PeerProcess;
 
 use crate::BenchmarkSettings;
 use crate::clients::{self, RegistryClient, flags};

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
-use orana_interop::peer::PeerProcess;
-use orana_interop::process::LogFile;
-use orana_interop::program::{JavaProgram, java};
+use orana_tests::peer::PeerProcess;
+use orana_tests::process::LogFile;
+use orana_tests::program::{JavaProgram, java};
 
 use crate::products::Product;
 

@@ -4,7 +4,7 @@
 use anyhow::Result;
 use bench_registry::peer_io::{connect, print_line, wait_for_input_end};
 use orana_core::ServiceUrl;
-use orana_registry::{Registration, Registry};
+use orana_discovery::{Registration, Registry};
 use tokio::task::JoinSet;
 
 /// Prints `HELD COUNT` when all providers are registered. Ends with its standard input.

@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
-use orana_interop::network::{self, MULTICAST_ON_LOOPBACK};
+use orana_tests::network::{self, MULTICAST_ON_LOOPBACK};
 
 use crate::products::Product;
 

@@ -26,7 +26,7 @@ mod traffic;
 use anyhow::{Result, ensure};
 use bench_registry::{allocator, watcher};
 use clap::{Args, Parser, Subcommand};
-use orana_interop::network;
+use orana_tests::network;
 
 use crate::products::PRODUCTS;
 use crate::result_table::ResultTable;

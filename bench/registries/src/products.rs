@@ -6,12 +6,12 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use orana_interop::eureka::EurekaServer;
-use orana_interop::nacos_server::{self, NacosServer};
-use orana_interop::program::JavaProgram;
-use orana_interop::redis::RedisProcess;
-use orana_interop::test_server::{self, ServerSetup, TestServer};
-use orana_interop::{TestScenario, ports};
+use orana_tests::eureka::EurekaServer;
+use orana_tests::nacos_server::{self, NacosServer};
+use orana_tests::program::JavaProgram;
+use orana_tests::redis::RedisProcess;
+use orana_tests::test_server::{self, ServerSetup, TestServer};
+use orana_tests::{TestScenario, ports};
 
 use crate::BenchmarkSettings;
 use crate::traffic::TrafficCounter;

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use bench_registry::pair::PeerPair;
-use orana_interop::ports;
-use orana_interop::program::{JavaProgram, java};
-use orana_interop::test_server::{ServerProduct, ServerSetup, TestServer};
+use orana_tests::ports;
+use orana_tests::program::{JavaProgram, java};
+use orana_tests::test_server::{ServerProduct, ServerSetup, TestServer};
 use serde_json::json;
 
 /// Goals in milliseconds. A missed goal is printed and does not fail the run.

@@ -6,10 +6,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
-use orana_interop::peer::PeerProcess;
-use orana_interop::ports;
-use orana_interop::process::LogFile;
-use orana_interop::test_server::{ServerProduct, ServerSetup, TestServer};
+use orana_tests::peer::PeerProcess;
+use orana_tests::ports;
+use orana_tests::process::LogFile;
+use orana_tests::test_server::{ServerProduct, ServerSetup, TestServer};
 use serde_json::json;
 
 use bench_registry::memory_usage::MemoryUsage;

@@ -6,8 +6,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_interop::peer::PeerProcess;
-use orana_interop::process::LogFile;
+use orana_tests::peer::PeerProcess;
+use orana_tests::process::LogFile;
 
 use crate::quantile::Quantiles;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use orana_core::ServiceUrl;
-use orana_registry::Registry;
+use orana_discovery::Registry;
 use tokio::io::AsyncReadExt;
 
 /// Maximum time to wait for the registry.

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
 use orana_core::ServiceUrl;
-use orana_registry::Registration;
+use orana_discovery::Registration;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 /// Prints `READY`. Then answers `ADD PORT` and `REMOVE PORT` with `ADDED PORT STARTED ENDED` and `REMOVED

@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 use orana_core::ServiceUrl;
-use orana_registry::Notification;
+use orana_discovery::Notification;
 
 use crate::registrant::micros;
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use orana_interop::program::{JavaProgram, java};
+use orana_tests::program::{JavaProgram, java};
 use serde_json::json;
 
 use crate::processes::{CallLoad, LoadResult, ProcessPair};

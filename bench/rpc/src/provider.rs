@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use example_grpc::NoteEcho;
 use example_grpc::generated::{Note, echo_server::EchoServer};
 use orana_core::{BoxFuture, EncodedArguments, RpcError, RpcErrorCode, RpcReply, ServiceUrl};
-use orana_rpc::dubbo::{DubboServer, ServerOptions};
+use orana_rpc::dubbo::{RpcServer, ServerOptions};
 use orana_rpc::messages::{decode_message, encode_message_reply};
 use orana_rpc::{MethodDefinition, Service, ServiceDefinition, decode_arguments, encode_reply};
 use tonic::transport::server::{Server, TcpIncoming};
@@ -48,7 +48,7 @@ pub(crate) async fn run(port: u16) -> Result<()> {
     let echo = Arc::new(Echo(ServiceDefinition::new(INTERFACE, methods)));
     let mut options = ServerOptions::default();
     options.http = true;
-    let server = DubboServer::bind(("127.0.0.1", port), options).await?;
+    let server = RpcServer::bind(("127.0.0.1", port), options).await?;
     let port = server.local_addr().port();
     let url = ServiceUrl::parse(&format!("dubbo://127.0.0.1:{port}/{INTERFACE}"))?;
     let exported = server.serve(url, echo).context("cannot export the service")?;

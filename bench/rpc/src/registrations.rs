@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use futures_util::future::{join_all, try_join_all};
 use orana_core::ServiceUrl;
-use orana_interop::{ServerProduct, ServerSetup, TestScenario};
-use orana_registry::discovery::MetadataService;
-use orana_registry::{Registration, Registry, Subscription};
-use orana_rpc::dubbo::{DubboServer, ServerOptions};
+use orana_discovery::discovery::MetadataService;
+use orana_discovery::{Registration, Registry, Subscription};
+use orana_rpc::dubbo::{RpcServer, ServerOptions};
+use orana_tests::{ServerProduct, ServerSetup, TestScenario};
 
 const INTERFACES: usize = 100;
 const INSTANCES: usize = 50;
@@ -46,7 +46,7 @@ fn measure(mode: &str, scheme: &str, storage: &str) -> Result<(u64, u64)> {
         for (instance, port) in (1..=INSTANCES).flat_map(|instance| [(instance, 20880), (instance, 20881)]) {
             let address = format!("127.0.1.{instance}:{port}");
             let url = ServiceUrl::parse(&format!("dubbo://{address}/org.apache.dubbo.metadata.MetadataService"))?;
-            let server = DubboServer::bind(address, ServerOptions::default()).await?;
+            let server = RpcServer::bind(address, ServerOptions::default()).await?;
             metadata_services.push((server.serve(url, Arc::new(MetadataService::new("shop")))?, server));
         }
         let before = start_instances(&address, 20880).await?;

@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn the_load_generator_can_use_the_null_server() {
-        let port = orana_interop::ports::claim().expect("a port");
+        let port = orana_tests::ports::claim().expect("a port");
         let number = port.number();
         thread::spawn(move || null_server::serve(number));
         let deadline = Instant::now() + Duration::from_secs(10);

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, net::TcpStream, time::Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Buf, BytesMut};
-use orana_interop::raw_client::RawClient;
+use orana_tests::raw_client::RawClient;
 use orana_wire::zookeeper::{
     ClientRequest, ReplyHeader, frame::next_frame, header::NOTIFICATION_XID, record::RecordReader,
 };

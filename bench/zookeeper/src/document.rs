@@ -3,7 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use anyhow::{Context, Result};
-use orana_interop::paths;
+use orana_tests::paths;
 use serde_json::{Value, json};
 
 use crate::table::BenchmarkResult;

@@ -13,7 +13,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::BytesMut;
-use orana_interop::{
+use orana_tests::{
     paths,
     ports::{self, PortClaim},
     process::{ChildProcess, LogFile},

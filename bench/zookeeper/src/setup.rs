@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
-use orana_interop::raw_client::{RawClient, ReceivedFrame, WAIT_TIMEOUT};
+use orana_tests::raw_client::{RawClient, ReceivedFrame, WAIT_TIMEOUT};
 use orana_wire::zookeeper::{Acl, ClientRequest, ErrorCode, request::CreateRequest};
 
 use crate::connection::SESSION_TIMEOUT_MS;

@@ -13,8 +13,8 @@ use tracing_subscriber::{Layer, fmt, registry};
 /// Libraries that log a lot at `info`.
 const NOISY_TARGETS: &[&str] = &["fjall", "lsm_tree"];
 /// In the server, the SDK only makes dry runs and test calls. Their answers contain its warnings.
-const SDK_TARGETS: [&str; 3] = ["orana::governance", "orana_cluster", "orana_registry"];
-/// Warns ten times per second about each member that is not reachable. `orana_node` logs the same once.
+const SDK_TARGETS: [&str; 3] = ["orana::governance", "orana_routing", "orana_discovery"];
+/// Warns ten times per second about each member that is not reachable. `orana_member` logs the same once.
 const NOISIEST_TARGET: &str = "openraft";
 
 /// Writes each event as one line, without colours. Values of clients can contain line breaks and escape

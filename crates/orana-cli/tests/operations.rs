@@ -331,7 +331,7 @@ fn sources(directory: &Path, all: &mut String) {
 fn the_page_about_operations_quotes_messages_of_the_server() {
     let page = read("docs/operations.md");
     let mut all = String::new();
-    for name in ["orana-node", "orana-tls", "orana-server"] {
+    for name in ["server/orana-member", "shared/orana-tls", "server/orana-server"] {
         let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crates");
         sources(&crates.join(name).join("src"), &mut all);
     }

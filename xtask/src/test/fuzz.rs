@@ -6,7 +6,7 @@ use super::step::{ConcurrencyGroup, Step, StepAction};
 use crate::paths;
 
 /// Crates with fuzz targets. Target names are unique over all crates.
-const DIRS: [&str; 2] = ["crates/orana-wire/fuzz", "crates/orana-registry/fuzz"];
+const DIRS: [&str; 2] = ["crates/shared/orana-wire/fuzz", "crates/sdk/orana-discovery/fuzz"];
 /// Seconds for each target, unless `FUZZ_SECONDS` is set.
 const SECONDS: u64 = 300;
 const SECONDS_VARIABLE: &str = "FUZZ_SECONDS";

@@ -10,7 +10,7 @@ use super::step::{Step, StepAction};
 use crate::paths;
 
 /// The package whose tests need real peers.
-const SCENARIOS: &str = "orana-interop";
+const SCENARIOS: &str = "orana-tests";
 
 /// One step that runs all integration tests.
 pub(super) fn step(name: &str, needs: &'static [&'static str]) -> Result<Step> {
@@ -33,13 +33,15 @@ pub(super) fn step(name: &str, needs: &'static [&'static str]) -> Result<Step> {
 
 /// Names of the integration tests, sorted and without duplicates.
 fn tests() -> Result<Vec<String>> {
-    let scenarios = paths::tests(&format!("crates/{SCENARIOS}/tests"))?;
+    let scenarios = paths::tests("tests/tests")?;
     let mut tests = Vec::new();
-    for package in fs::read_dir(paths::repository().join("crates"))? {
-        let package = package?.file_name().to_string_lossy().into_owned();
-        if package == SCENARIOS {
-            continue;
+    let mut packages = vec!["orana-cli".to_owned()];
+    for group in ["shared", "sdk", "server"] {
+        for package in fs::read_dir(paths::repository().join("crates").join(group))? {
+            packages.push(format!("{group}/{}", package?.file_name().to_string_lossy()));
         }
+    }
+    for package in packages {
         for test in paths::tests(&format!("crates/{package}/tests"))? {
             ensure!(
                 !scenarios.contains(&test),

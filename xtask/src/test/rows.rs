@@ -49,7 +49,7 @@ pub(super) enum StepKind {
 
 /// Enables the scenarios that need other products. Every build of the tests has it, so that none is built
 /// twice.
-pub(super) const PEERS_FEATURE: &str = "orana-interop/peers";
+pub(super) const PEERS_FEATURE: &str = "orana-tests/peers";
 
 /// All steps, in order.
 pub(super) const STEP_ROWS: &[StepRow] = &[
@@ -223,14 +223,14 @@ const fn cargo_with(
     row(name, part, StepKind::Cargo(arguments, variables))
 }
 
-/// A step that runs the simulated clusters of orana-node.
+/// A step that runs the simulated clusters of orana-member.
 const fn simulation(name: &'static str, variables: &'static [(&'static str, &'static str)]) -> StepRow {
     let arguments = &[
         "test",
         "--locked",
         "--release",
         "-p",
-        "orana-node",
+        "orana-member",
         "--lib",
         "simulation",
     ];

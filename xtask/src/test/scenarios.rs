@@ -204,7 +204,7 @@ pub(super) fn settings_changed() -> bool {
 
 /// Whether the source of a scenario file contains `word`.
 pub(super) fn mention(file: &str, word: &str) -> bool {
-    let source = paths::repository().join(format!("crates/orana-interop/tests/{file}.rs"));
+    let source = paths::repository().join(format!("tests/tests/{file}.rs"));
     // A missing file is reported when the steps are made.
     std::fs::read_to_string(source).is_ok_and(|text| text.contains(word))
 }
@@ -217,7 +217,7 @@ pub(super) fn steps(
     subject: Option<&str>,
     length: Length,
 ) -> Result<Vec<Step>> {
-    let mut files: BTreeSet<String> = paths::rust_files("crates/orana-interop/tests")?.into_iter().collect();
+    let mut files: BTreeSet<String> = paths::rust_files("tests/tests")?.into_iter().collect();
     if let Some(name) = named {
         if !files.contains(name) {
             let known: Vec<_> = files.into_iter().collect();

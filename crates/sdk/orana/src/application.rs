@@ -1,0 +1,461 @@
+//! An application: its name, its registries, and the settings that its references and services share.
+
+use std::error::Error;
+use std::fmt;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use orana_core::{Filter, RpcError, RpcErrorCode, ServiceUrl};
+use orana_discovery::config_center::{ConfigCenter, ConfigCenterFactory};
+use orana_discovery::discovery::{InstanceRegistration, InstanceWatch, PlainServices};
+use orana_discovery::{Registry, RegistryError, RegistryFactory, multiple};
+use orana_routing::configurator::ServiceSide;
+use orana_routing::filter::{CustomFilter, FilterContext};
+use orana_rpc::ServiceDefinition;
+use orana_wire::discovery::ServiceInstance;
+
+use crate::Result;
+use crate::config::{Configuration, EndpointConfig, Layers, Settings};
+use crate::consumer::Consumer;
+use crate::governance::RuleObserver;
+use crate::monitor::{self, MonitorLink};
+use crate::provider::ProviderBuilder;
+use crate::register_mode::{self, RegisterMode, is_application_registry};
+use crate::remote_config::{self, RemoteConfig};
+
+/// A program that provides services, consumes services, or both. Cheap to clone.
+#[derive(Clone)]
+pub struct Application {
+    name: Arc<str>,
+    registry_urls: Vec<String>,
+    registries: Arc<RegistryFactory>,
+    plain_services: Arc<PlainServices>,
+    /// The parameters that code sets for the whole application.
+    pub(crate) parameters: Vec<(String, String)>,
+    pub(crate) consumer_filters: Vec<CustomFilter>,
+    pub(crate) provider_filters: Vec<CustomFilter>,
+    config_center_url: Option<String>,
+    metadata_report_url: Option<String>,
+    config_centers: Arc<ConfigCenterFactory>,
+    filter_context: FilterContext,
+    monitor: Option<Arc<MonitorLink>>,
+    /// Observes the rule documents that references and services read.
+    pub(crate) rule_observer: RuleObserver,
+    configuration: Arc<ArcSwap<Configuration>>,
+    remote_config: Option<Arc<RemoteConfig>>,
+}
+
+impl Application {
+    /// Creates an application with this name and without a registry.
+    pub fn new(name: &str) -> Application {
+        Application {
+            name: name.into(),
+            registry_urls: Vec::new(),
+            registries: Arc::new(RegistryFactory::default()),
+            plain_services: Arc::default(),
+            parameters: Vec::new(),
+            consumer_filters: Vec::new(),
+            provider_filters: Vec::new(),
+            config_center_url: None,
+            metadata_report_url: None,
+            config_centers: Arc::new(ConfigCenterFactory::default()),
+            filter_context: FilterContext::default(),
+            monitor: None,
+            rule_observer: RuleObserver::default(),
+            configuration: Arc::default(),
+            remote_config: None,
+        }
+    }
+
+    /// Loads the configuration from files, environment variables and properties, see
+    /// [`Layers::of_process`]. The module [`config`](crate::config) documents which source wins over
+    /// settings in code.
+    ///
+    /// # Errors
+    /// An invalid value, with its file and line or variable: a value of the wrong type, an address that
+    /// is not a URL.
+    pub fn configure(mut self, layers: Layers) -> Result<Application> {
+        let configuration = Configuration::load(layers).map_err(remote_config::invalid_configuration)?;
+        for warning in configuration.warnings() {
+            tracing::warn!(application = &*self.name, "{warning}");
+        }
+        let settings = configuration.monitor();
+        if let Some(address) = settings
+            .text("protocol")
+            .filter(|name| *name == monitor::REGISTRY)
+            .or(settings.text("address"))
+        {
+            let interval = settings
+                .text("interval")
+                .and_then(|millis| millis.parse().ok())
+                .map(std::time::Duration::from_millis);
+            self = self.monitor(address);
+            self.monitor = Some(Arc::new(MonitorLink::new(
+                address,
+                interval.unwrap_or(monitor::DEFAULT_INTERVAL),
+            )));
+        }
+        self.configuration = Arc::new(ArcSwap::from_pointee(configuration));
+        self.apply_configured_name();
+        Ok(self)
+    }
+
+    /// Like [`Application::configure`], and also loads the documents `dubbo.properties` of the
+    /// configuration centre, for all applications and for this one. They win over code and files. The
+    /// centre is the configured one, else the first registry that also is a configuration centre. Later
+    /// changes apply to references and services that are created afterwards.
+    ///
+    /// # Errors
+    /// The errors of [`Application::configure`], or the centre is unreachable and its `check` is on.
+    pub async fn configure_from_center(self, layers: Layers) -> Result<Application> {
+        let mut application = self.configure(layers.clone())?;
+        let of_registry = || {
+            let urls = application.registries_with("use-as-config-center")?;
+            Ok::<_, RpcError>(urls.iter().find_map(ConfigCenter::url_from_registry))
+        };
+        let url = match application.explicit_config_center()? {
+            Some(url) => Some(url),
+            None => of_registry()?,
+        };
+        let Some(url) = url else {
+            return Ok(application);
+        };
+        // Not shared with the client for rules, which has `check=false`. The first user of a shared
+        // client would decide.
+        let config_center = ConfigCenter::builder(&url)
+            .build()
+            .map_err(|error| registry_error(format!("configuration centre {}", url.address()), error))?;
+        let configuration = Arc::clone(&application.configuration);
+        let remote_config =
+            RemoteConfig::start(config_center, Arc::clone(&application.name), layers, configuration).await?;
+        application.remote_config = Some(Arc::new(remote_config));
+        application.apply_configured_name();
+        Ok(application)
+    }
+
+    /// Replaces the name if a source that is stronger than code sets another one.
+    fn apply_configured_name(&mut self) {
+        let configuration = self.configuration.load();
+        let name: Option<Arc<str>> = configuration.application(Some(&*self.name)).text("name").map(Arc::from);
+        if let Some(name) = name {
+            self.name = name;
+        }
+    }
+
+    /// Adds the registry at `url`, for instance `zookeeper://127.0.0.1:2181?backup=127.0.0.1:2182`. With
+    /// several registries, services are registered in all of them and looked up in all of them, except
+    /// in registries with `register=false` or `subscribe=false`. The `cluster` parameter of the last
+    /// registry, or `registry.cluster` of a consumer, sets how calls use several registries:
+    /// `zone-aware`, `prefer` or `merge`. The URL is checked at its first use.
+    #[must_use]
+    pub fn registry(mut self, url: &str) -> Application {
+        self.registry_urls.push(url.to_owned());
+        self
+    }
+
+    /// Sets which records providers have in the registries. The parameter `register-mode` of a registry is
+    /// stronger.
+    #[must_use]
+    pub fn register_mode(self, mode: RegisterMode) -> Application {
+        self.parameter(register_mode::PARAMETER, mode)
+    }
+
+    /// Uses these registries with their settings and back-ends instead of the built-in ones.
+    /// Applications with the same `registries` share connections.
+    #[must_use]
+    pub fn with_registries(mut self, registries: Arc<RegistryFactory>) -> Application {
+        self.registries = registries;
+        self
+    }
+
+    /// Reads rules from the configuration centre at `url`. By default, a registry that also is a
+    /// configuration centre is used.
+    #[must_use]
+    pub fn config_center(mut self, url: &str) -> Application {
+        self.config_center_url = Some(url.to_owned());
+        self
+    }
+
+    /// Stores the metadata of application-level registration at `url`: `nacos://…`, `redis://…` or
+    /// `zookeeper://…`. The default is `dubbo.metadata-report.address`, and otherwise the registry.
+    #[must_use]
+    pub fn metadata_report(mut self, url: &str) -> Application {
+        self.metadata_report_url = Some(url.to_owned());
+        self
+    }
+
+    /// Reports the numbers and times of calls once a minute to the monitor at `HOST:PORT`. With `registry`,
+    /// the registries name the monitor, as with Dubbo's `dubbo.monitor.protocol=registry`.
+    #[must_use]
+    pub fn monitor(mut self, address: &str) -> Application {
+        self.monitor = Some(Arc::new(MonitorLink::new(address, monitor::DEFAULT_INTERVAL)));
+        self.parameter("monitor", address)
+    }
+
+    /// The context for the filters of a new service or reference. Needs a runtime.
+    pub(crate) fn filters(&self) -> FilterContext {
+        let mut context = self.filter_context.clone();
+        if let Some(link) = &self.monitor {
+            context.monitor = Some(link.counters(|| Application {
+                monitor: None,
+                ..self.clone()
+            }));
+        }
+        context
+    }
+
+    /// Sets the metrics, access logs, monitor and traces that filters use.
+    #[must_use]
+    pub fn filter_context(mut self, context: FilterContext) -> Application {
+        self.rule_observer = self.rule_observer.with_metrics(context.metrics.clone());
+        self.filter_context = context;
+        self
+    }
+
+    /// Adds a parameter to every URL that this application registers or subscribes with.
+    #[must_use]
+    pub fn parameter(mut self, key: &str, value: impl ToString) -> Application {
+        self.parameters.push((key.to_owned(), value.to_string()));
+        self
+    }
+
+    /// Adds a filter around every outgoing call. The filter that was added first runs first.
+    #[must_use]
+    pub fn consumer_filter(mut self, filter: impl Filter) -> Application {
+        self.consumer_filters.push(CustomFilter::new(Arc::new(filter)));
+        self
+    }
+
+    /// Adds a filter around every incoming call. The filter that was added first runs first.
+    #[must_use]
+    pub fn provider_filter(mut self, filter: impl Filter) -> Application {
+        self.provider_filters.push(CustomFilter::new(Arc::new(filter)));
+        self
+    }
+
+    /// The name of the application.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Starts to configure a provider.
+    pub fn provider(&self) -> ProviderBuilder {
+        ProviderBuilder::new(self.clone())
+    }
+
+    /// Creates a consumer.
+    pub fn consumer(&self) -> Consumer {
+        Consumer::new(self.clone())
+    }
+
+    /// Follows the instances of a plain service, such as an HTTP server, in the first registry without
+    /// `subscribe=false`: `orana://`, `zookeeper://`, `nacos://` or `eureka://`.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> orana::Result<()> {
+    /// let app = orana::Application::new("web").registry("memory://instances");
+    /// let instance = orana::ServiceInstance::new("shop", "10.0.0.5", 8080);
+    /// let registration = app.register_instance(&instance).await?;
+    ///
+    /// let mut shop = app.instances("shop").await?;
+    /// assert_eq!(shop.current()[0].address(), "10.0.0.5:8080");
+    /// registration.unregister().await;
+    /// assert!(shop.changed().await.is_empty());
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// There is no such registry, or it is unreachable.
+    pub async fn instances(&self, service: &str) -> Result<InstanceWatch> {
+        let registries = self.registries_with("subscribe")?;
+        let registry = registries.first().ok_or_else(|| no_registry(service))?;
+        self.plain_services
+            .watch(registry, service)
+            .await
+            .map_err(|error| registry_error(service, error))
+    }
+
+    /// Registers an instance of a plain service in all registries without `register=false`, until the result
+    /// is dropped. [`Application::instances`] has an example.
+    ///
+    /// # Errors
+    /// There is no such registry, or one of them is unreachable or refuses the instance.
+    pub async fn register_instance(&self, instance: &ServiceInstance) -> Result<InstanceRegistration> {
+        let registries = self.registries_with("register")?;
+        if registries.is_empty() {
+            return Err(no_registry(&instance.application));
+        }
+        PlainServices::register(&registries, instance)
+            .await
+            .map_err(|error| registry_error(&instance.application, error))
+    }
+
+    /// The addresses of the default registries in which `flag` is not switched off.
+    fn registries_with(&self, flag: &str) -> Result<Vec<ServiceUrl>> {
+        let mut urls = Vec::new();
+        for endpoint in self.endpoints()?.iter().filter(|endpoint| endpoint.default) {
+            urls.extend(multiple::expand(&endpoint.url).map_err(|error| registry_error("registry", error))?);
+        }
+        urls.retain(|url| url.flag_or(flag, true));
+        Ok(urls)
+    }
+
+    /// Disconnects from all registries of the application, so that its registrations are removed at once
+    /// instead of when the session expires. References keep their last provider list. Applications that
+    /// share the registries ([`Application::with_registries`]) are disconnected too.
+    pub async fn close(&self) {
+        for endpoint in self.endpoints().unwrap_or_default() {
+            for url in registry_urls(&endpoint.url, ServiceSide::Consumer).unwrap_or_default() {
+                // Registries that are not in use are not connected for this.
+                if let Some(registry) = self.registries.find(&url) {
+                    registry.close().await;
+                }
+            }
+        }
+        self.registries.wait_unused_closed().await;
+    }
+
+    /// The current configuration, without settings from code.
+    pub(crate) fn configuration(&self) -> Arc<Configuration> {
+        self.configuration.load_full()
+    }
+
+    /// The method names of an interface. Warns of settings for methods that it does not have.
+    pub(crate) fn method_names<'d>(&self, definition: &'d ServiceDefinition) -> Vec<&'d str> {
+        let methods: Vec<&str> = definition.methods.iter().map(|method| &*method.name).collect();
+        let interface = &*definition.interface;
+        for warning in self.configuration().unknown_methods(interface, &methods) {
+            tracing::warn!(service = interface, "{warning}");
+        }
+        methods
+    }
+
+    /// The configuration centre from code, else from the configuration.
+    fn explicit_config_center(&self) -> Result<Option<ServiceUrl>> {
+        let subject = "configuration centre";
+        if let Some(text) = &self.config_center_url {
+            let url = ServiceUrl::parse(text).map_err(|error| registry_error(subject, error))?;
+            return Ok(Some(url));
+        }
+        let config_centers = self.configuration().config_centers();
+        let config_centers = config_centers.map_err(|error| registry_error(subject, error))?;
+        Ok(config_centers.into_iter().next().map(|config_center| config_center.url))
+    }
+
+    /// The configuration centre for rules about services in these registries: the configured one, else the
+    /// first registry that also is a configuration centre.
+    pub(crate) fn config_center_for(&self, registries: &[(ServiceUrl, Registry)]) -> Result<Option<ConfigCenter>> {
+        let explicit = self.explicit_config_center()?.filter(|_| !registries.is_empty());
+        let of_registry = || {
+            registries
+                .iter()
+                .find_map(|(url, _)| ConfigCenter::url_from_registry(url))
+        };
+        let Some(url) = explicit.or_else(of_registry) else {
+            return Ok(None);
+        };
+        // A missing configuration centre must not prevent the start; rules apply when it becomes
+        // reachable.
+        let url = url.edit().set("check", false).build();
+        let config_center = self.config_centers.get(&url);
+        config_center
+            .map(Some)
+            .map_err(|error| registry_error(format!("configuration centre {}", url.address()), error))
+    }
+
+    /// All registries, in the order in which they were added.
+    fn endpoints(&self) -> Result<Vec<EndpointConfig>> {
+        let configuration = self.configuration();
+        let endpoints = configuration.registries_for(&self.parameters, &self.registry_urls);
+        endpoints.map_err(|error| registry_error("registry", error))
+    }
+
+    /// The default registries for one side of the application, each with its URL.
+    pub(crate) fn registries(&self, side: ServiceSide) -> Result<Vec<(ServiceUrl, Registry)>> {
+        let endpoints = self.endpoints()?;
+        self.open_registries(endpoints.iter().filter(|endpoint| endpoint.default), side)
+    }
+
+    /// The registries for one service or reference. Its settings `registry-ids` or `registry` select
+    /// them; without these settings, the default registries are used.
+    pub(crate) fn registries_of(&self, settings: &Settings, side: ServiceSide) -> Result<Vec<(ServiceUrl, Registry)>> {
+        let named = settings.text("registry-ids").or_else(|| settings.text("registry"));
+        let named = named.unwrap_or_default().split(',').map(str::trim);
+        let named: Vec<&str> = named.filter(|id| !id.is_empty()).collect();
+        if named.is_empty() {
+            return self.registries(side);
+        }
+        if named.iter().any(|id| id.eq_ignore_ascii_case("N/A")) {
+            return Ok(Vec::new());
+        }
+        let endpoints = self.endpoints()?;
+        let known: Vec<&str> = endpoints.iter().filter_map(|endpoint| endpoint.id.as_deref()).collect();
+        if let Some(unknown) = named.iter().find(|id| !known.contains(id)) {
+            let message = format!("unknown registry id `{unknown}`; configured: `{}`", known.join("`, `"));
+            return Err(RpcError::new(RpcErrorCode::Registry, message).with_subject("registry"));
+        }
+        let is_named = |endpoint: &&EndpointConfig| endpoint.id.as_deref().is_some_and(|id| named.contains(&id));
+        self.open_registries(endpoints.iter().filter(is_named), side)
+    }
+
+    /// Opens the registries at these endpoints. One address can list several registries.
+    fn open_registries<'a>(
+        &self,
+        endpoints: impl Iterator<Item = &'a EndpointConfig>,
+        side: ServiceSide,
+    ) -> Result<Vec<(ServiceUrl, Registry)>> {
+        let configured = self.configuration().metadata_reports();
+        let configured = configured.map_err(|error| registry_error("metadata report", error))?;
+        let of_configuration = || Some(configured.first()?.url.full_text());
+        let metadata_report = self.metadata_report_url.clone().or_else(of_configuration);
+        let mut opened = Vec::new();
+        for endpoint in endpoints {
+            let urls = registry_urls(&endpoint.url, side);
+            for url in urls.map_err(|error| registry_error("registry", error))? {
+                let mut named = url.edit().set_if_absent("application", &self.name);
+                if let Some(report) = metadata_report.as_ref().filter(|_| is_application_registry(&url)) {
+                    named = named.set_if_absent("metadata-report", report);
+                }
+                let named = named.build();
+                let registry = self.registries.get(&named);
+                let registry =
+                    registry.map_err(|error| registry_error(format!("registry {}", url.address()), error))?;
+                opened.push((url, registry));
+            }
+        }
+        Ok(opened)
+    }
+}
+
+/// The registries that one side of the application uses at an address.
+fn registry_urls(address: &ServiceUrl, side: ServiceSide) -> Result<Vec<ServiceUrl>, RegistryError> {
+    let registries = multiple::expand(address)?;
+    let urls = registries.iter().map(|url| register_mode::addresses(url, side));
+    Ok(urls.collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+fn no_registry(service: &str) -> RpcError {
+    RpcError::new(
+        RpcErrorCode::Registry,
+        "the application has no registry; add one with `registry`",
+    )
+    .with_subject(service)
+}
+
+/// The error of a registry or configuration centre, or of its address.
+pub(crate) fn registry_error(subject: impl fmt::Display, error: impl Error + Send + Sync + 'static) -> RpcError {
+    RpcError::new(RpcErrorCode::Registry, error.to_string())
+        .with_subject(subject)
+        .with_source(error)
+}
+
+impl fmt::Debug for Application {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Application")
+            .field("name", &self.name)
+            .field("registries", &self.registry_urls.len())
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,203 @@
+//! Feeds provider lists and rules into the directory of one reference, for as long as the reference
+//! exists.
+//!
+//! One task receives all changes. Rules reach the directory before the providers to which they apply:
+//! the documents of the providing application are read, with a timeout, before its first list is
+//! published.
+
+use std::sync::{Arc, Weak};
+
+use futures_util::stream::{self, BoxStream, SelectAll, StreamExt};
+use orana_core::{Category, ServiceKey};
+use orana_discovery::config_center::ConfigCenter;
+use orana_discovery::{Notification, Subscription};
+use orana_routing::Directory;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::consumer_rules::ConsumerRules;
+use super::document_kind::RuleDocumentKind;
+use super::document_watch::{RuleChange, RuleChangeStream, watch_documents};
+use super::merged_registries::MergedRegistries;
+use super::rule_observer::RuleObserver;
+
+/// Receives the changes for one directory and publishes their results.
+pub(crate) struct DirectoryUpdater {
+    directory: Weak<Directory>,
+    service: ServiceKey,
+    config_center: Option<ConfigCenter>,
+    observer: RuleObserver,
+    rules: ConsumerRules,
+    registries: MergedRegistries,
+    /// Changes of the documents for the consumer, whose keys never change.
+    consumer_changes: RuleChangeStream,
+    /// Changes of the documents for `provider_application`.
+    provider_changes: RuleChangeStream,
+    provider_application: Option<Box<str>>,
+}
+
+/// Notifications of several registries, each with the index of its registry.
+type NotificationStream = SelectAll<BoxStream<'static, (usize, Arc<Notification>)>>;
+
+impl DirectoryUpdater {
+    /// Subscribes to the documents whose keys are already known. `rules` holds the initial rules, and
+    /// `registries` the registries without a notification.
+    pub(crate) async fn new(
+        directory: &Arc<Directory>,
+        service: ServiceKey,
+        application: &str,
+        rules: ConsumerRules,
+        config_center: Option<ConfigCenter>,
+        observer: RuleObserver,
+        registries: MergedRegistries,
+    ) -> DirectoryUpdater {
+        let mut updater = DirectoryUpdater {
+            directory: Arc::downgrade(directory),
+            service,
+            config_center,
+            observer,
+            rules,
+            registries,
+            consumer_changes: RuleChangeStream::new(),
+            provider_changes: RuleChangeStream::new(),
+            provider_application: None,
+        };
+        let migration = updater
+            .registries
+            .has_both_kinds()
+            .then_some(RuleDocumentKind::Migration);
+        let kinds: Vec<_> = RuleDocumentKind::CONSUMER_KINDS.into_iter().chain(migration).collect();
+        updater.consumer_changes = updater.subscribe(&kinds, application).await;
+        updater.publish_rules();
+        updater
+    }
+
+    /// Publishes the current provider lists, then starts the task that publishes every change. The task and
+    /// its subscriptions end when the handle is dropped.
+    pub(crate) async fn start(mut self, subscriptions: Vec<Subscription>) -> AbortOnDropHandle<()> {
+        let mut notifications = NotificationStream::new();
+        for (registry, subscription) in subscriptions.into_iter().enumerate() {
+            self.registries.update(registry, subscription.current());
+            notifications.push(notifications_of(registry, subscription));
+        }
+        self.update_directory().await;
+        AbortOnDropHandle::new(tokio::spawn(async move {
+            loop {
+                tokio::select! {
+                    next = notifications.next() => {
+                        let Some((registry, notification)) = next else { return };
+                        self.registries.update(registry, notification);
+                        if !self.update_directory().await {
+                            return;
+                        }
+                    }
+                    Some(change) = self.consumer_changes.next() => {
+                        self.apply(&change);
+                        if change.kind == RuleDocumentKind::Migration && !self.update_directory().await {
+                            return;
+                        }
+                    }
+                    Some(change) = self.provider_changes.next() => self.apply(&change),
+                }
+            }
+        }))
+    }
+
+    /// Publishes the merged provider list. Returns `false` if the directory no longer exists.
+    async fn update_directory(&mut self) -> bool {
+        let providers = self.registries.providers(self.rules.migration(), &self.service);
+        if let Some(first) = providers.as_ref().and_then(|providers| providers.first()) {
+            self.watch_provider_documents(first.parameter("application")).await;
+        }
+        let Some(directory) = self.directory.upgrade() else {
+            return false;
+        };
+        self.apply_registry_rules();
+        // Without a notification about providers, the directory keeps its list.
+        if let Some(providers) = providers {
+            if let Some(metrics) = self.observer.metrics() {
+                metrics.record_notification(&self.service, providers.len());
+                metrics.record_skipped(&self.service, self.registries.skipped());
+            }
+            directory.notify(providers);
+        }
+        true
+    }
+
+    /// Subscribes to the documents of the providing application if it has changed.
+    async fn watch_provider_documents(&mut self, application: Option<&str>) {
+        let Some(application) = application.filter(|application| !application.is_empty()) else {
+            return;
+        };
+        if self.provider_application.as_deref() == Some(application) {
+            return;
+        }
+        self.provider_application = Some(application.into());
+        self.provider_changes = self.subscribe(&RuleDocumentKind::PROVIDER_KINDS, application).await;
+        self.publish_rules();
+    }
+
+    /// Applies the rules that registries list as URLs.
+    fn apply_registry_rules(&mut self) {
+        let mut changed = false;
+        for category in [Category::Configurators, Category::Routers] {
+            let list = self.registries.rules(category);
+            if let Some(notes) = list.and_then(|urls| self.rules.update_urls(category, &urls)) {
+                changed = true;
+                self.warn(notes);
+            }
+        }
+        // Rebuilding many rules whenever a provider comes or goes would delay calls.
+        if changed {
+            self.publish_rules();
+        }
+    }
+
+    /// Subscribes to these documents, applies their current content, and returns a stream of changes.
+    async fn subscribe(&mut self, kinds: &[RuleDocumentKind], application: &str) -> RuleChangeStream {
+        let Some(config_center) = &self.config_center else {
+            return RuleChangeStream::new();
+        };
+        let (now, changes) = watch_documents(config_center, kinds, application, &self.service).await;
+        now.iter().for_each(|change| self.record(change));
+        changes
+    }
+
+    /// Applies a changed document and publishes the rules.
+    fn apply(&mut self, change: &RuleChange) {
+        self.record(change);
+        self.publish_rules();
+    }
+
+    fn record(&mut self, change: &RuleChange) {
+        let notes = self.rules.update(change);
+        match change.value.text {
+            Some(_) => tracing::info!(rule = %change.key, service = %self.service, "rule document loaded"),
+            None => tracing::debug!(rule = %change.key, service = %self.service, "rule document does not exist"),
+        }
+        self.warn(self.observer.observe(change, notes));
+    }
+
+    fn publish_rules(&self) {
+        if let Some(directory) = self.directory.upgrade() {
+            directory.set_governance(self.rules.governance());
+        }
+    }
+
+    fn warn(&self, notes: Vec<String>) {
+        for note in notes {
+            tracing::warn!(service = %self.service, "{note}");
+        }
+    }
+}
+
+/// Yields each notification of a subscription together with the index of its registry.
+pub(crate) fn notifications_of(
+    registry: usize,
+    subscription: Subscription,
+) -> BoxStream<'static, (usize, Arc<Notification>)> {
+    let next = move |mut subscription: Subscription| async move {
+        let notification = subscription.changed().await?;
+        Some(((registry, notification), subscription))
+    };
+    stream::unfold(subscription, next).boxed()
+}

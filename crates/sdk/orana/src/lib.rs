@@ -1,0 +1,113 @@
+//! The SDK of Orana: a Rust application provides and consumes Dubbo services through a registry. Its
+//! peers can be written in Java or any other language that Dubbo supports.
+//!
+//! A service is a trait with one attribute, see [`service`]. A program creates an [`Application`], which
+//! [provides](Application::provider) services at a port and [consumes](Application::consumer) remote
+//! services.
+//!
+//! Each registry product is a cargo feature with the name of its URL scheme: `zookeeper` and `nacos` are
+//! enabled by default, `full` enables all.
+//!
+//! ```no_run
+//! #[orana::service(interface = "org.example.Greeter", version = "1.0.0")]
+//! trait Greeter {
+//!     async fn say_hello(&self, name: String) -> orana::Result<String>;
+//! }
+//!
+//! struct Polite;
+//!
+//! impl Greeter for Polite {
+//!     async fn say_hello(&self, name: String) -> orana::Result<String> {
+//!         Ok(format!("Hello {name}"))
+//!     }
+//! }
+//!
+//! # async fn run() -> orana::Result<()> {
+//! let app = orana::Application::new("shop").registry("zookeeper://127.0.0.1:2181");
+//!
+//! let service = GreeterService::new(Polite);
+//! let provider = app.provider().listen("127.0.0.1:20880").export(service).start().await?;
+//!
+//! let greeter = app.consumer().refer::<GreeterClient>().await?;
+//! assert_eq!(greeter.say_hello("Ada".into()).await?, "Hello Ada");
+//!
+//! provider.stop().await;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Failures are [`Error`]s: they name the call, the provider, the rule and the cause.
+//! [`Error::exception`](orana_core::RpcError::exception) holds an exception that the remote
+//! implementation threw.
+#![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
+#![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
+
+mod advertise;
+mod application;
+mod client;
+pub mod config;
+mod consumer;
+mod container;
+mod context_propagation;
+mod exception;
+mod explain;
+mod export;
+mod governance;
+#[cfg(feature = "tonic")]
+pub mod grpc;
+#[doc(hidden)]
+pub mod macros;
+mod merger;
+mod mock;
+mod monitor;
+mod provider;
+mod provider_url;
+mod reference;
+mod register_mode;
+mod registry_invoker;
+mod registry_mode;
+mod remote_config;
+mod response_context;
+
+pub use advertise::{ADDRESS_VARIABLES, PORT_VARIABLES};
+pub use application::Application;
+pub use client::Client;
+pub use consumer::{Consumer, LazyReference, ReferenceBuilder};
+pub use container::{Component, Container};
+pub use context_propagation::ForwardedAttachments;
+pub use exception::{caught, throw};
+pub use export::Export;
+pub use futures_util::Stream;
+pub use governance::RegistrySnapshot;
+pub use orana_core::{
+    Attachments, BoxFuture, Exception, Filter, GrpcStatus, RpcError as Error, RpcErrorCode as ErrorCode, ServiceUrl,
+};
+pub use orana_discovery as registry;
+pub use orana_discovery::discovery::{InstanceRegistration, InstanceWatch};
+pub use orana_macros::HessianOfOrana as Hessian;
+/// ```
+/// #[orana::service(interface = "org.example.Archive", version = "1.0.0")]
+/// trait Archive {
+///     async fn find(&self, name: String) -> orana::Result<Option<Vec<u8>>>;
+///     #[method(blocking)]
+///     async fn compress(&self, #[java("java.lang.Integer")] level: i32) -> orana::Result<i64>;
+///     #[method(name = "log", one_way)]
+///     async fn note(&self, line: String) -> orana::Result<()>;
+/// }
+/// ```
+pub use orana_macros::service;
+pub use orana_routing as cluster;
+pub use orana_routing::explain::{ExplainStage, ExplainedCandidate, Explanation, SourcedValue};
+pub use orana_rpc::dubbo::{ErrorResponse, ServerOptions, ShutdownReport};
+pub use orana_rpc::{
+    Context, JsonTooLong, MethodDefinition, Service, ServiceDefinition, json_text, json_value, pretty_json_text, tls,
+};
+pub use orana_wire::discovery::ServiceInstance;
+pub use orana_wire::hessian::{self, Value};
+pub use provider::{Provider, ProviderBuilder};
+pub use reference::Reference;
+pub use register_mode::RegisterMode;
+pub use response_context::{ResponseContext, with_response_context};
+
+/// The result of a call, a reference or an export.
+pub type Result<T, E = Error> = std::result::Result<T, E>;

@@ -1,0 +1,313 @@
+//! Exports services at a port and keeps them registered.
+//!
+//! Start: reserve the port, read the rules, export all services, open the port, then register them. A
+//! registered address therefore always answers. While the provider runs, rules can change the filters
+//! and the registered URL of a service. Stop, in the reverse order: notify consumers over their
+//! connections, unregister, finish running calls, close the port.
+
+mod dynamic_export;
+mod exported_service;
+mod provider_rules;
+mod registration;
+mod server_options;
+mod service_set;
+
+use std::fmt;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use orana_core::{RpcError, RpcErrorCode, ServiceUrl};
+use orana_discovery::Registry;
+use orana_rpc::dubbo::{RpcServer, ServerOptions, ShutdownReport};
+use orana_rpc::tls::TlsPolicy;
+
+use crate::Result;
+use crate::advertise::{self, ADDRESS_VARIABLES, AddressSources, NO_ADDRESS, PORT_VARIABLES};
+use crate::application::Application;
+use crate::config::ProtocolConfig;
+use crate::export::Export;
+
+use self::dynamic_export::DynamicExport;
+use self::service_set::{AdvertisedPort, ServiceSet};
+
+/// The protocols with their default ports. The first one is the default.
+const PROTOCOLS: [(&str, u16); 2] = [("dubbo", 20880), ("tri", 50051)];
+
+/// The default address: Dubbo's port, reachable from this machine only.
+const DEFAULT_HOST: &str = "127.0.0.1";
+
+/// The default time limit of [`Provider::stop`].
+const DEFAULT_STOP_LIMIT: Duration = Duration::from_secs(10);
+
+/// Configures a provider. Created by [`Application::provider`].
+#[must_use = "no service is provided until `start` is called"]
+pub struct ProviderBuilder {
+    application: Application,
+    listen: Option<String>,
+    advertise: Option<String>,
+    options: Option<ServerOptions>,
+    tls: Option<Arc<TlsPolicy>>,
+    exports: Vec<Export>,
+    parameters: Vec<(String, String)>,
+    stop_limit: Option<Duration>,
+}
+
+/// Running services. [`Provider::stop`] shuts them down gracefully; dropping the provider ends
+/// everything at once, running calls included.
+pub struct Provider {
+    server: RpcServer,
+    address: SocketAddr,
+    advertised: AdvertisedPort,
+    services: ServiceSet,
+    stop_limit: Duration,
+}
+
+impl ProviderBuilder {
+    pub(crate) fn new(application: Application) -> ProviderBuilder {
+        ProviderBuilder {
+            application,
+            listen: None,
+            advertise: None,
+            options: None,
+            tls: None,
+            exports: Vec::new(),
+            parameters: Vec::new(),
+            stop_limit: None,
+        }
+    }
+
+    /// Listens at `address` (`host:port`). Port 0 selects any free port, the host `0.0.0.0` all
+    /// addresses of the machine. The default is `dubbo.protocol.host` and `.port`, and otherwise
+    /// `127.0.0.1:20880`, which only programs on this machine can reach.
+    ///
+    /// `tri://HOST:PORT` registers the services with Triple instead of `dubbo://`. The port itself accepts
+    /// both protocols, and JSON over HTTP.
+    pub fn listen(mut self, address: impl Into<String>) -> ProviderBuilder {
+        self.listen = Some(address.into());
+        self
+    }
+
+    /// The host, optionally with a port, that consumers should use. Needed if the detected address is
+    /// wrong, for example behind NAT or in a container.
+    pub fn advertise(mut self, host: impl Into<String>) -> ProviderBuilder {
+        self.advertise = Some(host.into());
+        self
+    }
+
+    /// Sets the server options.
+    pub fn options(mut self, options: ServerOptions) -> ProviderBuilder {
+        self.options = Some(options);
+        self
+    }
+
+    /// Accepts connections with TLS. Consumers read metadata without TLS, so `metadata-type` becomes
+    /// `remote`.
+    pub fn tls(mut self, policy: TlsPolicy) -> ProviderBuilder {
+        self.tls = Some(Arc::new(policy));
+        self.parameter("ssl-enabled", true).parameter("metadata-type", "remote")
+    }
+
+    /// Adds a parameter to the URL of every service.
+    pub fn parameter(mut self, key: &str, value: impl ToString) -> ProviderBuilder {
+        self.parameters.push((key.to_owned(), value.to_string()));
+        self
+    }
+
+    /// The time limit for stopping, running calls included. The default is
+    /// `dubbo.service.shutdown.wait`, or 10 s.
+    pub fn stop_limit(mut self, limit: Duration) -> ProviderBuilder {
+        self.stop_limit = Some(limit);
+        self
+    }
+
+    /// Adds a service.
+    pub fn export(mut self, service: impl Into<Export>) -> ProviderBuilder {
+        self.exports.push(service.into());
+        self
+    }
+
+    /// Opens the port, exports the services and registers them. If a registry is unreachable, its
+    /// `check` parameter decides whether this is an error or whether registration continues in the
+    /// background. With several registries, one successful registration is enough.
+    pub async fn start(self) -> Result<Provider> {
+        let configuration = self.application.configuration();
+        let (protocol, listen, protocol_config) = self.listen_address(configuration.protocols())?;
+        let mut services = ServiceSet::new(self.application.clone(), self.parameters.clone(), protocol_config)?;
+        let enabled = services.prepare(&self.exports)?;
+        let listen_error = |error: io::Error| {
+            RpcError::new(RpcErrorCode::Network, format!("cannot listen: {error}"))
+                .with_address(&listen)
+                .with_source(error)
+        };
+        let mut options =
+            server_options::from_settings(self.options.as_ref(), enabled.iter().map(|service| &service.settings));
+        options.http |= self.options.is_none() || protocol == "tri";
+        options.tls = self.tls.clone().or(options.tls);
+        // Consumers that know the address reconnect immediately, so connections are refused until all
+        // services are exported.
+        let reserved_port = RpcServer::reserve(&listen, options).await.map_err(listen_error)?;
+        let address = reserved_port.local_addr();
+        let (host, port) = self.advertised_address(address, &services.registries).await?;
+        let advertised = AdvertisedPort {
+            protocol,
+            host: host.clone(),
+            port,
+            any_host: address.ip().is_unspecified(),
+        };
+        let mut exported = services.export(reserved_port.exporter(), &advertised, &enabled).await?;
+        let server = reserved_port.open().map_err(listen_error)?;
+        let registered = services.register(&mut exported, &enabled).await;
+        services.exported = exported;
+        let provider = Provider {
+            server,
+            address,
+            advertised,
+            services,
+            stop_limit: self
+                .stop_limit
+                .or_else(|| server_options::shutdown_timeout(&configuration))
+                .unwrap_or(DEFAULT_STOP_LIMIT),
+        };
+        if let Err(error) = registered {
+            // Consumers that learned of the provider from another registry may already be calling.
+            provider.stop().await;
+            return Err(error);
+        }
+        tracing::info!(%address, advertised = %format!("{host}:{port}"), services = enabled.len(), "provider started");
+        Ok(provider)
+    }
+
+    /// The protocol, the address to listen on, and the configuration of the protocol.
+    fn listen_address(
+        &self,
+        configured: Vec<ProtocolConfig>,
+    ) -> Result<(&'static str, String, Option<ProtocolConfig>)> {
+        let with_scheme = self.listen.as_deref().and_then(|listen| listen.split_once("://"));
+        let (protocol, default_port) = match with_scheme {
+            Some((scheme, _)) => PROTOCOLS.into_iter().find(|(name, _)| *name == scheme).ok_or_else(|| {
+                RpcError::new(
+                    RpcErrorCode::Validation,
+                    format!("cannot listen with `{scheme}://`; use `dubbo://` or `tri://`"),
+                )
+            })?,
+            None => {
+                let is_configured = |(name, _): &(&str, u16)| configured.iter().any(|config| config.name == *name);
+                PROTOCOLS.into_iter().find(is_configured).unwrap_or(PROTOCOLS[0])
+            }
+        };
+        let config = configured.into_iter().find(|config| config.name == protocol);
+        let host = config.as_ref().and_then(ProtocolConfig::host).unwrap_or(DEFAULT_HOST);
+        let port = config.as_ref().and_then(ProtocolConfig::port).unwrap_or(default_port);
+        let address = match with_scheme.map(|(_, address)| address).or(self.listen.as_deref()) {
+            Some(address) => address.to_owned(),
+            None if host.contains(':') && !host.starts_with('[') => format!("[{host}]:{port}"),
+            None => format!("{host}:{port}"),
+        };
+        Ok((protocol, address, config))
+    }
+
+    /// The host and port that consumers should use.
+    async fn advertised_address(
+        &self,
+        address: SocketAddr,
+        registries: &[(ServiceUrl, Registry)],
+    ) -> Result<(String, u16)> {
+        let routes = join_all(registries.iter().map(|(url, _)| advertise::route_to(url))).await;
+        let sources = AddressSources {
+            configured: self.advertise.clone(),
+            environment: advertise::first_variable(&ADDRESS_VARIABLES),
+            listening: Some(address.ip()),
+            routes: routes.into_iter().flatten().collect(),
+            shared: registries.iter().any(|(url, _)| advertise::is_shared(url)),
+        };
+        let host = advertise::choose_host(&sources).ok_or_else(|| {
+            RpcError::new(RpcErrorCode::Validation, NO_ADDRESS).with_subject(format!("a provider at {address}"))
+        })?;
+        let variable = advertise::first_variable(&PORT_VARIABLES).and_then(|port| port.parse().ok());
+        // An address can have the form `host:port`. A bare IPv6 address also has colons, but more than
+        // one.
+        let joined = host
+            .rsplit_once(':')
+            .filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
+        match joined.map(|(host, port)| (host.to_owned(), port.parse())) {
+            Some((host, Ok(port))) => Ok((host, port)),
+            _ => Ok((host, variable.unwrap_or(address.port()))),
+        }
+    }
+}
+
+impl Provider {
+    /// The address of the open port.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// The current URLs of the services as they are registered. Rules can change them.
+    pub fn urls(&self) -> Vec<ServiceUrl> {
+        self.services.exported.iter().map(DynamicExport::url).collect()
+    }
+
+    /// Exports and registers one more service on the running port.
+    ///
+    /// # Errors
+    /// The service is exported already, its settings are invalid, or no registry accepts it. The other
+    /// services are not affected.
+    pub async fn export(&mut self, service: impl Into<Export>) -> Result<()> {
+        let exports = [service.into()];
+        let enabled = self.services.prepare(&exports)?;
+        let mut exported = self
+            .services
+            .export(self.server.exporter(), &self.advertised, &enabled)
+            .await?;
+        self.services.register(&mut exported, &enabled).await?;
+        self.services.exported.append(&mut exported);
+        Ok(())
+    }
+
+    /// Stops gracefully within the stop limit: notifies consumers over their connections, unregisters,
+    /// serves running and late calls, then closes the port. Returns the number of calls that were not
+    /// finished.
+    pub async fn stop(mut self) -> ShutdownReport {
+        self.server.announce(true);
+        // An unreachable registry must not use up the time for running calls.
+        let farewell = self.stop_limit / 3;
+        let began = tokio::time::Instant::now();
+        let services = self.services.exported.drain(..).map(DynamicExport::into_parts);
+        let (exposed, registrars): (Vec<_>, Vec<_>) = services.unzip();
+        let leaving = registrars.into_iter().flatten().map(|registrar| {
+            tokio::time::timeout(farewell, async {
+                match registrar.await {
+                    Ok(Some(registration)) => registration.unregister().await,
+                    // It was never registered, or its task ended with the runtime and dropped the
+                    // registration.
+                    Ok(None) | Err(_) => Ok(()),
+                }
+            })
+        });
+        for left in join_all(leaving).await {
+            match left {
+                Ok(Ok(())) => {}
+                Ok(Err(error)) => {
+                    tracing::warn!(%error, "cannot unregister a service; the registration ends with the registry session");
+                }
+                Err(_) => tracing::warn!("registry does not answer; registrations end with the registry session"),
+            }
+        }
+        let stopped = self.server.stop(self.stop_limit.saturating_sub(began.elapsed())).await;
+        drop(exposed);
+        drop(self.services);
+        stopped
+    }
+}
+
+impl fmt::Debug for Provider {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Provider")
+            .field("address", &self.address)
+            .field("services", &self.services.exported.len())
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,107 @@
+//! `dubbo.properties` from the configuration centre, for all applications and for this one. Read at the
+//! start and updated on changes.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use orana_core::{RpcError, RpcErrorCode};
+use orana_discovery::config_center::{ConfigCenter, ConfigSubscription};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::Result;
+use crate::application::registry_error;
+use crate::config::{Configuration, ExternalScope, Layers};
+
+/// The key of both documents.
+const PROPERTIES: &str = "dubbo.properties";
+
+/// Watches both documents. Dropping it stops the updates.
+pub(crate) struct RemoteConfig {
+    _updater: AbortOnDropHandle<()>,
+    _config_center: ConfigCenter,
+}
+
+/// Both documents, and the other configuration sources.
+struct RemoteProperties {
+    layers: Layers,
+    address: String,
+    application: Arc<str>,
+    global: ConfigSubscription,
+    own: ConfigSubscription,
+}
+
+impl RemoteConfig {
+    /// Loads `layers` and the documents of the configuration centre into `configuration`, now and after
+    /// every change. If a changed document is invalid, the previous configuration stays in force and a
+    /// warning is logged.
+    pub(crate) async fn start(
+        config_center: ConfigCenter,
+        application: Arc<str>,
+        layers: Layers,
+        configuration: Arc<ArcSwap<Configuration>>,
+    ) -> Result<RemoteConfig> {
+        let center_error = |error| registry_error(format!("configuration centre {}", config_center.address()), error);
+        let subscribe = |group| config_center.subscribe(group, PROPERTIES);
+        let mut properties = RemoteProperties {
+            layers,
+            address: config_center.address().to_owned(),
+            global: subscribe("dubbo").await.map_err(center_error)?,
+            own: subscribe(&application).await.map_err(center_error)?,
+            application,
+        };
+        configuration.store(Arc::new(properties.load()?));
+        let task = tokio::spawn(async move {
+            loop {
+                let changed = tokio::select! {
+                    changed = properties.global.changed() => changed,
+                    changed = properties.own.changed() => changed,
+                };
+                if changed.is_none() {
+                    return;
+                }
+                match properties.load() {
+                    Ok(loaded) => {
+                        configuration.store(Arc::new(loaded));
+                        tracing::info!(
+                            config_center = properties.address,
+                            "configuration changed; it applies to references and services created from now on"
+                        );
+                    }
+                    Err(error) => {
+                        tracing::warn!(%error, "`dubbo.properties` of the configuration centre is invalid; the previous configuration stays in force")
+                    }
+                }
+            }
+        });
+        Ok(RemoteConfig {
+            _updater: AbortOnDropHandle::new(task),
+            _config_center: config_center,
+        })
+    }
+}
+
+impl RemoteProperties {
+    fn load(&self) -> Result<Configuration> {
+        let properties = [
+            (ExternalScope::Global, "dubbo", &self.global),
+            (ExternalScope::Application, &*self.application, &self.own),
+        ];
+        let mut layers = self.layers.clone();
+        for (scope, group, subscription) in properties {
+            if let Some(text) = subscription.current().text {
+                let place = format!("{}/{group}/{PROPERTIES}", self.address);
+                layers = layers.external(scope, &place, &text).map_err(invalid_configuration)?;
+            }
+        }
+        let configuration = Configuration::load(layers).map_err(invalid_configuration)?;
+        for warning in configuration.warnings() {
+            tracing::warn!(application = &*self.application, "{warning}");
+        }
+        Ok(configuration)
+    }
+}
+
+/// Converts an error in the configuration.
+pub(crate) fn invalid_configuration(error: crate::config::ConfigError) -> RpcError {
+    RpcError::new(RpcErrorCode::Validation, error.to_string()).with_subject("configuration")
+}

@@ -1,0 +1,80 @@
+//! Infrastructure errors of a member. Commands that the state machine refuses are not errors; see
+//! [`orana_state::RefusalReason`].
+
+use std::path::PathBuf;
+
+use crate::peer::HandshakeRefusal;
+
+/// The command could not be processed by this member.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum MemberError {
+    /// Free disk space is below the reserve. Writes are refused before the store can fail; reads still
+    /// work. The command had no effect.
+    #[error(
+        "write refused: `{dir}` has {free} bytes of free disk space, less than the reserve of {reserve} bytes; free some disk space"
+    )]
+    DiskReserve {
+        /// The data directory.
+        dir: PathBuf,
+        /// Free bytes on the file system.
+        free: u64,
+        /// Bytes that must stay free.
+        reserve: u64,
+    },
+    /// The disk has failed. Reads still work, and writes do again once the disk does. The command had no
+    /// effect.
+    #[error("write refused: the disk of this member does not work, so it only answers reads: {0}")]
+    DiskFailure(String),
+    /// The member is shutting down. The command had no effect.
+    #[error("the member is shutting down")]
+    Stopping,
+    /// No leader is available to order the command. The command had no effect.
+    #[error("no leader: {0}")]
+    NoLeader(String),
+    /// The member was removed from its cluster. The command had no effect.
+    #[error("{0}")]
+    Removed(HandshakeRefusal),
+    /// The command was submitted, but the result was lost. It may or may not take effect.
+    #[error("outcome unknown: {0}")]
+    OutcomeUnknown(String),
+}
+
+impl MemberError {
+    /// Returns true if the command may have taken effect or may still do so.
+    pub fn is_outcome_unknown(&self) -> bool {
+        matches!(self, MemberError::OutcomeUnknown(_))
+    }
+}
+
+/// Why a member could not start.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The data directory cannot be used.
+    #[error(transparent)]
+    Store(#[from] crate::store::StoreError),
+    /// The operating system refused to start a thread.
+    #[error("cannot start a fan-out thread: {0}; raise the process limit (`ulimit -u`)")]
+    Threads(std::io::Error),
+    /// The port for other members cannot be opened.
+    #[error("cannot listen for other members (setting `peer`): {0}; check that no other server uses this address")]
+    PeerPort(std::io::Error),
+    /// The data directory belongs to a member of a cluster, but the member was started alone.
+    #[error(
+        "the data directory belongs to a cluster of {members} members; start this member with `--peer` and `--peers` as before"
+    )]
+    MissingPeers {
+        /// Number of members of the cluster.
+        members: usize,
+    },
+    /// A newer version has written the log.
+    #[error(transparent)]
+    LogFormat(HandshakeRefusal),
+    /// The data directory is a cluster of one, but the configured members belong to another cluster.
+    #[error(transparent)]
+    OtherCluster(HandshakeRefusal),
+    /// The Raft engine did not start.
+    #[error("raft: {0}")]
+    Raft(String),
+}

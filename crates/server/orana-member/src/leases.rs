@@ -1,0 +1,582 @@
+//! Deadlines of leases. They are volatile and belong to the leader: a renewal only updates a number in
+//! memory and never enters the log. The nodes that a lease owns are part of the replicated state, not of
+//! this module.
+//!
+//! ```text
+//!  touch ─▶ LeaseDeadline.renewed_ms      every sweep: renewed + period ≤ now ─▶ propose Expire
+//!                                                      renewed + silence ≤ now ─▶ propose ReportSilence
+//!  the whole process was paused ─▶ every deadline is extended by the pause
+//! ```
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
+
+use orana_state::{LeaseId, LeaseSilence, State};
+use parking_lot::Mutex;
+
+use crate::mass_expiry::OverdueLease;
+use crate::wakeup::PendingWakeups;
+
+/// The current user of a lease, for example a connection that is attached to a session.
+pub trait LeaseHolder: Send + Sync + 'static {
+    /// The lease was revoked. Called while the state is locked: implementations must only queue work.
+    fn revoked(&self, wakeups: &mut PendingWakeups);
+    /// Another holder has attached to the lease.
+    fn replaced(&self);
+    /// The leader does not receive renewals from this member. A client that can connect to another one should
+    /// do so before the lease ends.
+    fn isolated(&self) {}
+}
+
+/// The deadline of one lease. Its holder keeps a reference, so a renewal needs no lookup.
+pub struct LeaseDeadline {
+    renewed_ms: AtomicI64,
+    period_ms: AtomicU32,
+    /// Time without a renewal after which the lease is silent; 0 if it never is.
+    silence_ms: AtomicU32,
+    /// Whether the state says that it is.
+    is_silent: AtomicBool,
+    /// Whether the state says that the expiry is held back. `renewed_ms` is the start of that time then.
+    is_suspect: AtomicBool,
+    /// Whether the client has renewed the lease since it was granted, or since it became a suspect.
+    was_renewed: AtomicBool,
+    revoking: AtomicBool,
+    /// The secret, until the command that creates the lease is applied.
+    unwritten_secret: Mutex<Option<[u8; 16]>>,
+    /// Whether a claim of this lease is on its way to the log.
+    pub(crate) is_claimed: AtomicBool,
+    holder: Mutex<Option<Weak<dyn LeaseHolder>>>,
+}
+
+impl LeaseDeadline {
+    fn new(period_ms: u32, now: Instant) -> LeaseDeadline {
+        LeaseDeadline {
+            renewed_ms: AtomicI64::new(millis(now)),
+            period_ms: AtomicU32::new(period_ms),
+            silence_ms: AtomicU32::new(0),
+            is_silent: AtomicBool::new(false),
+            is_suspect: AtomicBool::new(false),
+            was_renewed: AtomicBool::new(false),
+            revoking: AtomicBool::new(false),
+            unwritten_secret: Mutex::new(None),
+            is_claimed: AtomicBool::new(false),
+            holder: Mutex::new(None),
+        }
+    }
+
+    /// Renews the lease.
+    pub fn touch(&self, now: Instant) {
+        self.postpone(now);
+        self.was_renewed.store(true, Ordering::Relaxed);
+    }
+
+    /// Starts the period again, without a sign of life from the client.
+    fn postpone(&self, now: Instant) {
+        self.renewed_ms.fetch_max(millis(now), Ordering::Relaxed);
+    }
+
+    /// Changes the period. The change is lost when the member restarts.
+    pub fn set_period(&self, period: Duration) {
+        self.period_ms.store(period.as_millis() as u32, Ordering::Relaxed);
+    }
+
+    /// Time until the lease ends, unless it is renewed.
+    pub(crate) fn remaining(&self, now: Instant) -> Duration {
+        let end = self.renewed_ms.load(Ordering::Relaxed) + i64::from(self.period_ms.load(Ordering::Relaxed));
+        let remaining = end - millis(now);
+        Duration::from_millis(u64::try_from(remaining).unwrap_or(0))
+    }
+
+    /// Adopts the period and the health that the lease has in the state.
+    pub(crate) fn follow(&self, state: &State, id: LeaseId, now: Instant) {
+        if let Some(lease) = state.lease(id) {
+            self.period_ms.store(lease.period_ms, Ordering::Relaxed);
+        }
+        self.set_silence(state.silence(id));
+        let is_suspect = state.is_suspect(id);
+        if is_suspect && !self.is_suspect() {
+            self.was_renewed.store(false, Ordering::Relaxed);
+            self.postpone(now);
+            self.revoking.store(false, Ordering::Release);
+        }
+        self.is_suspect.store(is_suspect, Ordering::Release);
+    }
+
+    fn is_suspect(&self) -> bool {
+        self.is_suspect.load(Ordering::Acquire)
+    }
+
+    fn was_renewed(&self) -> bool {
+        self.was_renewed.load(Ordering::Relaxed)
+    }
+
+    fn set_silence(&self, silence: Option<LeaseSilence>) {
+        let after_ms = silence.map_or(0, |silence| silence.after_ms);
+        self.silence_ms.store(after_ms, Ordering::Relaxed);
+        let is_silent = silence.is_some_and(|silence| silence.is_silent);
+        self.is_silent.store(is_silent, Ordering::Relaxed);
+    }
+
+    /// The new value, if the state does not know yet whether the lease is silent.
+    fn changed_silence(&self, now_ms: i64) -> Option<bool> {
+        if self.is_suspect() {
+            return self.was_renewed().then_some(false);
+        }
+        let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
+        let is_silent = silence_ms > 0 && self.renewed_ms.load(Ordering::Relaxed) + silence_ms <= now_ms;
+        (is_silent != self.is_silent.load(Ordering::Relaxed)).then_some(is_silent)
+    }
+
+    /// Gives the lease its full period. A silent one stays silent until its client renews it.
+    fn restart(&self, now: Instant) {
+        match self.is_silent.load(Ordering::Relaxed) {
+            true => {
+                let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
+                let renewed_ms = millis(now) - silence_ms;
+                self.renewed_ms.fetch_max(renewed_ms, Ordering::Relaxed);
+            }
+            false => self.postpone(now),
+        }
+    }
+
+    pub(crate) fn period(&self) -> Duration {
+        Duration::from_millis(u64::from(self.period_ms.load(Ordering::Relaxed)))
+    }
+
+    /// Returns true once the revocation of the lease has been proposed. No new holder may attach to it.
+    pub fn is_revoking(&self) -> bool {
+        self.revoking.load(Ordering::Acquire)
+    }
+
+    /// The secret of a lease that is not part of the state yet. Its client can read, and write once there is
+    /// a majority.
+    pub fn unwritten_secret(&self) -> Option<[u8; 16]> {
+        *self.unwritten_secret.lock()
+    }
+
+    /// Makes `holder` the only holder and calls [`LeaseHolder::replaced`] on the previous holder.
+    pub fn attach(&self, holder: Weak<dyn LeaseHolder>) {
+        let previous = self.holder.lock().replace(holder);
+        if let Some(previous) = previous.and_then(|previous| previous.upgrade()) {
+            previous.replaced();
+        }
+    }
+
+    fn take_holder(&self) -> Option<Arc<dyn LeaseHolder>> {
+        self.holder.lock().take()?.upgrade()
+    }
+
+    fn is_expired(&self, now_ms: i64) -> bool {
+        self.renewed_ms.load(Ordering::Relaxed) + i64::from(self.period_ms.load(Ordering::Relaxed)) <= now_ms
+    }
+
+    fn extend(&self, pause: Duration, now_ms: i64) {
+        let moved = self.renewed_ms.load(Ordering::Relaxed) + pause.as_millis() as i64;
+        self.renewed_ms.fetch_max(moved.min(now_ms), Ordering::Relaxed);
+    }
+}
+
+/// Milliseconds since the first time that this process has asked for, rounded down.
+fn millis(now: Instant) -> i64 {
+    static EPOCH: OnceLock<Instant> = OnceLock::new();
+    let epoch = *EPOCH.get_or_init(|| now);
+    match now.checked_duration_since(epoch) {
+        Some(after) => after.as_millis() as i64,
+        None => -((epoch - now).as_nanos().div_ceil(1_000_000) as i64),
+    }
+}
+
+/// Maximum number of leases whose command is not applied yet. Without a majority, the number would grow as
+/// long as clients connect and disconnect.
+const MAX_UNWRITTEN_LEASES: usize = 100_000;
+/// Minimum time without a majority after which a client is told to try other members. Elections take less,
+/// and the shortest usual sessions (5 s) last longer.
+const MIN_ISOLATION: Duration = Duration::from_millis(2500);
+
+/// A connection that was lost, and the time of the loss.
+type LostConnection = (Weak<dyn LeaseHolder>, Instant);
+
+/// All lease deadlines of a member.
+#[derive(Default)]
+pub(crate) struct LeaseDeadlines {
+    /// Sorted, so that a sweep reads the deadlines in the order of their allocation.
+    deadlines: Mutex<BTreeMap<LeaseId, Arc<LeaseDeadline>>>,
+    /// Number of leases with an unwritten secret.
+    unwritten: AtomicUsize,
+    lost_connections: Mutex<BTreeMap<LeaseId, LostConnection>>,
+}
+
+impl LeaseDeadlines {
+    /// Gives every lease in the state its full period, as needed after a start or a change of leader.
+    pub(crate) fn reset(&self, state: &State, now: Instant) {
+        let fresh = state.leases().map(|(id, lease)| {
+            let deadline = LeaseDeadline::new(lease.period_ms, now);
+            deadline.follow(state, id, now);
+            (id, Arc::new(deadline))
+        });
+        *self.deadlines.lock() = fresh.collect();
+    }
+
+    /// Adapts the deadlines to another state. Leases that still exist lose their holder, which can attach
+    /// again. They keep their [`LeaseDeadline`], because a client may attach to it at this moment.
+    pub(crate) fn disconnect_holders(&self, state: &State, now: Instant, wakeups: &mut PendingWakeups) {
+        let mut deadlines = self.deadlines.lock();
+        let previous = deadlines.clone();
+        let exists =
+            |id: LeaseId, deadline: &LeaseDeadline| state.lease(id).is_some() || deadline.unwritten_secret().is_some();
+        deadlines.retain(|id, deadline| exists(*id, deadline));
+        for (id, lease) in state.leases() {
+            let new = || Arc::new(LeaseDeadline::new(lease.period_ms, now));
+            let deadline = deadlines.entry(id).or_insert_with(new);
+            deadline.postpone(now);
+            deadline.follow(state, id, now);
+            self.mark_written(deadline);
+        }
+        drop(deadlines);
+        for (id, deadline) in previous {
+            let Some(holder) = deadline.take_holder() else {
+                continue;
+            };
+            if exists(id, &deadline) {
+                holder.replaced();
+            } else {
+                deadline.revoking.store(true, Ordering::Release);
+                holder.revoked(wakeups);
+            }
+        }
+    }
+
+    /// Takes the lease from its local holder, because its client is connected elsewhere.
+    pub(crate) fn detach(&self, id: LeaseId) {
+        self.detach_if(id, |_| true);
+    }
+
+    /// Takes the lease from this holder, unless another one has attached since.
+    pub(crate) fn detach_holder(&self, id: LeaseId, holder: &Weak<dyn LeaseHolder>) {
+        self.detach_if(id, |current| current.ptr_eq(holder));
+    }
+
+    fn detach_if(&self, id: LeaseId, is_detached: impl Fn(&Weak<dyn LeaseHolder>) -> bool) {
+        let Some(deadline) = self.get(id) else { return };
+        let holder = deadline.holder.lock().take_if(|holder| is_detached(holder));
+        if let Some(holder) = holder.and_then(|holder| holder.upgrade()) {
+            holder.replaced();
+        }
+    }
+
+    /// The current holder of a lease.
+    pub(crate) fn holder(&self, id: LeaseId) -> Option<Weak<dyn LeaseHolder>> {
+        self.get(id)?.holder.lock().clone()
+    }
+
+    /// Calls [`LeaseHolder::isolated`] on some holders and returns their number. This member had no contact
+    /// to a majority for `time`, and for `before` at the previous call.
+    ///
+    /// The leader of the others has received the last renewal at most a third of the period before the
+    /// contact was lost. So if a client is told after another third, it has a third to continue elsewhere.
+    pub(crate) fn report_isolation(&self, before: Duration, time: Duration) -> usize {
+        self.disconnect(|deadline| {
+            let due = MIN_ISOLATION.max(deadline.period() / 3);
+            // No other member knows an unwritten lease.
+            before < due && due <= time && deadline.unwritten_secret().is_none()
+        })
+    }
+
+    /// Calls [`LeaseHolder::isolated`] on all holders, because this member serves no clients any more.
+    pub(crate) fn disconnect_all(&self) {
+        self.disconnect(|_| true);
+    }
+
+    fn disconnect(&self, is_due: impl Fn(&LeaseDeadline) -> bool) -> usize {
+        let holders: Vec<_> = {
+            let deadlines = self.deadlines.lock();
+            let due = deadlines.values().filter(|deadline| is_due(deadline));
+            due.filter_map(|deadline| deadline.holder.lock().as_ref()?.upgrade())
+                .collect()
+        };
+        holders.iter().for_each(|holder| holder.isolated());
+        holders.len()
+    }
+
+    /// The leases that were renewed after `since`.
+    pub(crate) fn renewed_since(&self, since: Instant) -> Vec<LeaseId> {
+        let since = millis(since);
+        let deadlines = self.deadlines.lock();
+        let renewed = deadlines
+            .iter()
+            .filter(|(_, deadline)| deadline.was_renewed() && deadline.renewed_ms.load(Ordering::Relaxed) >= since);
+        renewed.map(|(id, _)| *id).collect()
+    }
+
+    /// A follower does not see renewals at other members. When it becomes the leader, it assumes them for the
+    /// leases that are older than the usual renewal interval, a third of the period.
+    pub(crate) fn assume_renewals(&self, now: Instant) {
+        for deadline in self.deadlines.lock().values() {
+            if !deadline.is_suspect() && deadline.remaining(now) <= deadline.period() * 2 / 3 {
+                deadline.was_renewed.store(true, Ordering::Relaxed);
+            }
+        }
+    }
+
+    /// Gives every lease its full period, because this member has become the leader. It does not know when
+    /// other members have renewed them.
+    pub(crate) fn renew_all(&self, now: Instant) {
+        for deadline in self.deadlines.lock().values() {
+            deadline.restart(now);
+            deadline.revoking.store(false, Ordering::Release);
+        }
+    }
+
+    pub(crate) fn get(&self, id: LeaseId) -> Option<Arc<LeaseDeadline>> {
+        self.deadlines.lock().get(&id).cloned()
+    }
+
+    /// The lease has become part of the state.
+    pub(crate) fn insert(&self, id: LeaseId, period_ms: u32, now: Instant) -> Arc<LeaseDeadline> {
+        let new = || Arc::new(LeaseDeadline::new(period_ms, now));
+        let deadline = self.deadlines.lock().entry(id).or_insert_with(new).clone();
+        deadline.postpone(now);
+        self.mark_written(&deadline);
+        deadline
+    }
+
+    /// Prepares a lease whose command is on its way. Returns false if there are too many of them.
+    pub(crate) fn insert_unwritten(&self, id: LeaseId, period_ms: u32, secret: [u8; 16], now: Instant) -> bool {
+        if self.unwritten.fetch_add(1, Ordering::Relaxed) >= MAX_UNWRITTEN_LEASES {
+            self.unwritten.fetch_sub(1, Ordering::Relaxed);
+            return false;
+        }
+        let deadline = LeaseDeadline::new(period_ms, now);
+        *deadline.unwritten_secret.lock() = Some(secret);
+        self.deadlines.lock().insert(id, Arc::new(deadline));
+        true
+    }
+
+    fn mark_written(&self, deadline: &LeaseDeadline) {
+        if deadline.unwritten_secret.lock().take().is_some() {
+            self.unwritten.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn remove(&self, id: LeaseId, wakeups: &mut PendingWakeups) {
+        let deadline = self.deadlines.lock().remove(&id);
+        if let Some(deadline) = deadline {
+            self.mark_written(&deadline);
+            deadline.revoking.store(true, Ordering::Release);
+            if let Some(holder) = deadline.take_holder() {
+                holder.revoked(wakeups);
+            }
+        }
+    }
+
+    /// Returns the leases that have expired, sorted by id, and marks them as being revoked, so that each
+    /// is returned only once.
+    pub(crate) fn start_expired_revocations(&self, now: Instant) -> Vec<LeaseId> {
+        let now_ms = millis(now);
+        let deadlines = self.deadlines.lock();
+        let expired = deadlines.iter().filter(|(_, deadline)| {
+            deadline.is_expired(now_ms) && !deadline.is_suspect() && deadline.unwritten_secret().is_none()
+        });
+        let started = expired.filter(|(_, deadline)| !deadline.revoking.swap(true, Ordering::AcqRel));
+        started.map(|(id, _)| *id).collect()
+    }
+
+    /// Marks a suspect as being revoked, if it was not renewed for `hold`.
+    pub(crate) fn start_suspect_revocation(&self, id: LeaseId, hold: Duration, now: Instant) -> bool {
+        self.get(id).is_some_and(|deadline| {
+            let held_ms = millis(now) - deadline.renewed_ms.load(Ordering::Relaxed);
+            let is_due = u128::try_from(held_ms).is_ok_and(|held_ms| held_ms >= hold.as_millis());
+            is_due && !deadline.was_renewed() && !deadline.revoking.swap(true, Ordering::AcqRel)
+        })
+    }
+
+    /// The leases whose clients have missed a renewal, oldest renewal first, and `now` by the same clock.
+    pub(crate) fn overdue(&self, now: Instant) -> (Vec<OverdueLease>, i64) {
+        let now_ms = millis(now);
+        let deadlines = self.deadlines.lock();
+        let renewed = deadlines.iter().filter(|(_, deadline)| deadline.was_renewed());
+        let leases = renewed.map(|(id, deadline)| OverdueLease {
+            id: *id,
+            renewed_ms: deadline.renewed_ms.load(Ordering::Relaxed),
+            period_ms: deadline.period_ms.load(Ordering::Relaxed),
+        });
+        // Clients renew two or three times per period.
+        let mut overdue: Vec<_> = leases
+            .filter(|lease| now_ms - lease.renewed_ms >= i64::from(lease.period_ms) * 3 / 5)
+            .collect();
+        drop(deadlines);
+        overdue.sort_unstable_by_key(|lease| (lease.renewed_ms, lease.id));
+        (overdue, now_ms)
+    }
+
+    /// The client of this holder has disconnected without ending its lease.
+    pub(crate) fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
+        if self.holder(id).is_some_and(|current| current.ptr_eq(&holder)) {
+            self.lost_connections.lock().insert(id, (holder, now));
+        }
+    }
+
+    /// Returns the leases whose client has not returned within `grace`, each one once.
+    pub(crate) fn take_abandoned(&self, grace: Duration, now: Instant) -> Vec<LeaseId> {
+        let is_due = |_: &LeaseId, (_, lost_at): &mut LostConnection| now.saturating_duration_since(*lost_at) >= grace;
+        let mut due: Vec<_> = self.lost_connections.lock().extract_if(.., is_due).collect();
+        due.retain(|(id, (lost, _))| self.holder(*id).is_some_and(|holder| holder.ptr_eq(lost)));
+        due.into_iter().map(|(id, _)| id).collect()
+    }
+
+    /// The leases that have become silent or are no longer so, with the new value.
+    pub(crate) fn changed_silences(&self, now: Instant) -> Vec<(LeaseId, bool)> {
+        let now_ms = millis(now);
+        let deadlines = self.deadlines.lock();
+        let live = deadlines.iter().filter(|(_, deadline)| !deadline.is_revoking());
+        live.filter_map(|(id, deadline)| Some((*id, deadline.changed_silence(now_ms)?)))
+            .collect()
+    }
+
+    /// The revocation could not be proposed. The lease will be returned as expired again.
+    pub(crate) fn cancel_revocation(&self, id: LeaseId) {
+        if let Some(deadline) = self.get(id) {
+            deadline.revoking.store(false, Ordering::Release);
+        }
+    }
+
+    /// Extends every deadline by a time in which this process was paused.
+    pub(crate) fn extend_all(&self, pause: Duration, now: Instant) {
+        let now_ms = millis(now);
+        for deadline in self.deadlines.lock().values() {
+            deadline.extend(pause, now_ms);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::{Command, CommandAction};
+
+    use super::*;
+
+    fn deadlines() -> (LeaseDeadlines, Instant) {
+        let epoch = Instant::now();
+        (LeaseDeadlines::default(), epoch)
+    }
+
+    #[test]
+    fn a_lease_expires_after_its_period_and_is_reported_once() {
+        let (deadlines, t0) = deadlines();
+        deadlines.insert(LeaseId(1), 4000, t0);
+        deadlines.insert(LeaseId(2), 4000, t0);
+        deadlines
+            .get(LeaseId(2))
+            .expect("deadline")
+            .touch(t0 + Duration::from_millis(1000));
+        assert!(
+            deadlines
+                .start_expired_revocations(t0 + Duration::from_millis(3999))
+                .is_empty()
+        );
+        assert_eq!(
+            deadlines.start_expired_revocations(t0 + Duration::from_millis(4000)),
+            [LeaseId(1)]
+        );
+        assert!(
+            deadlines
+                .start_expired_revocations(t0 + Duration::from_millis(4500))
+                .is_empty()
+        );
+        deadlines.cancel_revocation(LeaseId(1));
+        assert_eq!(
+            deadlines.start_expired_revocations(t0 + Duration::from_millis(5000)),
+            [LeaseId(1), LeaseId(2)]
+        );
+    }
+
+    #[test]
+    fn a_silent_lease_is_reported_until_the_state_knows_it() {
+        let (deadlines, t0) = deadlines();
+        let at = |seconds| t0 + Duration::from_secs(seconds);
+        deadlines.insert(LeaseId(1), 30_000, t0);
+        deadlines.insert(LeaseId(2), 30_000, t0);
+        let deadline = deadlines.get(LeaseId(1)).expect("deadline");
+        let silence = |is_silent| LeaseSilence {
+            after_ms: 15_000,
+            is_silent,
+        };
+        deadline.set_silence(Some(silence(false)));
+        assert!(deadlines.changed_silences(at(14)).is_empty());
+        assert_eq!(deadlines.changed_silences(at(15)), [(LeaseId(1), true)]);
+        assert_eq!(deadlines.changed_silences(at(16)), [(LeaseId(1), true)], "no majority");
+        deadline.set_silence(Some(silence(true)));
+        assert!(deadlines.changed_silences(at(17)).is_empty());
+        // Another leader does not know when the client was heard last.
+        deadlines.renew_all(at(20));
+        assert!(deadlines.changed_silences(at(20)).is_empty());
+        assert!(deadlines.start_expired_revocations(at(34)).is_empty());
+        deadline.touch(at(21));
+        assert_eq!(deadlines.changed_silences(at(21)), [(LeaseId(1), false)]);
+    }
+
+    #[test]
+    fn a_client_that_attaches_while_the_state_is_replaced_can_renew_its_lease() {
+        let (deadlines, t0) = deadlines();
+        let mut state = State::new();
+        let grant = Command {
+            issuer: None,
+            identities: [].into(),
+            action: CommandAction::Grant {
+                period_ms: 4000,
+                secret: [0; 16],
+            },
+        };
+        state.apply_command(&grant, &mut Vec::new());
+        let (lease, _) = state.leases().next().expect("a lease");
+        deadlines.reset(&state, t0);
+        let attaching = deadlines.get(lease).expect("deadline");
+        deadlines.disconnect_holders(&state, t0, &mut PendingWakeups::default());
+        attaching.touch(t0 + Duration::from_secs(3));
+        assert!(
+            deadlines
+                .start_expired_revocations(t0 + Duration::from_secs(5))
+                .is_empty()
+        );
+    }
+
+    #[test]
+    fn a_new_leader_counts_leases_as_renewed_after_one_renewal_interval() {
+        let (deadlines, t0) = deadlines();
+        let at = |seconds| t0 + Duration::from_secs(seconds);
+        deadlines.insert(LeaseId(1), 30_000, t0);
+        deadlines.insert(LeaseId(2), 30_000, at(5));
+        deadlines.assume_renewals(at(11));
+        deadlines.renew_all(at(11));
+        let (overdue, _) = deadlines.overdue(at(41));
+        assert_eq!(overdue.iter().map(|lease| lease.id).collect::<Vec<_>>(), [LeaseId(1)]);
+    }
+
+    #[test]
+    fn leases_do_not_expire_because_of_a_process_pause() {
+        let (deadlines, t0) = deadlines();
+        deadlines.insert(LeaseId(1), 4000, t0);
+        let later = t0 + Duration::from_secs(31);
+        deadlines.extend_all(Duration::from_secs(30), later);
+        assert!(deadlines.start_expired_revocations(later).is_empty());
+        assert_eq!(
+            deadlines.start_expired_revocations(t0 + Duration::from_secs(34)),
+            [LeaseId(1)]
+        );
+    }
+
+    #[test]
+    fn a_pause_extends_a_lease_by_at_most_one_period() {
+        let (deadlines, t0) = deadlines();
+        deadlines.insert(LeaseId(1), 4000, t0);
+        let later = t0 + Duration::from_secs(30);
+        deadlines.get(LeaseId(1)).expect("deadline").touch(later);
+        deadlines.extend_all(Duration::from_secs(30), later);
+        assert_eq!(
+            deadlines.start_expired_revocations(later + Duration::from_secs(4)),
+            [LeaseId(1)]
+        );
+    }
+}

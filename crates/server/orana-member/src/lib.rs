@@ -1,0 +1,51 @@
+//! One member: a durable, ordered log (Raft on an embedded store), the state built from it,
+//! watches and lease deadlines. Other crates use it through [`MemberHandle`] only.
+//!
+//! This crate knows no client protocol. Front-ends translate requests into commands and reads of the
+//! state.
+
+mod backup;
+mod blocking;
+mod clock;
+mod cluster;
+mod compression;
+mod disk_recovery;
+mod disk_reserve;
+mod error;
+mod fan_out;
+mod lease_claim;
+mod leases;
+mod local_member;
+mod maintenance;
+mod mass_expiry;
+mod member_handle;
+pub mod membership;
+pub mod peer;
+mod proposer;
+mod raft;
+mod replica;
+mod resident_memory;
+mod restore;
+#[cfg(test)]
+mod simulation;
+mod store;
+mod surviving_member;
+mod synchronizer;
+mod wakeup;
+mod watches;
+
+pub use backup::{Backup, BackupChecker, BackupError, BackupHeader, restore_backup};
+pub use clock::unix_ms;
+pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberSummary};
+pub use error::{MemberError, StartError};
+pub use leases::{LeaseDeadline, LeaseHolder};
+pub use local_member::{MemberConfig, MemberStatus};
+pub use mass_expiry::{ClientDescription, MassExpiryConfig};
+pub use member_handle::{MemberHandle, PendingOutcome};
+pub use replica::Completion;
+pub use resident_memory::release_startup_code;
+pub use restore::StartProgress;
+pub use store::{DiskUsage, StoreError};
+pub use surviving_member::{FormerMember, RecoveryError, SurvivingMember, SurvivorReport};
+pub use wakeup::{PendingWakeups, TaskNotify, WakeTarget};
+pub use watches::{WatchEvent, WatchEventKind, WatchHandle, WatchKind, WatchObserver, WatchStats};

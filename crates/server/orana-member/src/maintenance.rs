@@ -1,0 +1,290 @@
+//! Periodic work of the leader: revoke expired leases, remove unused nodes of the tree, measure free disk
+//! space and trigger snapshots. One task, which ends with its member.
+
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason, State};
+
+use crate::clock::unix_ms;
+use crate::error::MemberError;
+use crate::local_member::{LocalMember, MemberConfig};
+use crate::mass_expiry::MassExpiryDetector;
+use crate::raft::Leadership;
+use crate::replica::{Completion, IgnoreOutcome};
+use crate::restore;
+use crate::store::MemberStore;
+use crate::wakeup::PendingWakeups;
+
+/// Maximum number of nodes removed per sweep, so that a sweep cannot fill the proposal queue.
+const MAX_REAPED_PER_SWEEP: usize = 10_000;
+
+/// A lease must expire within one tick after its period. Four checks per tick leave room for delays.
+pub(crate) fn sweep_interval(config: &MemberConfig) -> Duration {
+    (config.tick / 4).clamp(Duration::from_millis(20), Duration::from_millis(500))
+}
+
+pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
+    let interval = sweep_interval(&config);
+    let mut timer = tokio::time::interval(interval);
+    timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let (mut last, mut reaped) = (Instant::now(), Instant::now());
+    let mut no_space = false;
+    let mut detector = MassExpiryDetector::new(config.mass_expiry.clone());
+    let mut last_leader = Leadership::Unknown;
+    // False after a start of all members, when no client can have renewed its lease elsewhere.
+    let mut has_followed = false;
+    loop {
+        timer.tick().await;
+        let Some(member) = member.upgrade() else { return };
+        let now = Instant::now();
+        extend_leases_after_pause(&member, now.duration_since(last), interval, now);
+        last = now;
+        let store = member.raft.store().ok();
+        if let Some(store) = &store {
+            measure_disk(&member, store);
+        }
+        let leader = member.raft.leader();
+        has_followed |= matches!(leader, Leadership::Other { .. });
+        if leader != last_leader && leader.is_own() {
+            if std::mem::take(&mut has_followed) {
+                member.replica.lease_deadlines.assume_renewals(now);
+            }
+            member.replica.lease_deadlines.renew_all(now);
+        }
+        last_leader = leader;
+        if let Leadership::Own { term } = leader {
+            if member.raft.has_majority() {
+                revoke_expired_leases(&member, &mut detector, term, now);
+                revoke_suspects(&member, config.mass_expiry.hold, term, now);
+                report_silent_leases(&member, term, now);
+            } else {
+                // Other members cannot report renewals now.
+                member.replica.lease_deadlines.extend_all(interval, now);
+            }
+        }
+        revoke_abandoned_leases(&member, config.lost_connection_grace, now);
+        // Alone, a member waits for its own disk only, and the clients have nowhere else to go.
+        if (member.raft.has_other_members() || member.disk.has_failed())
+            && let Some(start) = now.checked_sub(config.write_timeout)
+        {
+            member.proposer.fail_commands_since(start.into());
+        }
+        let next_log_format = member.cluster.next_log_format();
+        if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_majority()) {
+            tracing::info!(format, "all members can read this log format: it is used from now on");
+            submit(&member, CommandAction::UseLogFormat(format), Arc::new(IgnoreOutcome));
+        }
+        member.replica.watches.prune(now);
+        member.replica.watches.sweep(now + interval / 2).await;
+        if leader.is_own() && now.duration_since(reaped) >= config.reap_interval {
+            reaped = now;
+            reap_nodes(&member);
+        }
+        if let Some(store) = &store {
+            snapshot_if_due(&member, store, &config, &mut no_space).await;
+            purge_log(&member, store).await;
+        }
+    }
+}
+
+/// If this task ran much later than scheduled, the process was paused or the threads of the clients were
+/// blocked. Renewals could not be received during that time, so all leases are extended.
+fn extend_leases_after_pause(member: &LocalMember, gap: Duration, interval: Duration, now: Instant) {
+    let pause = gap.saturating_sub(interval);
+    if pause > interval {
+        if pause > Duration::from_secs(1) {
+            tracing::warn!(
+                ms = pause.as_millis() as u64,
+                "the process was paused: all leases are extended"
+            );
+        }
+        member.replica.lease_deadlines.extend_all(pause, now);
+    }
+}
+
+fn measure_disk(member: &LocalMember, store: &MemberStore) {
+    member.disk.update_journal_reserve(store.reserved_bytes());
+    match store.free_bytes() {
+        Ok(free) => member.disk.update(free, store.unwritten_bytes()),
+        Err(error) => tracing::warn!(%error, "cannot measure free disk space"),
+    }
+}
+
+fn revoke_expired_leases(member: &Arc<LocalMember>, detector: &mut MassExpiryDetector, term: u64, now: Instant) {
+    let expired = member.replica.lease_deadlines.start_expired_revocations(now);
+    if expired.is_empty() {
+        return;
+    }
+    let (overdue, now_ms) = member.replica.lease_deadlines.overdue(now);
+    let held = detector.select(|| member.replica.state.read().clone(), &expired, &overdue, now_ms);
+    for lease in expired {
+        tracing::debug!(%lease, "lease expired");
+        let action = match held.contains(&lease) {
+            true => CommandAction::HoldBack { lease, term },
+            false => CommandAction::Expire { lease, term },
+        };
+        #[cfg(test)]
+        crate::simulation::record_expiry(lease, now);
+        #[cfg(test)]
+        let action = match crate::simulation::has_bug(crate::simulation::Bug::DeposedRevocation) {
+            true => CommandAction::Revoke(lease),
+            false => action,
+        };
+        submit(member, action, RevocationRetry::new(member, lease));
+    }
+}
+
+/// Ends the suspects whose time is over, and those whose clients have registered everything with new leases.
+fn revoke_suspects(member: &Arc<LocalMember>, hold: Duration, term: u64, now: Instant) {
+    let state = member.replica.state.read();
+    let is_empty = |id| state.lease(id).is_none_or(|lease| lease.owned == 0);
+    let suspects: Vec<_> = state.suspects().map(|lease| (lease, is_empty(lease))).collect();
+    drop(state);
+    for (lease, is_empty) in suspects {
+        let hold = if is_empty { Duration::ZERO } else { hold };
+        if member
+            .replica
+            .lease_deadlines
+            .start_suspect_revocation(lease, hold, now)
+        {
+            submit(
+                member,
+                CommandAction::Expire { lease, term },
+                RevocationRetry::new(member, lease),
+            );
+        }
+    }
+}
+
+/// Ends the leases of clients that have lost their connection to this member, and have not returned.
+fn revoke_abandoned_leases(member: &LocalMember, grace: Duration, now: Instant) {
+    let abandoned = member.replica.lease_deadlines.take_abandoned(grace, now);
+    // Without a majority, other members cannot record that a client has moved to them.
+    if abandoned.is_empty() || grace.is_zero() || !member.cluster.has_majority() {
+        return;
+    }
+    for lease in abandoned {
+        tracing::debug!(%lease, "the client has not returned within `lost-connection-grace`");
+        // With this issuer, the state refuses the command if the client has moved to another member.
+        let command = Command {
+            issuer: Some(lease),
+            ..Command::of_server(CommandAction::Revoke(lease))
+        };
+        member.proposer.submit(command, 256, Arc::new(IgnoreOutcome), 0);
+    }
+}
+
+/// All members show the instances of a silent client as unhealthy. A failed command is repeated by the next
+/// sweep.
+fn report_silent_leases(member: &LocalMember, term: u64, now: Instant) {
+    let ignore: Arc<dyn Completion> = Arc::new(IgnoreOutcome);
+    for (lease, is_silent) in member.replica.lease_deadlines.changed_silences(now) {
+        let action = CommandAction::ReportSilence { lease, is_silent, term };
+        submit(member, action, ignore.clone());
+    }
+}
+
+fn reap_nodes(member: &Arc<LocalMember>) {
+    // Search a clone: with a million containers this takes a while and must not block writers.
+    let state = member.replica.state.read().clone();
+    let reapable = state.reapable(unix_ms(), MAX_REAPED_PER_SWEEP);
+    // The next sweep repeats failed commands.
+    let ignore: Arc<dyn Completion> = Arc::new(IgnoreOutcome);
+    for path in reapable {
+        submit(member, CommandAction::Reap(path), ignore.clone());
+    }
+}
+
+fn submit(member: &LocalMember, action: CommandAction, completion: Arc<dyn Completion>) {
+    let path_bytes = match &action {
+        CommandAction::Reap(path) => path.len(),
+        _ => 0,
+    };
+    let command = Command::of_server(action);
+    member.proposer.submit(command, 256 + path_bytes, completion, 0);
+}
+
+/// Triggers a snapshot after enough bytes or entries of log. A large state is written only after at least
+/// its own size of log has been appended, and only if the disk has enough space. `no_space` is true after
+/// the warning about missing space was logged, so that it is logged once.
+async fn snapshot_if_due(member: &LocalMember, store: &MemberStore, config: &MemberConfig, no_space: &mut bool) {
+    let status = member.raft.status();
+    let entries = status.last_applied.saturating_sub(status.last_snapshot);
+    let log_bytes = store.log_bytes_after(status.last_snapshot);
+    let is_due = |bytes| entries > 0 && (log_bytes >= bytes || entries >= config.snapshot_log_entries);
+    // Measuring the disk reads the metadata of every file.
+    if !is_due(config.snapshot_log_bytes) {
+        return;
+    }
+    let disk = store.disk_usage();
+    if !is_due(config.snapshot_log_bytes.max(disk.snapshot_bytes)) {
+        return;
+    }
+    let needed = space_for_snapshot(member, config, disk.snapshot_bytes.saturating_add(log_bytes));
+    let unwritten = store.unwritten_bytes();
+    let free = disk.free_bytes.map(|free| free.saturating_sub(unwritten));
+    let fits = free.is_none_or(|free| free >= needed);
+    if fits == *no_space {
+        *no_space = !fits;
+        if !fits {
+            tracing::warn!(
+                free,
+                needed,
+                "not enough free disk space for a snapshot: the log keeps growing until space is freed"
+            );
+        }
+    }
+    if !fits {
+        return;
+    }
+    member.raft.trigger_snapshot().await;
+}
+
+/// Removes the log entries that the previous snapshot contains. Those since then are kept, because together
+/// with that snapshot they replace the current one if it is damaged.
+async fn purge_log(member: &LocalMember, store: &MemberStore) {
+    let Some(through) = restore::previous_snapshot_index(store) else {
+        return;
+    };
+    if member.raft.status().last_purged < through {
+        member.raft.purge_log(through).await;
+    }
+}
+
+/// Free bytes required for a snapshot of at most `bytes`: the size of the current snapshot plus the log since
+/// then. The same amount of log may be appended while it is written, unless writes are refused.
+fn space_for_snapshot(member: &LocalMember, config: &MemberConfig, bytes: u64) -> u64 {
+    if member.disk.is_low() {
+        bytes.saturating_add(config.disk_reserve / 4)
+    } else {
+        bytes.saturating_mul(2).saturating_add(config.disk_reserve)
+    }
+}
+
+/// Completion of a revocation. If the revocation fails, the next sweep proposes it again.
+struct RevocationRetry {
+    member: Weak<LocalMember>,
+    lease: LeaseId,
+}
+
+impl RevocationRetry {
+    fn new(member: &Arc<LocalMember>, lease: LeaseId) -> Arc<RevocationRetry> {
+        let member = Arc::downgrade(member);
+        Arc::new(RevocationRetry { member, lease })
+    }
+}
+
+impl Completion for RevocationRetry {
+    fn applied(&self, tag: u64, _state: &State, outcome: CommandOutcome, wakeups: &mut PendingWakeups) {
+        if outcome.result == Err(RefusalReason::LeaseRenewed) {
+            self.failed(tag, &MemberError::Stopping, wakeups);
+        }
+    }
+
+    fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {
+        if let Some(member) = self.member.upgrade() {
+            member.replica.lease_deadlines.cancel_revocation(self.lease);
+        }
+    }
+}

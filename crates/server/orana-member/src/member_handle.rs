@@ -1,0 +1,334 @@
+//! The public interface of a member: submit commands, read the state, watch paths, renew leases.
+
+use std::pin::Pin;
+use std::sync::{Arc, Weak};
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+
+use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
+use tokio::sync::{oneshot, watch};
+
+use crate::backup::Backup;
+use crate::cluster::{ClusterConfig, ClusterReport, MemberQueryHandler};
+use crate::error::{MemberError, StartError};
+use crate::lease_claim;
+use crate::leases::{LeaseDeadline, LeaseHolder};
+use crate::local_member::{LocalMember, MemberConfig, MemberStatus};
+use crate::membership::{ChangeRequest, MemberAddresses, MemberReport};
+use crate::peer::PeerService;
+use crate::replica::Completion;
+use crate::restore::StartProgress;
+use crate::wakeup::PendingWakeups;
+use crate::watches::{WatchHandle, WatchObserver, WatchStats};
+
+/// A cloneable handle to the local member.
+#[derive(Clone)]
+pub struct MemberHandle {
+    pub(crate) local: Arc<LocalMember>,
+}
+
+impl MemberHandle {
+    /// Starts a member and returns once it can serve requests. Reports the steps to `progress`.
+    ///
+    /// # Errors
+    /// [`StartError`] if the data directory is in use, damaged or not writable.
+    pub async fn start(
+        config: MemberConfig,
+        progress: watch::Sender<StartProgress>,
+    ) -> Result<MemberHandle, StartError> {
+        LocalMember::start(config, None, progress).await
+    }
+
+    /// Starts a member of a cluster and returns once it can serve requests. Waits until the cluster has
+    /// formed.
+    ///
+    /// # Errors
+    /// [`StartError`] if the data directory is in use, damaged or not writable.
+    pub async fn start_member(
+        config: MemberConfig,
+        cluster: ClusterConfig,
+        progress: watch::Sender<StartProgress>,
+    ) -> Result<MemberHandle, StartError> {
+        LocalMember::start(config, Some(cluster), progress).await
+    }
+
+    pub(crate) fn new(local: Arc<LocalMember>) -> MemberHandle {
+        MemberHandle { local }
+    }
+
+    /// Submits a command and waits for its outcome.
+    ///
+    /// # Errors
+    /// [`MemberError`] if the member could not process the command. A refusal by the state machine is part of
+    /// the outcome.
+    pub async fn propose(&self, command: Command) -> Result<CommandOutcome, MemberError> {
+        self.start_proposal(command).await
+    }
+
+    /// Like [`MemberHandle::propose`], but submits the command at once, so that the future does not contain it.
+    pub fn start_proposal(&self, command: Command) -> PendingOutcome {
+        let (sender, outcome) = oneshot::channel();
+        let completion = Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender))));
+        let bytes = 256 + command.data_len();
+        self.submit(command, bytes, completion, 0);
+        PendingOutcome(outcome)
+    }
+
+    /// Submits a command without waiting. `completion` is called with `tag` when the outcome is known.
+    /// Commands of one caller take effect in the order of submission. `bytes` is the approximate size of
+    /// the command.
+    pub fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
+        self.local.proposer.submit(command, bytes, completion, tag);
+    }
+
+    /// Submits a command whose outcome the caller does not need.
+    pub fn submit_and_forget(&self, command: Command) {
+        let bytes = 256 + command.data_len();
+        self.submit(command, bytes, Arc::new(crate::replica::IgnoreOutcome), 0);
+    }
+
+    /// Returns false while too many bytes of commands are outstanding. Front-ends then stop reading from
+    /// clients.
+    pub fn has_capacity(&self) -> bool {
+        self.local.proposer.has_capacity()
+    }
+
+    /// Waits until [`MemberHandle::has_capacity`] is true.
+    pub async fn wait_for_capacity(&self) {
+        self.local.proposer.wait_for_capacity().await;
+    }
+
+    /// Bytes of commands that were submitted and are not applied yet.
+    pub fn outstanding_bytes(&self) -> usize {
+        self.local.proposer.outstanding_bytes()
+    }
+
+    /// Reads the state of this member under a read lock. `read` must be short and must not block. Responses
+    /// that it queues to a client are in order with the events of that client.
+    pub fn read<R>(&self, read: impl FnOnce(&State) -> R) -> R {
+        read(&self.local.replica.state.read())
+    }
+
+    /// Returns a copy of the state, for reads that take long. The copy is cheap: it shares memory with
+    /// the original.
+    pub fn clone_state(&self) -> State {
+        self.read(State::clone)
+    }
+
+    /// Takes a backup of the state. It contains all writes that were acknowledged before the call, unless no
+    /// majority confirms this.
+    pub async fn back_up(&self) -> Backup {
+        let is_current = self.local.cluster.has_majority() && self.catch_up().await.is_ok();
+        Backup::new(self.clone_state(), self.local.cluster.hello().cluster, is_current)
+    }
+
+    /// Registers an observer. Dropping the returned handle removes all its watches.
+    pub fn register_observer(&self, observer: Arc<dyn WatchObserver>) -> WatchHandle {
+        self.local.replica.watches.register(observer)
+    }
+
+    /// Counts watches, watched paths and observers.
+    pub fn watch_stats(&self) -> WatchStats {
+        self.local.replica.watches.stats()
+    }
+
+    /// Returns the deadline of a lease, or `None` if the lease does not exist or is being revoked.
+    pub fn lease_deadline(&self, id: LeaseId) -> Option<Arc<LeaseDeadline>> {
+        self.find_lease(id).filter(|deadline| !deadline.is_revoking())
+    }
+
+    /// Returns the deadline of a lease, or `None` if the lease does not exist. If it is being revoked, this
+    /// can still fail.
+    pub fn find_lease(&self, id: LeaseId) -> Option<Arc<LeaseDeadline>> {
+        self.local.replica.lease_deadlines.get(id)
+    }
+
+    /// Whether a majority of the members is connected, as far as this member knows.
+    pub fn has_majority(&self) -> bool {
+        self.local.cluster.has_majority()
+    }
+
+    /// False during an outage of a cluster and for a moment after it. Another member can have leases then
+    /// that it has given to clients and that are not in the log yet.
+    pub fn has_stable_majority(&self) -> bool {
+        self.local.cluster.has_stable_majority()
+    }
+
+    /// Set if this member was removed from its cluster. It must not serve clients then. The text tells the
+    /// operator what to do.
+    pub fn removal(&self) -> Option<String> {
+        self.local.cluster.removal().map(ToString::to_string)
+    }
+
+    /// A client has resumed a lease at this member. Other members then refuse commands of its previous
+    /// connection. If the client has resumed the lease elsewhere in the meantime, the holder is replaced.
+    pub fn claim_lease(&self, id: LeaseId) {
+        let attachments = self.read(|state| state.attachments(id));
+        // A cluster of one has no other members, and `LeaseDeadline::attach` is enough, unless the client was
+        // connected to a member that was removed.
+        if attachments > 0 || self.local.raft.has_other_members() {
+            lease_claim::submit(&self.local, id, attachments);
+        }
+    }
+
+    /// The client of `holder` has disconnected without ending its lease. The lease ends early if the client
+    /// does not return within [`MemberConfig::lost_connection_grace`].
+    pub fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
+        self.local
+            .replica
+            .lease_deadlines
+            .report_lost_connection(id, holder, now);
+    }
+
+    /// Renews a lease in memory; nothing is written to the log. Returns false if the lease does not
+    /// exist.
+    pub fn renew_lease(&self, id: LeaseId, now: Instant) -> bool {
+        self.lease_deadline(id).map(|clock| clock.touch(now)).is_some()
+    }
+
+    /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member,
+    /// so that this one does not know.
+    pub fn lease_remaining(&self, id: LeaseId, now: Instant) -> Option<Duration> {
+        let remaining = self.lease_deadline(id)?.remaining(now);
+        (!remaining.is_zero() || self.local.raft.leader().is_own()).then_some(remaining)
+    }
+
+    /// Calls `completion` with [`CommandEffect::Synchronized`](orana_state::CommandEffect::Synchronized) once
+    /// this member has applied all writes that any member acknowledged before the call.
+    pub fn synchronize(&self, completion: Arc<dyn Completion>, tag: u64) {
+        self.local.synchronizer.submit(completion, tag);
+    }
+
+    /// Waits until this member has applied all writes that any member acknowledged before the call.
+    ///
+    /// # Errors
+    /// [`MemberError`] if no majority has answered in time.
+    pub async fn catch_up(&self) -> Result<(), MemberError> {
+        let (sender, outcome) = oneshot::channel();
+        self.synchronize(Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender)))), 0);
+        PendingOutcome(outcome).await.map(drop)
+    }
+
+    /// Whether the cluster has more than one member.
+    pub fn has_other_members(&self) -> bool {
+        self.local.raft.has_other_members()
+    }
+
+    /// Changes the members of the cluster, or makes another one the leader.
+    ///
+    /// # Errors
+    /// The reason for which the change was refused or has failed.
+    pub async fn change_members(&self, change: ChangeRequest) -> Result<(), String> {
+        self.local.cluster.change(change).await
+    }
+
+    /// Sets the function that counts the connections of clients for reports about this member.
+    pub fn set_connection_counter(&self, count: impl Fn() -> usize + Send + Sync + 'static) {
+        // Set once, at the start of the server.
+        let _ = self.local.cluster.connection_counter.set(Box::new(count));
+    }
+
+    /// Sets the observer of all later changes of instances. Only the first call has an effect.
+    pub fn set_instance_observer(&self, observer: Arc<dyn InstanceObserver>) {
+        let _ = self.local.replica.instance_observer.set(observer);
+    }
+
+    /// Sets the handler for [`MemberHandle::query_members`]. Only the first call has an effect.
+    pub fn set_query_handler(&self, handler: Weak<dyn MemberQueryHandler>) {
+        let _ = self.local.cluster.query_handler.set(handler);
+    }
+
+    /// Sends a question to all members, this one first. Returns the answer or the failure of each.
+    pub async fn query_members(&self, question: &[u8]) -> Vec<Result<Vec<u8>, String>> {
+        self.local.cluster.query_members(question).await
+    }
+
+    /// Whether this member leads the cluster.
+    pub fn is_leader(&self) -> bool {
+        self.local.raft.leader().is_own()
+    }
+
+    /// Whether a change of several voters is not complete yet.
+    pub fn is_changing_members(&self) -> bool {
+        self.local.raft.ensemble().is_none()
+    }
+
+    /// The members of the cluster, as the leader sees them if it answers.
+    pub async fn cluster_report(&self) -> ClusterReport {
+        self.local.cluster.report().await
+    }
+
+    /// The members of the cluster with their addresses, as this one sees them. Only the leader knows which
+    /// ones are reachable.
+    pub fn members(&self) -> Vec<(MemberReport, MemberAddresses)> {
+        self.local.raft.members()
+    }
+
+    /// Counts nodes, leases and bytes of the state.
+    pub fn state_stats(&self) -> StateStats {
+        self.read(State::stats)
+    }
+
+    /// Returns the current status.
+    pub fn status(&self) -> MemberStatus {
+        self.local.status()
+    }
+
+    /// Checks whether the member accepts writes now.
+    ///
+    /// # Errors
+    /// The reason for which a write would be refused.
+    pub fn check_writable(&self) -> Result<(), MemberError> {
+        self.local.check_writable()
+    }
+
+    /// Waits until the member fails because of a fault of the program, and returns the reason. The process must
+    /// end then. A disk that fails is no reason: the member continues when the disk works again.
+    pub async fn wait_for_failure(&self) -> String {
+        self.local.raft.wait_for_fault().await
+    }
+
+    /// If this member leads, makes another one the leader, and waits up to `timeout` for that.
+    pub async fn hand_over(&self, timeout: Duration) {
+        self.local.cluster.hand_over(timeout).await;
+    }
+
+    /// Refuses new commands, waits up to `timeout` for the submitted commands, and closes the store.
+    pub async fn stop(&self, timeout: Duration) {
+        self.local.stop(timeout).await;
+    }
+}
+
+/// The outcome of a submitted command. The command takes effect even if this future is dropped.
+pub struct PendingOutcome(oneshot::Receiver<Result<CommandOutcome, MemberError>>);
+
+impl Future for PendingOutcome {
+    type Output = Result<CommandOutcome, MemberError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let received = Pin::new(&mut self.0).poll(context);
+        received.map(|outcome| outcome.unwrap_or(Err(MemberError::Stopping)))
+    }
+}
+
+/// Sends one outcome to one waiting task.
+struct OneshotCompletion(parking_lot::Mutex<Option<oneshot::Sender<Result<CommandOutcome, MemberError>>>>);
+
+impl OneshotCompletion {
+    fn complete(&self, result: Result<CommandOutcome, MemberError>) {
+        if let Some(sender) = self.0.lock().take() {
+            // The receiver may be gone. The command takes effect anyway.
+            let _ = sender.send(result);
+        }
+    }
+}
+
+impl Completion for OneshotCompletion {
+    fn applied(&self, _tag: u64, _state: &State, outcome: CommandOutcome, _wakeups: &mut PendingWakeups) {
+        self.complete(Ok(outcome));
+    }
+
+    fn failed(&self, _tag: u64, error: &MemberError, _wakeups: &mut PendingWakeups) {
+        self.complete(Err(error.clone()));
+    }
+}

@@ -1,0 +1,463 @@
+//! Applies log entries to the state of this member and reports the outcomes. This module defines the order
+//! that clients see: while a command is applied, the state is locked exclusively. Its events are queued,
+//! then its submitter gets the outcome, then the next command is applied.
+//!
+//! ```text
+//!  entry ─▶ for each command: apply ─▶ watches ─▶ completion ─▶ lease deadlines    then wake the receivers
+//! ```
+//!
+//! An entry is a unit of writing, not of isolation: readers may see the state between two of its commands.
+//! Therefore a long entry is applied in slices.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_state::{
+    Command, CommandAction, CommandEffect, CommandOutcome, EnsembleMember, LeaseId, MemberBatch, RecordWrite,
+    Registration, RegistrationOwner, State, drain,
+};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use tokio::sync::watch;
+
+use crate::blocking::block_in_place;
+use crate::error::MemberError;
+use crate::fan_out::FanOutPool;
+use crate::leases::LeaseDeadlines;
+use crate::raft::{BatchOrigin, CommandBatch, CommandEntry};
+use crate::wakeup::PendingWakeups;
+use crate::watches::WatchRegistry;
+
+/// Maximum time for which a slice locks the state, unless a single command takes longer.
+pub(crate) const MAX_APPLY_SLICE: Duration = Duration::from_millis(2);
+/// Number of commands between two checks of the clock.
+const COMMANDS_PER_CLOCK_CHECK: usize = 8;
+/// A command that changes more nodes can take long, because each node can have thousands of watchers.
+const MAX_NODES_OF_SHORT_COMMAND: usize = 64;
+/// Time for which a task waits for the lock of the state before another thread takes over the other tasks.
+const MAX_LOCK_WAIT: Duration = Duration::from_millis(20);
+
+/// Receives the outcomes of submitted commands.
+pub trait Completion: Send + Sync + 'static {
+    /// The command was applied. `state` is the state right after it. Called while the state is locked:
+    /// implementations may read the state and queue work, nothing else.
+    fn applied(&self, tag: u64, state: &State, outcome: CommandOutcome, wakeups: &mut PendingWakeups);
+    /// The command was not applied, or its outcome is unknown ([`MemberError::is_outcome_unknown`]).
+    fn failed(&self, tag: u64, error: &MemberError, wakeups: &mut PendingWakeups);
+}
+
+/// A completion with the tag that identifies the command to its submitter.
+#[derive(Clone)]
+pub(crate) struct PendingCompletion {
+    pub(crate) completion: Arc<dyn Completion>,
+    pub(crate) tag: u64,
+    /// The lease that the command grants or claims. Its client uses it already, so the submitter waits until
+    /// there is a majority, however long this takes.
+    pub(crate) lease: Option<LeaseId>,
+}
+
+/// Completion of a command whose submitter does not need the outcome.
+pub(crate) struct IgnoreOutcome;
+
+impl Completion for IgnoreOutcome {
+    fn applied(&self, _tag: u64, _state: &State, _outcome: CommandOutcome, _wakeups: &mut PendingWakeups) {}
+    fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {}
+}
+
+pub(crate) struct Replica {
+    pub(crate) state: RwLock<State>,
+    pub(crate) watches: Arc<WatchRegistry>,
+    pub(crate) lease_deadlines: LeaseDeadlines,
+    pub(crate) instance_observer: std::sync::OnceLock<Arc<dyn orana_state::InstanceObserver>>,
+    fan_out: FanOutPool,
+    member_id: u64,
+    incarnation: u64,
+    pending_batches: Mutex<HashMap<u64, PendingBatch>>,
+    applied_batches: watch::Sender<AppliedBatches>,
+}
+
+/// The submitters of a batch that is not applied yet.
+struct PendingBatch {
+    since: Instant,
+    waiters: Vec<PendingCompletion>,
+}
+
+/// The batches of this member that the state has seen.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct AppliedBatches {
+    /// Number of the next batch. All earlier ones are applied.
+    pub(crate) next: u64,
+    /// How often a batch was skipped, because an earlier one is missing.
+    pub(crate) skipped: u64,
+}
+
+impl Replica {
+    pub(crate) fn new(
+        state: State,
+        watches: Arc<WatchRegistry>,
+        lease_deadlines: LeaseDeadlines,
+        fan_out: FanOutPool,
+        member_id: u64,
+        incarnation: u64,
+    ) -> Replica {
+        Replica {
+            state: RwLock::new(state),
+            instance_observer: Default::default(),
+            watches,
+            lease_deadlines,
+            fan_out,
+            member_id,
+            incarnation,
+            pending_batches: Mutex::default(),
+            applied_batches: watch::Sender::default(),
+        }
+    }
+
+    /// The random number of this run of the member.
+    pub(crate) fn incarnation(&self) -> u64 {
+        self.incarnation
+    }
+
+    /// Locks the state for a task that shares its thread with the engine.
+    pub(crate) fn read_state(&self) -> RwLockReadGuard<'_, State> {
+        let state = self.state.try_read_for(MAX_LOCK_WAIT);
+        state.unwrap_or_else(|| block_in_place(|| self.state.read()))
+    }
+
+    fn write_state(&self) -> RwLockWriteGuard<'_, State> {
+        let state = self.state.try_write_for(MAX_LOCK_WAIT);
+        state.unwrap_or_else(|| block_in_place(|| self.state.write()))
+    }
+
+    /// Returns the origin for batch `number` of this member. `waiters` are kept until the batch is applied.
+    pub(crate) fn register_batch(&self, number: u64, waiters: Vec<PendingCompletion>) -> BatchOrigin {
+        let batch = PendingBatch {
+            since: Instant::now(),
+            waiters,
+        };
+        self.pending_batches.lock().insert(number, batch);
+        BatchOrigin {
+            member_id: self.member_id,
+            incarnation: self.incarnation,
+            number,
+        }
+    }
+
+    /// Follows the batches of this member that are applied.
+    pub(crate) fn applied_batches(&self) -> watch::Receiver<AppliedBatches> {
+        self.applied_batches.subscribe()
+    }
+
+    /// The outcome of all batches that are not applied yet is unknown.
+    pub(crate) fn fail_batches(&self, error: &MemberError) {
+        let pending = std::mem::take(&mut *self.pending_batches.lock());
+        fail_completions(pending.into_values().flat_map(|batch| batch.waiters).collect(), error);
+    }
+
+    /// The outcome of all batches that wait since before `start` is unknown. They may still take effect, and
+    /// the clients of new leases keep waiting.
+    pub(crate) fn fail_batches_since(&self, start: Instant, error: &MemberError) {
+        let mut waiters = Vec::new();
+        let ignored = PendingCompletion {
+            completion: Arc::new(IgnoreOutcome),
+            tag: 0,
+            lease: None,
+        };
+        for batch in self
+            .pending_batches
+            .lock()
+            .values_mut()
+            .filter(|batch| batch.since < start)
+        {
+            // Each one belongs to the command at the same position.
+            let impatient = batch.waiters.iter_mut().filter(|waiter| waiter.lease.is_none());
+            waiters.extend(impatient.map(|waiter| std::mem::replace(waiter, ignored.clone())));
+        }
+        fail_completions(waiters, error);
+    }
+
+    /// Replaces the state by a snapshot of another member. All clients are disconnected: they set their
+    /// watches again, and learn what has changed. Returns the previous state, because freeing it takes long.
+    pub(crate) fn replace_state(&self, state: State, now: Instant) -> State {
+        let last = state.last_batch(self.member_id);
+        let next = last
+            .filter(|last| last.incarnation == self.incarnation)
+            .map_or(0, |last| last.number + 1);
+        let applied: Vec<_> = {
+            let mut pending = self.pending_batches.lock();
+            let applied = pending.extract_if(|number, _| *number < next);
+            applied.flat_map(|(_, batch)| batch.waiters).collect()
+        };
+        let mut wakeups = PendingWakeups::new(self.fan_out.clone());
+        let previous = {
+            let mut current = self.state.write();
+            let previous = std::mem::replace(&mut *current, state);
+            // The missing log entries may have granted a lease and ended it again.
+            for lease in applied.iter().filter_map(|waiter| waiter.lease) {
+                if current.lease(lease).is_none() {
+                    self.lease_deadlines.remove(lease, &mut wakeups);
+                }
+            }
+            self.lease_deadlines.disconnect_holders(&current, now, &mut wakeups);
+            // For observers without a client of their own.
+            self.watches.report_all(current.zxid(), &mut wakeups);
+            if let Some(observer) = self.instance_observer.get() {
+                observer.state_replaced();
+            }
+            previous
+        };
+        wakeups.wake_all();
+        let error = MemberError::OutcomeUnknown("the member has received a snapshot that contains the command".into());
+        fail_completions(applied, &error);
+        self.applied_batches
+            .send_modify(|applied| applied.next = applied.next.max(next));
+        previous
+    }
+
+    /// Prepares to apply an entry. The first call of [`EntryApplier::apply_slice`] changes the state.
+    pub(crate) fn apply<'r>(&'r self, index: u64, leader: EntryLeader, entry: &'r CommandEntry) -> EntryApplier<'r> {
+        EntryApplier {
+            replica: self,
+            leader,
+            unopened: Some((index, entry.at)),
+            batches: Some(&entry.first).into_iter().chain(&entry.others),
+            own_batch: None,
+            commands: [].iter(),
+            waiters: Vec::new().into_iter(),
+        }
+    }
+
+    /// Tells clients the members of the cluster. `index` is the position of their entry in the log.
+    pub(crate) fn publish_members(&self, index: u64, members: &[EnsembleMember], now: Instant) {
+        let (mut changes, mut wakeups) = (Vec::new(), PendingWakeups::new(self.fan_out.clone()));
+        {
+            let mut state = self.write_state();
+            state.publish_members(index, members, &mut changes);
+            self.watches.dispatch(&changes, now, &mut wakeups);
+        }
+        wakeups.wake_all();
+    }
+
+    /// Creates the deadline of a new lease before its id is returned to a client, and follows its changes.
+    fn track_lease(&self, state: &State, command: &Command, outcome: &CommandOutcome, now: Instant) {
+        match (&command.action, &outcome.result) {
+            (
+                CommandAction::Grant { period_ms, .. } | CommandAction::GrantDrawn { period_ms, .. },
+                Ok(CommandEffect::Granted(id)),
+            ) => _ = self.lease_deadlines.insert(*id, *period_ms, now),
+            // Registering again renews the lease, and can change its period.
+            (
+                CommandAction::Register(Registration {
+                    owner:
+                        RegistrationOwner::OwnLease { period_ms, .. } | RegistrationOwner::BeatLease { period_ms, .. },
+                    ..
+                }),
+                Ok(CommandEffect::Registered {
+                    lease: Some(id),
+                    is_new,
+                }),
+            ) => {
+                let deadline = self.lease_deadlines.insert(*id, *period_ms, now);
+                deadline.follow(state, *id, now);
+                if !is_new {
+                    deadline.touch(now);
+                }
+            }
+            (_, Ok(CommandEffect::HeldBack(id))) => {
+                let period_ms = state.lease(*id).map_or(0, |lease| lease.period_ms);
+                self.lease_deadlines.insert(*id, period_ms, now).follow(state, *id, now);
+            }
+            (CommandAction::ReportSilence { lease, .. }, Ok(_)) => {
+                if let Some(deadline) = self.lease_deadlines.get(*lease) {
+                    deadline.follow(state, *lease, now);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The leader that has written an entry.
+#[derive(Clone, Copy)]
+pub(crate) struct EntryLeader {
+    pub(crate) member: u64,
+    pub(crate) term: u64,
+}
+
+/// An entry that is applied slice by slice.
+pub(crate) struct EntryApplier<'r> {
+    replica: &'r Replica,
+    leader: EntryLeader,
+    /// Index and timestamp of the entry, until they have been passed to the state.
+    unopened: Option<(u64, i64)>,
+    batches: std::iter::Chain<std::option::IntoIter<&'r CommandBatch>, std::slice::Iter<'r, CommandBatch>>,
+    /// Number of the current batch, if this member has sent it.
+    own_batch: Option<u64>,
+    commands: std::slice::Iter<'r, Command>,
+    waiters: std::vec::IntoIter<PendingCompletion>,
+}
+
+impl EntryApplier<'_> {
+    /// Applies commands for a limited time and notifies clients. Returns true when the entry is complete.
+    /// Other tasks get access to the state and to this thread between two calls.
+    pub(crate) fn apply_slice(&mut self, now: Instant) -> bool {
+        let replica = self.replica;
+        let (mut changes, mut wakeups) = (Vec::new(), PendingWakeups::new(replica.fan_out.clone()));
+        let mut state = replica.write_state();
+        if let Some((index, at)) = self.unopened.take() {
+            state.start_entry(index, at);
+        }
+        let mut is_complete = false;
+        for count in 1.. {
+            let Some(command) = self.commands.next() else {
+                if self.start_next_batch(&mut state) {
+                    continue;
+                }
+                is_complete = true;
+                break;
+            };
+            let is_long = can_take_long(&state, &command.action);
+            let mut apply = || {
+                let observer = replica.instance_observer.get().map(Arc::as_ref);
+                let outcome = state.apply_observed(command, &mut changes, observer);
+                replica.watches.dispatch(&changes, now, &mut wakeups);
+                changes.clear();
+                outcome
+            };
+            let outcome = if is_long { block_in_place(apply) } else { apply() };
+            replica.track_lease(&state, command, &outcome, now);
+            let is_revoked = outcome.result == Ok(CommandEffect::Revoked);
+            let is_attached = outcome.result == Ok(CommandEffect::Attached);
+            let ended_registration = match outcome.result {
+                Ok(CommandEffect::Deregistered { ended }) => ended,
+                _ => None,
+            };
+            if let Some(waiter) = self.waiters.next() {
+                waiter.completion.applied(waiter.tag, &state, outcome, &mut wakeups);
+            }
+            match &command.action {
+                // After the completion, so that the client receives its response before the connection is
+                // closed.
+                CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } if is_revoked => {
+                    replica.lease_deadlines.remove(*lease, &mut wakeups);
+                }
+                CommandAction::HoldBack { lease, .. } if state.lease(*lease).is_none() => {
+                    replica.lease_deadlines.remove(*lease, &mut wakeups);
+                }
+                CommandAction::Attach { lease, period_ms, .. } if is_attached => {
+                    if let Some(deadline) = replica.lease_deadlines.get(*lease) {
+                        deadline.set_period(Duration::from_millis(u64::from(*period_ms)));
+                    }
+                    // The client has resumed its session at another member.
+                    if self.own_batch.is_none() {
+                        replica.lease_deadlines.detach(*lease);
+                    }
+                }
+                _ => {}
+            }
+            if let Some(lease) = ended_registration {
+                replica.lease_deadlines.remove(lease, &mut wakeups);
+            }
+            if count % COMMANDS_PER_CLOCK_CHECK == 0 && now.elapsed() > MAX_APPLY_SLICE {
+                break;
+            }
+        }
+        RwLockWriteGuard::unlock_fair(state);
+        wakeups.wake_all();
+        is_complete
+    }
+
+    /// Continues with the next batch that takes effect. Returns false after the last one.
+    fn start_next_batch(&mut self, state: &mut State) -> bool {
+        let applied = &self.replica.applied_batches;
+        if let Some(number) = self.own_batch.take() {
+            applied.send_modify(|applied| applied.next = number + 1);
+        }
+        for batch in self.batches.by_ref() {
+            let origin = &batch.origin;
+            let is_own = origin.member_id == self.replica.member_id && origin.incarnation == self.replica.incarnation;
+            let order = MemberBatch {
+                incarnation: origin.incarnation,
+                number: origin.number,
+            };
+            if origin.is_counted() && !state.start_batch(origin.member_id, order) {
+                // A batch that was sent twice is no reason to send others twice.
+                if is_own && state.is_batch_missing(origin.member_id, order) {
+                    applied.send_modify(|applied| applied.skipped += 1);
+                }
+                continue;
+            }
+            if is_own {
+                self.own_batch = Some(origin.number);
+                let waiters = self.replica.pending_batches.lock().remove(&origin.number);
+                self.waiters = waiters.map(|batch| batch.waiters).unwrap_or_default().into_iter();
+            }
+            // Two members can lead one after the other in one term. No leader has the term 0.
+            state.set_term(if origin.member_id == self.leader.member {
+                self.leader.term
+            } else {
+                0
+            });
+            self.commands = batch.commands.iter();
+            return true;
+        }
+        false
+    }
+}
+
+/// Whether a command can change so many nodes that it would delay heartbeats.
+fn can_take_long(state: &State, action: &CommandAction) -> bool {
+    let is_drain = |write: &RecordWrite| write.names.first().is_some_and(|area| **area == *drain::AREA);
+    let nodes = match action {
+        CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } | CommandAction::HoldBack { lease, .. } => {
+            state.lease(*lease).map_or(0, |lease| lease.owned as usize)
+        }
+        CommandAction::Multi(ops) => ops.len(),
+        // A drain searches directories for its instances.
+        CommandAction::Audited(change) if change.records.iter().any(is_drain) => usize::MAX,
+        CommandAction::Audited(change) => change.writes.len(),
+        _ => 1,
+    };
+    nodes > MAX_NODES_OF_SHORT_COMMAND
+}
+
+pub(crate) fn fail_completions(waiters: Vec<PendingCompletion>, error: &MemberError) {
+    let mut wakeups = PendingWakeups::default();
+    for waiter in waiters {
+        waiter.completion.failed(waiter.tag, error, &mut wakeups);
+    }
+    wakeups.wake_all();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_ends_a_lease_that_was_granted_and_revoked_in_the_missing_entries() {
+        let (now, lease) = (Instant::now(), LeaseId::drawn(3));
+        let (watches, deadlines) = (WatchRegistry::new(Duration::ZERO), LeaseDeadlines::default());
+        let fan_out = FanOutPool::start().expect("threads");
+        let replica = Replica::new(State::new(), Arc::new(watches), deadlines, fan_out, 1, 7);
+        assert!(replica.lease_deadlines.insert_unwritten(lease, 4000, [0; 16], now));
+        let waiter = PendingCompletion {
+            completion: Arc::new(IgnoreOutcome),
+            tag: 0,
+            lease: Some(lease),
+        };
+        replica.register_batch(0, vec![waiter]);
+        replica.replace_state(State::new(), now);
+        assert!(
+            replica.lease_deadlines.get(lease).is_some(),
+            "its command is on its way"
+        );
+        let mut state = State::new();
+        let granting = MemberBatch {
+            incarnation: 7,
+            number: 0,
+        };
+        assert!(state.start_batch(1, granting));
+        replica.replace_state(state, now);
+        assert!(replica.lease_deadlines.get(lease).is_none());
+    }
+}

@@ -1,0 +1,167 @@
+//! Restores the state from the snapshot in the store, and reports how far a start has come.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use orana_state::State;
+use tokio::sync::watch;
+
+use crate::raft::{JoinedBlocks, read_meta};
+use crate::store::{MemberStore, SnapshotReader, StoreError};
+
+/// The current step of a start.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum StartProgress {
+    /// The files of the data directory are opened and checked.
+    #[default]
+    OpeningStore,
+    /// The snapshot is read.
+    ReadingSnapshot {
+        /// Bytes that were read.
+        bytes: u64,
+        /// Size of the snapshot.
+        total: u64,
+    },
+    /// The member does not belong to a cluster yet, for this reason.
+    WaitingForMembers(String),
+    /// Log entries after the snapshot are applied.
+    ApplyingLog {
+        /// Index of the last applied entry.
+        applied: u64,
+        /// Index of the last entry.
+        last: u64,
+    },
+}
+
+impl fmt::Display for StartProgress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            StartProgress::OpeningStore => f.write_str("checking the files of the data directory"),
+            StartProgress::ReadingSnapshot { bytes, total } => {
+                write!(
+                    f,
+                    "reading the snapshot, {} of {} MB",
+                    bytes / 1_000_000,
+                    total / 1_000_000
+                )
+            }
+            StartProgress::WaitingForMembers(reason) => write!(f, "waiting for other members: {reason}"),
+            StartProgress::ApplyingLog { applied, last } => write!(f, "applying the log, entry {applied} of {last}"),
+        }
+    }
+}
+
+/// Restores the state from the newest usable snapshot. Without one, the state is that of a new data
+/// directory.
+///
+/// An older snapshot is usable if the log has all entries since then, because they are applied after the
+/// start.
+pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartProgress>) -> Result<State, StoreError> {
+    // Damaged snapshots, all newer than the next candidate.
+    let mut damage: Vec<StoreError> = Vec::new();
+    // End of the log entries that the damaged snapshots contain.
+    let mut end = 0;
+    for candidate in store.snapshots().into_iter().map(Some).chain([None]) {
+        let meta = candidate.as_ref().map(read_meta).transpose()?;
+        let next = meta
+            .as_ref()
+            .and_then(|meta| meta.last_log_id)
+            .map_or(0, |id| id.index + 1);
+        let present = store.indexes();
+        if let Some(first) = damage.first_mut()
+            && (present.start > next || present.end < end)
+        {
+            let missing = if present.start > next {
+                next..present.start
+            } else {
+                present.end..end
+            };
+            first.add_finding(format_args!(
+                "{} cannot replace it, because log entries {} to {} are missing",
+                if meta.is_some() {
+                    "the previous snapshot"
+                } else {
+                    "the log"
+                },
+                missing.start,
+                missing.end - 1
+            ));
+            return Err(damage.swap_remove(0));
+        }
+        let restored = match candidate {
+            Some(snapshot) => read_snapshot(snapshot, progress),
+            None => Ok(State::new()),
+        };
+        match restored {
+            Ok(state) => {
+                for error in &damage {
+                    if let StoreError::Damaged { path, expected, found } = error {
+                        let path = path.display();
+                        tracing::warn!(
+                            %path, expected, found,
+                            "a damaged snapshot was replaced by the previous one and the log since then; no data are \
+                             lost, but check the disk"
+                        );
+                    }
+                }
+                if !damage.is_empty() {
+                    store.remove_newest_snapshots(damage.len())?;
+                }
+                return Ok(state);
+            }
+            Err(error @ StoreError::Damaged { .. }) => {
+                end = end.max(next);
+                damage.push(error);
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    unreachable!("the last candidate is never damaged")
+}
+
+/// Index of the last log entry that the previous snapshot contains. The log since then must be kept.
+pub(crate) fn previous_snapshot_index(store: &MemberStore) -> Option<u64> {
+    let previous = store.snapshots().into_iter().nth(1)?;
+    Some(read_meta(&previous).ok()?.last_log_id?.index)
+}
+
+/// Decodes a snapshot.
+pub(crate) fn read_snapshot(
+    mut snapshot: SnapshotReader,
+    progress: &watch::Sender<StartProgress>,
+) -> Result<State, StoreError> {
+    let started = Instant::now();
+    let total = snapshot.header().bytes;
+    let mut failed = None;
+    let mut bytes = 0;
+    let mut last_logged = started;
+    let blocks = snapshot.by_ref().map_while(|block| match block {
+        Ok(block) => {
+            bytes += block.len() as u64;
+            let state = StartProgress::ReadingSnapshot { bytes, total };
+            progress.send_replace(state.clone());
+            if last_logged.elapsed() > Duration::from_secs(1) {
+                last_logged = Instant::now();
+                tracing::info!("still starting: {state}");
+            }
+            Some(block)
+        }
+        Err(error) => {
+            failed = Some(error);
+            None
+        }
+    });
+    let state = State::decode(JoinedBlocks(blocks));
+    if let Some(error) = failed {
+        return Err(error);
+    }
+    let state = state.map_err(|error| snapshot.damaged(error))?;
+    tracing::info!(
+        index = state.index(),
+        nodes = state.stats().nodes,
+        bytes,
+        ms = started.elapsed().as_millis() as u64,
+        "snapshot read"
+    );
+    Ok(state)
+}

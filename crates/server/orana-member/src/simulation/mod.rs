@@ -1,0 +1,223 @@
+//! Simulates a cluster with its clients: real members, but a network, time, random numbers and faults that a
+//! seed determines. So a failure can be repeated. The members keep their real store in a directory in memory.
+//!
+//! ```text
+//! World ─┬─▶ members   one runtime each, as if they were processes: they crash, freeze and restart
+//!        ├─▶ clients   write, read, watch and hold leases at the members, and record the History
+//!        ├─▶ faults    crashes, power failures, pauses, cuts of the network, slow disks, lost disks
+//!        └─▶ operator  adds, removes, replaces and moves members, changes the leader
+//! ```
+//!
+//! Each world has a process of its own, because tokio counts the runtimes of a process for its random
+//! numbers.
+//!
+//! `SEEDS=10000 cargo test --release -p orana-member --lib simulation` tries more seeds. With
+//! `FIRST_SEED=4000`, it continues an earlier run.
+//! `SEED=7 cargo test -p orana-member --lib one_world -- --nocapture` repeats one and prints its faults.
+
+mod clients;
+mod disk;
+mod history;
+mod linearizability;
+mod network;
+mod system;
+mod watches;
+mod world;
+
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
+use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use orana_state::LeaseId;
+pub(crate) use system::is_active;
+use system::random;
+use tracing_subscriber::Layer;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::FormatTime;
+use tracing_subscriber::layer::SubscriberExt;
+
+/// A fault of the product that the simulation must find.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Bug {
+    /// A member forgets its vote when it restarts.
+    VolatileVote,
+    /// A member acknowledges entries before they are durable.
+    EarlyAcknowledgement,
+    /// A leader ends leases even if another one leads since.
+    DeposedRevocation,
+}
+
+impl Bug {
+    const ALL: [Bug; 3] = [Bug::VolatileVote, Bug::EarlyAcknowledgement, Bug::DeposedRevocation];
+}
+
+/// Set for worlds whose log has no reader.
+const QUIET: &str = "QUIET";
+/// Text that a world prints before its result.
+const DIGEST: &str = "digest of the history: ";
+const BROKEN: &str = "broken promise: ";
+
+thread_local! {
+    static RUNNING_MEMBER: Cell<usize> = const { Cell::new(0) };
+    static BUG: Cell<Option<Bug>> = const { Cell::new(None) };
+    static EXPIRIES: RefCell<Vec<(LeaseId, Instant)>> = const { RefCell::new(Vec::new()) };
+    /// The longest time that the disk of the running member takes for a write, in microseconds.
+    static MAX_DISK_DELAY: Cell<u64> = const { Cell::new(1) };
+}
+
+/// Whether the members of this world have this fault.
+pub(crate) fn has_bug(bug: Bug) -> bool {
+    BUG.get() == Some(bug)
+}
+
+/// A leader has decided to end a lease. Faults can delay the effect for any time, so clients judge the
+/// decision.
+pub(crate) fn record_expiry(lease: LeaseId, at: Instant) {
+    EXPIRIES.with_borrow_mut(|expiries| expiries.push((lease, at)));
+}
+
+/// The times at which leaders have decided to end a lease.
+fn expiries(lease: LeaseId) -> Vec<Instant> {
+    EXPIRIES.with_borrow(|all| all.iter().filter(|(one, _)| *one == lease).map(|(_, at)| *at).collect())
+}
+
+/// Waits as long as the disk of the running member takes for a write.
+pub(crate) async fn wait_for_disk() {
+    let delay = random(0..MAX_DISK_DELAY.get());
+    tokio::time::sleep(Duration::from_micros(delay)).await;
+}
+
+/// Prints the log lines of the members.
+fn logger() -> impl tracing::Subscriber {
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(std::io::stderr)
+        .with_ansi(false);
+    let lines = lines.with_target(false).with_timer(WorldTime);
+    // openraft logs each message.
+    let own = Targets::new().with_target("orana_member", tracing::Level::DEBUG);
+    tracing_subscriber::registry().with(lines.with_filter(own))
+}
+
+/// Begins the log lines of members.
+struct WorldTime;
+
+impl FormatTime for WorldTime {
+    fn format_time(&self, writer: &mut Writer<'_>) -> std::fmt::Result {
+        write!(
+            writer,
+            "{:6.3} s [{}]",
+            system::now().as_secs_f64(),
+            RUNNING_MEMBER.get()
+        )
+    }
+}
+
+/// Tells the reader of a repeated world what happens.
+fn log(what: std::fmt::Arguments<'_>) {
+    eprintln!("{:6.3} s  {what}", system::now().as_secs_f64());
+}
+
+/// Runs the world of a seed in another process. Returns a digest of its history, or the promise that it has
+/// broken.
+fn run_world(seed: u64, bug: Option<Bug>) -> Result<String, String> {
+    let program = std::env::current_exe().expect("the path of this program");
+    let mut world = Command::new(program);
+    world.args(["--exact", "simulation::one_world", "--nocapture"]);
+    world.env(QUIET, "1").env("SEED", seed.to_string());
+    world.env("BUG", bug.map_or(String::new(), |bug| format!("{bug:?}")));
+    let output = world.output().expect("a process");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    let find = |mark| {
+        printed
+            .lines()
+            .find_map(|line| line.strip_prefix(mark))
+            .map(str::to_owned)
+    };
+    match find(DIGEST) {
+        Some(digest) if output.status.success() => Ok(digest),
+        _ => Err(find(BROKEN).unwrap_or_else(|| printed.clone().into_owned())),
+    }
+}
+
+/// Runs the worlds of all seeds, two at a time. Returns the first one that has broken a promise.
+fn find_failure(seeds: Range<u64>, bug: Option<Bug>) -> Option<(u64, String)> {
+    let next = AtomicU64::new(seeds.start);
+    let try_seeds = || {
+        loop {
+            let seed = next.fetch_add(1, Ordering::Relaxed);
+            if seed >= seeds.end {
+                return None;
+            }
+            if let Err(promise) = run_world(seed, bug) {
+                next.store(seeds.end, Ordering::Relaxed);
+                return Some((seed, promise));
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        let other = scope.spawn(try_seeds);
+        let own = try_seeds();
+        own.or(other.join().expect("a result"))
+    })
+}
+
+fn number(variable: &str) -> Option<u64> {
+    std::env::var(variable).ok()?.parse().ok()
+}
+
+/// Does nothing without a seed.
+#[test]
+fn one_world() {
+    let Some(seed) = number("SEED") else { return };
+    let bug = Bug::ALL
+        .into_iter()
+        .find(|bug| std::env::var("BUG").is_ok_and(|name| name == format!("{bug:?}")));
+    // Some crates keep random numbers per thread.
+    let running = std::thread::spawn(move || {
+        system::create_world(seed);
+        let is_logging = std::env::var_os(QUIET).is_none();
+        let _logging = is_logging.then(|| tracing::subscriber::set_default(logger()));
+        BUG.set(bug);
+        world::run()
+    });
+    match running.join().expect("no panic") {
+        Ok(digest) => eprintln!("{DIGEST}{digest}"),
+        Err(promise) => {
+            eprintln!("{BROKEN}{promise}");
+            panic!("the world has broken a promise");
+        }
+    }
+}
+
+#[test]
+fn a_cluster_keeps_its_promises_in_every_world() {
+    let seeds = number("FIRST_SEED").unwrap_or(0)..number("SEEDS").unwrap_or(10);
+    assert!(!seeds.is_empty(), "`FIRST_SEED` must be below `SEEDS`");
+    if let Some((seed, promise)) = find_failure(seeds, None) {
+        panic!(
+            "seed {seed}: {promise}\nrepeat it with: SEED={seed} cargo test -p orana-member --lib one_world -- --nocapture"
+        );
+    }
+}
+
+#[test]
+fn a_seed_determines_its_history() {
+    let histories = [1, 2, 3].map(|seed| run_world(seed, None));
+    assert_eq!([1, 2, 3].map(|seed| run_world(seed, None)), histories);
+    assert!(histories[0] != histories[1] && histories[1] != histories[2]);
+}
+
+#[test]
+fn built_in_bugs_are_found() {
+    for bug in Bug::ALL {
+        let found = find_failure(0..100, Some(bug));
+        eprintln!("{bug:?}: {found:?}");
+        assert!(
+            found.is_some_and(|(_, promise)| !promise.contains("panicked at")),
+            "no world has broken a promise with {bug:?}"
+        );
+    }
+}

@@ -1,0 +1,527 @@
+//! Runs the processes of a world in turn, and lets faults happen.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use orana_state::State;
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+
+use super::clients::{self, ClientAccess};
+use super::disk::{self, ProcessEnd};
+use super::log;
+use super::network::{Network, SimulatedTransport};
+use super::system::{now, random, run_until_idle, sleep_until};
+use super::{MAX_DISK_DELAY, RUNNING_MEMBER};
+use crate::{ClusterConfig, MemberConfig, MemberHandle};
+
+/// Number of members that form the cluster. The others may join it.
+const FIRST_MEMBERS: usize = 3;
+const MAX_MEMBERS: usize = 5;
+const CLIENTS: usize = 3;
+/// Time in which faults happen.
+const FAULTS_END: Duration = Duration::from_secs(6);
+/// Longer than the period of each lease.
+const RECOVERY: Duration = Duration::from_secs(4);
+/// Time after the recovery in which every member must answer.
+const MAX_RETURN_TIME: Duration = Duration::from_secs(30);
+/// The longest time for a write in microseconds, usually and if the disk is slow.
+const DISK_DELAY: u64 = 2_000;
+const SLOW_DISK_DELAY: u64 = 200_000;
+
+/// A runtime with its next timer.
+struct Process {
+    runtime: Runtime,
+    next_timer: Duration,
+}
+
+struct Member {
+    /// Whether the operator wants it to run.
+    is_wanted: bool,
+    address: String,
+    /// Its files. They do not exist before the first start.
+    directory: PathBuf,
+    process: Option<Process>,
+    paused_until: Duration,
+    max_disk_delay: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Event {
+    /// The next fault.
+    Fault,
+    Start(usize),
+    End(usize),
+    /// The operator ends a member that was removed, and deletes its files.
+    Discard(usize),
+    Repair(usize, usize),
+    SpeedUpDisk(usize),
+}
+
+struct World {
+    /// Removed with everything in it.
+    directory: TempDir,
+    network: Arc<Network>,
+    access: Arc<ClientAccess>,
+    clients: Process,
+    members: Vec<Member>,
+    events: BTreeMap<(Duration, usize), Event>,
+    last_event: usize,
+    /// Number of directories and addresses that were used.
+    names: usize,
+    has_lost_disk: bool,
+    /// The member that was removed last, until the removal is confirmed.
+    removing: Option<usize>,
+    /// The longest time between two faults, in milliseconds. Some faults only show if none follows soon.
+    max_calm: u64,
+}
+
+impl Process {
+    fn new() -> Process {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        Process {
+            runtime: runtime.expect("a runtime"),
+            next_timer: Duration::ZERO,
+        }
+    }
+
+    fn is_ready(&self) -> bool {
+        self.next_timer <= now() || self.runtime.metrics().global_queue_depth() > 0
+    }
+
+    fn run(&mut self) {
+        self.next_timer = run_until_idle(&self.runtime);
+    }
+}
+
+/// Runs a world. Returns the first broken promise, or a digest of its history.
+pub(super) fn run() -> Result<String, String> {
+    let mut world = World::new();
+    world.schedule(Duration::from_millis(random(300..1_500)), Event::Fault);
+    world.run_until(FAULTS_END)?;
+    world.end_faults();
+    world.run_until(now() + RECOVERY)?;
+    world.check()
+}
+
+impl World {
+    fn new() -> World {
+        let memory = Path::new("/dev/shm");
+        let directory = if memory.is_dir() {
+            tempfile::tempdir_in(memory)
+        } else {
+            tempfile::tempdir()
+        };
+        let directory = directory.expect("a directory");
+        let members = (0..MAX_MEMBERS).map(|member| Member {
+            is_wanted: member < FIRST_MEMBERS,
+            address: format!("member-{member}:7711"),
+            directory: directory.path().join(member.to_string()),
+            process: None,
+            paused_until: Duration::ZERO,
+            max_disk_delay: DISK_DELAY,
+        });
+        let mut world = World {
+            members: members.collect(),
+            directory,
+            network: Arc::default(),
+            access: Arc::new(ClientAccess::new(MAX_MEMBERS)),
+            clients: Process::new(),
+            events: BTreeMap::new(),
+            last_event: 0,
+            names: 0,
+            has_lost_disk: false,
+            removing: None,
+            max_calm: [500, 1_500, 6_000][random(0..3) as usize],
+        };
+        for client in 0..CLIENTS {
+            let (runtime, access) = (&world.clients.runtime, &world.access);
+            runtime.spawn(clients::write_and_read(access.clone(), client));
+            runtime.spawn(clients::hold_leases(access.clone(), client));
+            runtime.spawn(clients::hold_leases(access.clone(), client + 1));
+        }
+        (0..MAX_MEMBERS).for_each(|member| world.start(member));
+        world
+    }
+
+    fn schedule(&mut self, delay: Duration, event: Event) {
+        self.last_event += 1;
+        self.events.insert((now() + delay, self.last_event), event);
+    }
+
+    fn start(&mut self, number: usize) {
+        let member = &self.members[number];
+        // The operator may not have noticed yet that a member was removed, and starts it again.
+        if member.process.is_some() || !(member.is_wanted || member.directory.exists()) {
+            return;
+        }
+        log(format_args!("member {number} starts"));
+        let process = Process::new();
+        let config = MemberConfig {
+            tick: Duration::from_millis(400),
+            snapshot_log_entries: 50,
+            write_timeout: Duration::from_secs(2),
+            reap_interval: Duration::from_secs(1),
+            ..MemberConfig::new(&member.directory)
+        };
+        // The operator corrects the list when the cluster has other members.
+        let all = self.members.iter().enumerate();
+        let listed = all.filter(|(other, member)| member.is_wanted || *other == number);
+        let listener = self.network.listen(&member.address, number);
+        let cluster = ClusterConfig {
+            listen: Box::new(|| Ok(Box::new(listener))),
+            transport: Arc::new(SimulatedTransport {
+                network: self.network.clone(),
+                member: number,
+            }),
+            peers: listed.map(|(_, member)| member.address.clone()).collect(),
+            join: None,
+            peer_address: None,
+            client_address: None,
+            claimed_log_format: None,
+        };
+        let access = self.access.clone();
+        process.runtime.spawn(async move {
+            match MemberHandle::start_member(config, cluster, Default::default()).await {
+                Ok(handle) => access.serve(number, handle).await,
+                Err(error) => access
+                    .history
+                    .lock()
+                    .fail(format!("member {number} does not start: {error}")),
+            }
+        });
+        self.members[number].process = Some(process);
+    }
+
+    /// Ends a process at once. Data that it has not written to its files are lost.
+    fn crash(&mut self, number: usize, end: ProcessEnd) {
+        let directory = self.new_name();
+        let member = &mut self.members[number];
+        let process = member.process.take();
+        if process.is_none() && end == ProcessEnd::Killed {
+            return;
+        }
+        log(format_args!("the process of member {number} ends: {end:?}"));
+        self.access.disconnect(number);
+        // The process writes its files when its memory is freed, so the next one gets a copy.
+        if member.directory.exists() {
+            disk::copy_directory(&member.directory, &directory, end).expect("the files are copied");
+            fs::remove_dir_all(std::mem::replace(&mut member.directory, directory)).expect("the directory is removed");
+        }
+        drop(process);
+        member.paused_until = Duration::ZERO;
+    }
+
+    /// A directory that does not exist yet.
+    fn new_name(&mut self) -> PathBuf {
+        self.names += 1;
+        self.directory.path().join(format!("copy-{}", self.names))
+    }
+
+    /// Runs the processes until `end`.
+    fn run_until(&mut self, end: Duration) -> Result<(), String> {
+        while now() < end {
+            self.run_processes();
+            if let Some(promise) = self.access.history.lock().failure() {
+                return Err(promise);
+            }
+            let timers = self.members.iter().filter_map(|member| {
+                let process = member.process.as_ref()?;
+                Some(process.next_timer.max(member.paused_until))
+            });
+            let event = self.events.first_key_value().map(|((time, _), _)| *time);
+            let next = timers.chain([self.clients.next_timer]).chain(event).min();
+            sleep_until(next.unwrap_or(end).min(end));
+            while let Some(entry) = self.events.first_entry().filter(|entry| entry.key().0 <= now()) {
+                let event = entry.remove();
+                self.handle(event);
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the processes until all of them wait for a later time.
+    fn run_processes(&mut self) {
+        let mut is_busy = true;
+        while is_busy {
+            is_busy = false;
+            let first = random(0..MAX_MEMBERS as u64) as usize;
+            for number in (first..MAX_MEMBERS).chain(0..first) {
+                let member = &mut self.members[number];
+                if member.paused_until > now() {
+                    continue;
+                }
+                if let Some(process) = member.process.as_mut().filter(|process| process.is_ready()) {
+                    MAX_DISK_DELAY.set(member.max_disk_delay);
+                    RUNNING_MEMBER.set(number);
+                    process.run();
+                    is_busy = true;
+                }
+            }
+            if self.clients.is_ready() {
+                self.clients.run();
+                is_busy = true;
+            }
+        }
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Fault => {
+                self.discard_removed();
+                self.cause_fault();
+                self.schedule(Duration::from_millis(random(10..self.max_calm)), Event::Fault);
+            }
+            Event::Start(member) => self.start(member),
+            Event::End(member) => {
+                self.crash(member, ProcessEnd::Killed);
+                self.start(member);
+            }
+            // Unless it has joined again in the meantime.
+            Event::Discard(member) if self.members[member].is_wanted => {}
+            Event::Discard(member) => {
+                self.crash(member, ProcessEnd::Killed);
+                self.members[member].directory = self.new_name();
+            }
+            Event::Repair(from, to) => self.network.repair(from, to),
+            Event::SpeedUpDisk(member) => self.members[member].max_disk_delay = DISK_DELAY,
+        }
+    }
+
+    /// A random member that shall run.
+    fn any_member(&self) -> usize {
+        let wanted: Vec<_> = (0..MAX_MEMBERS)
+            .filter(|member| self.members[*member].is_wanted)
+            .collect();
+        wanted[random(0..wanted.len() as u64) as usize]
+    }
+
+    fn cause_fault(&mut self) {
+        let (member, other) = (self.any_member(), self.any_member());
+        let is_short = random(0..2) == 0;
+        let duration = Duration::from_millis(if is_short { random(1..300) } else { random(300..3_000) });
+        match random(0..18) {
+            0 | 1 => {
+                self.crash(member, ProcessEnd::Killed);
+                self.schedule(duration, Event::Start(member));
+            }
+            2 => {
+                self.crash(member, ProcessEnd::PowerFailure);
+                self.schedule(duration, Event::Start(member));
+            }
+            3 => {
+                let end = if is_short {
+                    ProcessEnd::Killed
+                } else {
+                    ProcessEnd::PowerFailure
+                };
+                for member in 0..MAX_MEMBERS {
+                    self.crash(member, end);
+                    self.schedule(Duration::from_millis(random(1..500)), Event::Start(member));
+                }
+            }
+            4 => {
+                log(format_args!("member {member} freezes for {duration:?}"));
+                self.members[member].paused_until = now() + duration;
+            }
+            5 => self.cut(member, other, duration),
+            6 => {
+                self.cut(member, other, duration);
+                self.cut(other, member, duration);
+            }
+            7..=9 => {
+                let member = self.access.leader().unwrap_or(member);
+                // The others have a new leader then. Its leases are in their first period, or in a later one.
+                let duration = if is_short {
+                    random(900..1_400)
+                } else {
+                    random(1_400..3_500)
+                };
+                let duration = Duration::from_millis(duration);
+                for other in (0..MAX_MEMBERS).filter(|other| *other != member) {
+                    self.cut(member, other, duration);
+                    self.cut(other, member, duration);
+                }
+            }
+            10 => {
+                log(format_args!("member {member} hands over the leadership, if it leads"));
+                self.access.request_transfer(member);
+            }
+            11 => {
+                log(format_args!("member {member} stops"));
+                self.access.request_stop(member);
+                self.schedule(Duration::from_millis(1_500), Event::End(member));
+            }
+            // A second loss could take the last copy of an acknowledged write.
+            12 if !self.has_lost_disk => {
+                self.has_lost_disk = true;
+                self.crash(member, ProcessEnd::Killed);
+                log(format_args!("member {member} has an empty disk"));
+                self.members[member].directory = self.new_name();
+                self.schedule(duration, Event::Start(member));
+            }
+            13..=15 => self.change_members(member),
+            _ => {
+                log(format_args!("the disk of member {member} is slow for {duration:?}"));
+                self.members[member].max_disk_delay = SLOW_DISK_DELAY;
+                self.schedule(duration, Event::SpeedUpDisk(member));
+            }
+        }
+    }
+
+    /// Does what an operator does: adds, removes, replaces or moves a member.
+    fn change_members(&mut self, member: usize) {
+        let Some(leader) = self.access.leader() else { return };
+        let is_unused = |other: &usize| !self.members[*other].is_wanted && !self.members[*other].directory.exists();
+        let unused = (0..MAX_MEMBERS).find(is_unused);
+        let voters = self.access.members(leader).iter().filter(|(votes, _)| *votes).count();
+        // A member that is removed during its first start joins again, and must not be discarded then.
+        let as_voter = (true, self.members[member].address.clone());
+        let has_joined = self.access.is_serving(member)
+            || (self.members[member].process.is_none() && self.access.members(leader).contains(&as_voter));
+        match (random(0..4), unused) {
+            (0 | 1, Some(new)) => {
+                log(format_args!("member {new} is added"));
+                self.members[new].is_wanted = true;
+                self.start(new);
+            }
+            // With fewer members, the loss of one disk could stop the cluster.
+            (0..=2, _) if self.removing.is_none() && voters > FIRST_MEMBERS && has_joined => {
+                let via = self.any_member();
+                let replacement = self.any_member();
+                let replacement = (replacement != member).then(|| self.members[replacement].address.clone());
+                log(format_args!(
+                    "member {via} is asked to remove member {member}, {replacement:?} replaces it"
+                ));
+                self.removing = Some(member);
+                self.access
+                    .request_removal(via, self.members[member].address.clone(), replacement);
+            }
+            _ if self.removing != Some(member) && !self.is_any_starting() => {
+                self.crash(member, ProcessEnd::Killed);
+                self.names += 1;
+                let address = format!("member-{member}-{}:7711", self.names);
+                log(format_args!("member {member} moves to {address}"));
+                self.members[member].address = address;
+                self.start(member);
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether a member has not found the others yet. If they moved now, its list would be out of date.
+    fn is_any_starting(&self) -> bool {
+        let mut running = (0..MAX_MEMBERS).filter(|member| self.members[*member].process.is_some());
+        running.any(|member| !self.access.is_serving(member))
+    }
+
+    /// The operator ends members that were removed, sooner or later.
+    fn discard_removed(&mut self) {
+        let addresses = std::mem::take(&mut *self.access.removed.lock());
+        for address in addresses {
+            let removed = self
+                .removing
+                .take()
+                .filter(|member| self.members[*member].address == address);
+            if let Some(member) = removed {
+                self.members[member].is_wanted = false;
+                self.schedule(Duration::from_millis(random(1..5_000)), Event::Discard(member));
+            }
+        }
+    }
+
+    fn cut(&mut self, from: usize, to: usize, duration: Duration) {
+        log(format_args!(
+            "member {to} receives nothing from member {from} for {duration:?}"
+        ));
+        self.network.cut(from, to);
+        self.schedule(duration, Event::Repair(from, to));
+    }
+
+    fn end_faults(&mut self) {
+        self.discard_removed();
+        for ((_, _), event) in std::mem::take(&mut self.events) {
+            if !matches!(event, Event::Fault) {
+                self.handle(event);
+            }
+        }
+        self.members
+            .iter_mut()
+            .for_each(|member| member.paused_until = Duration::ZERO);
+        self.access.is_ending.store(true, Ordering::Relaxed);
+    }
+
+    /// Compares all members with one another and with the history.
+    fn check(mut self) -> Result<String, String> {
+        self.discard_removed();
+        let access = self.access.clone();
+        let wanted: Vec<_> = (0..MAX_MEMBERS)
+            .filter(|member| self.members[*member].is_wanted)
+            .collect();
+        let removing = self
+            .removing
+            .map(|member| (member, self.members[member].address.clone()));
+        let term = access.term(&wanted);
+        let reading = self
+            .clients
+            .runtime
+            .spawn(read_states(access, wanted.clone(), removing));
+        while !reading.is_finished() {
+            self.run_until(now() + Duration::from_millis(10))?;
+        }
+        let states = self.clients.runtime.block_on(reading).expect("a result")?;
+        let mut history = self.access.history.lock();
+        for (member, state) in &states {
+            history.check_state(*member, state);
+        }
+        history.check_operations();
+        log(format_args!("{history}"));
+        if let Some(promise) = history.failure() {
+            return Err(promise);
+        }
+        if self.removing.is_none() && self.access.term(&wanted) != term {
+            return Err("the members have elected a leader again, although nothing has failed".to_owned());
+        }
+        let digests: Vec<_> = states.iter().map(|(_, state)| State::digest(state)).collect();
+        match digests.iter().all(|digest| *digest == digests[0]) {
+            true => Ok(format!("{:x} {:x}", digests[0], history.digest())),
+            false => Err("the members have different states".to_owned()),
+        }
+    }
+}
+
+/// Reads the states of all members at the same position. The member that was about to be removed may have
+/// gone.
+async fn read_states(
+    access: Arc<ClientAccess>,
+    members: Vec<usize>,
+    removing: Option<(usize, String)>,
+) -> Result<Vec<(usize, State)>, String> {
+    // A member with an empty disk may have to wait for the end of a call that was never answered.
+    let end = now() + MAX_RETURN_TIME;
+    while now() < end {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        let mut states = Vec::new();
+        let mut missing = None;
+        for member in &members {
+            match access.synchronize(*member, Duration::from_secs(1)).await {
+                Some(state) => states.push((*member, state)),
+                None => missing = missing.or(Some(*member)),
+            }
+        }
+        let is_removed = removing.as_ref().is_some_and(|(removed, address)| {
+            let known = states.first().map(|(member, _)| access.members(*member));
+            missing == Some(*removed) && known.is_some_and(|known| known.iter().all(|(_, other)| other != address))
+        });
+        let is_complete = states.len() + usize::from(is_removed) == members.len();
+        if is_complete && states.iter().all(|(_, state)| state.zxid() == states[0].1.zxid()) {
+            return Ok(states);
+        }
+        log(format_args!("{} members answer, {missing:?} does not", states.len()));
+    }
+    Err("some members do not answer, or do not have the same writes".to_owned())
+}

@@ -1,0 +1,598 @@
+//! Clusters of three members, each with its own store, engine and runtime, connected over TCP. Dropping a
+//! runtime has the same effect on the others as the end of a process.
+
+mod cable;
+mod outage;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use orana_member::membership::{ChangeRequest, MemberRole};
+use orana_member::{ClusterConfig, LeaseHolder, MemberConfig, MemberHandle, PendingWakeups};
+use orana_state::{
+    AclEntry, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, State, WriteOp,
+};
+use tempfile::TempDir;
+use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
+
+use self::cable::{Cable, CableListener};
+
+struct Member {
+    directory: TempDir,
+    address: String,
+    cable: Cable,
+    disk_reserve: u64,
+    runtime: Option<Runtime>,
+    handle: Option<MemberHandle>,
+}
+
+fn config(dir: &Path) -> MemberConfig {
+    MemberConfig {
+        snapshot_log_entries: 30,
+        reap_interval: Duration::from_secs(1),
+        ..MemberConfig::new(dir)
+    }
+}
+
+fn create(path: &str, lifetime: NodeLifetime) -> CommandAction {
+    CommandAction::Write(WriteOp::Create {
+        path: path.into(),
+        data: None,
+        acl: vec![AclEntry::open()],
+        lifetime,
+        sequential: false,
+    })
+}
+
+fn runtime() -> Runtime {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    builder.worker_threads(2).enable_all().build().expect("a runtime")
+}
+
+/// The port of a lost member is free after a moment.
+async fn bind(address: &str) -> TcpListener {
+    let deadline = Instant::now() + Duration::from_secs(5);
+    loop {
+        match TcpListener::bind(address).await {
+            Ok(listener) => return listener,
+            Err(error) => assert!(Instant::now() < deadline, "{error}"),
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+impl Member {
+    fn new() -> Member {
+        let free = std::net::TcpListener::bind(("127.0.0.1", 0)).expect("a port");
+        Member {
+            directory: tempfile::tempdir().expect("a directory"),
+            address: free.local_addr().expect("an address").to_string(),
+            cable: Cable::default(),
+            disk_reserve: 0,
+            runtime: None,
+            handle: None,
+        }
+    }
+
+    /// Starts the member in the background. `wait` returns when it is ready.
+    fn start(&mut self, peers: &[String]) -> impl FnOnce(&mut Member) + use<> {
+        let runtime = runtime();
+        let (config, address, peers) = (config(self.directory.path()), self.address.clone(), peers.to_vec());
+        let (cable, disk_reserve) = (self.cable.clone(), self.disk_reserve);
+        let config = MemberConfig { disk_reserve, ..config };
+        let starting = runtime.spawn(async move {
+            let listener = CableListener(bind(&address).await, cable.clone());
+            let cluster = ClusterConfig {
+                listen: Box::new(|| Ok(Box::new(listener))),
+                transport: Arc::new(cable),
+                peers,
+                join: None,
+                peer_address: None,
+                client_address: None,
+                claimed_log_format: None,
+            };
+            MemberHandle::start_member(config, cluster, Default::default())
+                .await
+                .expect("the member starts")
+        });
+        self.runtime = Some(runtime);
+        move |member| {
+            let runtime = member.runtime.as_ref().expect("a runtime");
+            let started = runtime.block_on(async { tokio::time::timeout(Duration::from_secs(20), starting).await });
+            member.handle = Some(started.expect("the cluster forms").expect("the member starts"));
+        }
+    }
+
+    fn kill(&mut self) {
+        // The runtime ends first. A dropped member could say goodbye, which a killed process does not.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_timeout(Duration::from_secs(5));
+        }
+        self.handle = None;
+    }
+
+    fn handle(&self) -> &MemberHandle {
+        self.handle.as_ref().expect("the member runs")
+    }
+
+    fn create(&self, path: &str) -> CommandOutcome {
+        self.propose(None, create(path, NodeLifetime::Persistent))
+    }
+
+    fn propose(&self, issuer: Option<LeaseId>, action: CommandAction) -> CommandOutcome {
+        let command = Command {
+            issuer,
+            identities: Arc::from([]),
+            action,
+        };
+        let runtime = self.runtime.as_ref().expect("the member runs");
+        let proposed = runtime
+            .block_on(async { tokio::time::timeout(Duration::from_secs(10), self.handle().propose(command)).await });
+        proposed.expect("a write within 10 s").expect("a write")
+    }
+
+    fn lease(&self, period: Duration) -> LeaseId {
+        let grant = CommandAction::Grant {
+            period_ms: period.as_millis() as u32,
+            secret: [1; 16],
+        };
+        match self.propose(None, grant).result {
+            Ok(CommandEffect::Granted(lease)) => lease,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn has(&self, path: &str) -> bool {
+        self.handle().read(|state| state.node(path).is_some())
+    }
+
+    fn is_leader(&self) -> bool {
+        self.handle
+            .as_ref()
+            .is_some_and(|handle| handle.status().role == "leader")
+    }
+}
+
+fn start_all(count: usize) -> Vec<Member> {
+    let mut members: Vec<_> = (0..count).map(|_| Member::new()).collect();
+    let peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();
+    let started: Vec<_> = members.iter_mut().map(|member| member.start(&peers)).collect();
+    for (member, wait) in members.iter_mut().zip(started) {
+        wait(member);
+    }
+    members
+}
+
+fn eventually(what: &str, mut check: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(10);
+    while !check() {
+        assert!(Instant::now() < deadline, "did not happen: {what}");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+}
+
+#[test]
+fn writes_through_every_member_reach_all_members() {
+    let members = start_all(3);
+    for (number, member) in members.iter().enumerate() {
+        assert!(member.create(&format!("/m{number}")).result.is_ok());
+        assert!(
+            member
+                .handle()
+                .read(|state| state.node(&format!("/m{number}")).is_some())
+        );
+    }
+    eventually("all members have the same state", || {
+        let digests: Vec<_> = members
+            .iter()
+            .map(|member| member.handle().read(State::digest))
+            .collect();
+        digests.iter().all(|digest| *digest == digests[0])
+    });
+    let roles: Vec<_> = members[0]
+        .handle()
+        .members()
+        .iter()
+        .map(|(member, _)| member.role)
+        .collect();
+    assert_eq!(roles.len(), 3);
+    assert!(!roles.contains(&MemberRole::Learner));
+}
+
+#[test]
+fn writes_continue_when_the_leader_is_lost() {
+    let mut members = start_all(3);
+    let leader = members.iter().position(Member::is_leader).expect("a leader");
+    // Writers at the other members, each with one write at a time.
+    let stop = AtomicBool::new(false);
+    let longest: Vec<Duration> = std::thread::scope(|scope| {
+        let mut lost = None;
+        let mut writers = Vec::new();
+        for (number, member) in members.iter_mut().enumerate() {
+            if number == leader {
+                lost = Some(member);
+                continue;
+            }
+            let (member, stop) = (&*member, &stop);
+            writers.push(scope.spawn(move || {
+                let mut longest = Duration::ZERO;
+                for count in 0.. {
+                    if stop.load(Ordering::Relaxed) {
+                        break;
+                    }
+                    let started = Instant::now();
+                    assert!(member.create(&format!("/w{number}-{count}")).result.is_ok());
+                    longest = longest.max(started.elapsed());
+                }
+                longest
+            }));
+        }
+        std::thread::sleep(Duration::from_millis(300));
+        lost.expect("the leader").kill();
+        std::thread::sleep(Duration::from_millis(1000));
+        stop.store(true, Ordering::Relaxed);
+        writers
+            .into_iter()
+            .map(|writer| writer.join().expect("a writer"))
+            .collect()
+    });
+    assert!(longest.iter().all(|gap| *gap < Duration::from_secs(1)), "{longest:?}");
+    let writes = |member: &Member| member.handle().read(|state| state.stats().nodes);
+    let survivors: Vec<_> = members.iter().filter(|member| member.handle.is_some()).collect();
+    eventually("both survivors have all writes", || {
+        writes(survivors[0]) == writes(survivors[1])
+    });
+}
+
+#[test]
+fn a_lease_lives_while_any_member_renews_it() {
+    let members = start_all(3);
+    let follower = members.iter().find(|member| !member.is_leader()).expect("a follower");
+    let (renewed, silent) = (
+        follower.lease(Duration::from_secs(1)),
+        follower.lease(Duration::from_secs(1)),
+    );
+    for (lease, path) in [(renewed, "/renewed"), (silent, "/silent")] {
+        let created = follower.propose(Some(lease), create(path, NodeLifetime::Ephemeral));
+        assert!(created.result.is_ok());
+    }
+    let started = Instant::now();
+    while started.elapsed() < Duration::from_secs(3) {
+        assert!(follower.handle().renew_lease(renewed, Instant::now()));
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    for member in &members {
+        eventually("the silent lease ends", || !member.has("/silent"));
+        assert!(member.has("/renewed"));
+    }
+}
+
+#[test]
+fn acknowledged_writes_survive_the_end_of_all_members_and_a_returned_member_catches_up() {
+    let mut members = start_all(3);
+    let peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();
+    for number in 0..20 {
+        assert!(members[number % 3].create(&format!("/n{number}")).result.is_ok());
+    }
+    members.iter_mut().for_each(Member::kill);
+    let started: Vec<_> = members.iter_mut().take(2).map(|member| member.start(&peers)).collect();
+    for (member, wait) in members.iter_mut().zip(started) {
+        wait(member);
+        assert!((0..20).all(|number| member.has(&format!("/n{number}"))));
+    }
+    assert!(members[0].create("/two").result.is_ok());
+    let wait = members[2].start(&peers);
+    wait(&mut members[2]);
+    eventually("the third member has the write that it missed", || {
+        members[2].has("/two")
+    });
+}
+
+#[test]
+fn a_member_with_an_empty_disk_takes_its_old_place() {
+    wipe_and_return(|address| address.to_owned());
+}
+
+#[test]
+fn a_wiped_member_finds_its_place_under_another_name() {
+    wipe_and_return(|address| address.replace("127.0.0.1", "localhost"));
+}
+
+/// `rename` returns the new spelling of an address.
+fn wipe_and_return(rename: fn(&str) -> String) {
+    let mut members = start_all(3);
+    let peers: Vec<_> = members.iter().map(|member| rename(&member.address)).collect();
+    assert!(members[0].create("/kept").result.is_ok());
+    let wiped = members
+        .iter()
+        .position(|member| !member.is_leader())
+        .expect("a follower");
+    members[wiped].kill();
+    members[wiped].directory = tempfile::tempdir().expect("a directory");
+    let wait = members[wiped].start(&peers);
+    wait(&mut members[wiped]);
+    eventually("the member has the data", || members[wiped].has("/kept"));
+    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    eventually("three voters, without the lost identity", || {
+        let known = leader.handle().members();
+        known.len() == 3 && known.iter().all(|(member, _)| member.role != MemberRole::Learner)
+    });
+}
+
+#[test]
+fn a_returned_member_follows_a_leader_that_it_has_never_seen() {
+    let mut members = start_all(3);
+    let mut peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();
+    let absent = members
+        .iter()
+        .position(|member| !member.is_leader())
+        .expect("a follower");
+    members[absent].kill();
+    members.push(Member::new());
+    let address = members[3].address.clone();
+    peers.push(address.clone());
+    let wait = members[3].start(&peers);
+    wait(&mut members[3]);
+    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let mut added = None;
+    eventually("the new member votes", || {
+        let known = leader.handle().members();
+        let voter = known
+            .into_iter()
+            .find(|(member, at)| at.peer == address && member.role != MemberRole::Learner);
+        added = voter.map(|(member, _)| member.member);
+        added.is_some()
+    });
+    let transfer = ChangeRequest::Transfer(added.expect("the new member"));
+    let runtime = leader.runtime.as_ref().expect("a runtime");
+    runtime
+        .block_on(leader.handle().change_members(transfer))
+        .expect("a change of the leader");
+    eventually("the new member leads", || members[3].is_leader());
+    assert!(members[3].create("/new").result.is_ok());
+    let wait = members[absent].start(&peers);
+    wait(&mut members[absent]);
+    assert!(members[absent].has("/new"));
+}
+
+#[test]
+fn without_a_majority_reads_continue_and_writes_wait() {
+    let mut members = start_all(3);
+    let lease = members[0].lease(Duration::from_secs(1));
+    assert!(
+        members[0]
+            .propose(Some(lease), create("/lease", NodeLifetime::Ephemeral))
+            .result
+            .is_ok()
+    );
+    let leader = members.iter().position(Member::is_leader).expect("a leader");
+    let peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();
+    let others: Vec<_> = (0..3).filter(|number| *number != leader).collect();
+    others.iter().for_each(|number| members[*number].kill());
+    std::thread::sleep(Duration::from_secs(2));
+    assert!(members[leader].has("/lease"), "no lease ends without a majority");
+    assert!(members[leader].handle().check_writable().is_err());
+    std::thread::scope(|scope| {
+        let (survivor, returned) = members.split_at_mut(leader + 1);
+        let (survivor, mut returned) = match survivor.split_last_mut() {
+            Some((survivor, before)) => (&*survivor, before.iter_mut().chain(returned)),
+            None => unreachable!("the leader is one of the members"),
+        };
+        let writer = scope.spawn(|| survivor.create("/waits"));
+        std::thread::sleep(Duration::from_millis(500));
+        assert!(!survivor.has("/waits"));
+        let member = returned.next().expect("another member");
+        let wait = member.start(&peers);
+        wait(member);
+        assert!(writer.join().expect("a writer").result.is_ok());
+    });
+}
+
+#[test]
+fn a_returned_member_receives_many_large_entries() {
+    let mut members = start_all(3);
+    let peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();
+    let lost = members
+        .iter()
+        .position(|member| !member.is_leader())
+        .expect("a follower");
+    members[lost].kill();
+    let writer = members
+        .iter()
+        .find(|member| member.handle.is_some())
+        .expect("a survivor");
+    let mut noise = 1_u64;
+    for number in 0..12 {
+        let data = std::iter::repeat_with(|| {
+            noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (noise >> 56) as u8
+        });
+        let write = CommandAction::Write(WriteOp::Create {
+            path: format!("/large{number}").into(),
+            data: Some(data.take(1_000_000).collect()),
+            acl: vec![AclEntry::open()],
+            lifetime: NodeLifetime::Persistent,
+            sequential: false,
+        });
+        assert!(writer.propose(None, write).result.is_ok());
+    }
+    let wait = members[lost].start(&peers);
+    wait(&mut members[lost]);
+    eventually("the member has all writes", || members[lost].has("/large11"));
+}
+
+#[test]
+fn leases_that_are_renewed_elsewhere_survive_an_unreachable_leader() {
+    let members = start_all(3);
+    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let follower = members.iter().find(|member| !member.is_leader()).expect("a follower");
+    let lease = follower.lease(Duration::from_secs(4));
+    let created = follower.propose(Some(lease), create("/lease", NodeLifetime::Ephemeral));
+    assert!(created.result.is_ok());
+    leader.cable.cut();
+    let started = Instant::now();
+    while started.elapsed() < Duration::from_secs(9) {
+        assert!(
+            follower.handle().renew_lease(lease, Instant::now()),
+            "the lease has ended after {:?}",
+            started.elapsed()
+        );
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    assert!(follower.create("/written").result.is_ok());
+    leader.cable.repair();
+    eventually("the previous leader has the new write", || leader.has("/written"));
+    assert!(leader.has("/lease"));
+}
+
+#[derive(Default)]
+struct Holder(AtomicBool);
+
+impl LeaseHolder for Holder {
+    fn revoked(&self, _wakeups: &mut PendingWakeups) {}
+    fn replaced(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn a_running_member_that_receives_a_snapshot_continues_its_writes() {
+    let members = start_all(3);
+    let writer = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let cut = members.iter().find(|member| !member.is_leader()).expect("a follower");
+    let lease = cut.lease(Duration::from_secs(60));
+    let holder: Arc<Holder> = Arc::default();
+    let as_holder: Arc<dyn LeaseHolder> = holder.clone();
+    let deadline = cut.handle().lease_deadline(lease).expect("a deadline");
+    deadline.attach(Arc::downgrade(&as_holder));
+    cut.cable.cut();
+    std::thread::scope(|scope| {
+        let waiting = scope.spawn(|| cut.create("/waits"));
+        let mut number = 0;
+        eventually("the log is purged", || {
+            for _ in 0..20 {
+                assert!(writer.create(&format!("/n{number}")).result.is_ok());
+                number += 1;
+            }
+            writer.handle().status().first_log > 40
+        });
+        assert!(!cut.has("/n20"));
+        cut.cable.repair();
+        assert!(waiting.join().expect("a writer").result.is_ok());
+        assert!((0..number).all(|number| cut.has(&format!("/n{number}"))));
+    });
+    assert!(
+        holder.0.load(Ordering::Relaxed),
+        "the client has to set its watches again"
+    );
+    assert!(cut.handle().renew_lease(lease, Instant::now()));
+    assert!(cut.create("/more").result.is_ok());
+}
+
+#[test]
+fn a_cluster_of_one_grows() {
+    let mut members: Vec<_> = (0..3).map(|_| Member::new()).collect();
+    let runtime = runtime();
+    let directory = members[0].directory.path();
+    let alone = runtime.block_on(MemberHandle::start(config(directory), Default::default()));
+    runtime.block_on(alone.expect("a member").stop(Duration::from_secs(1)));
+    runtime.shutdown_background();
+    // The third member learns the address of the first one from the cluster only.
+    for (number, known) in [(0, 0), (1, 0), (2, 1)] {
+        let mut peers = vec![members[number].address.clone(), members[known].address.clone()];
+        peers.dedup();
+        let wait = members[number].start(&peers);
+        wait(&mut members[number]);
+    }
+    assert!(members[2].create("/grown").result.is_ok());
+    eventually("all members vote", || {
+        let known = members[0].handle().members();
+        known.len() == 3 && known.iter().all(|(member, _)| member.role != MemberRole::Learner)
+    });
+}
+
+#[test]
+fn a_member_that_is_started_without_the_others_says_what_is_missing() {
+    let mut members = start_all(3);
+    members[0].kill();
+    let runtime = runtime();
+    let alone = runtime.block_on(MemberHandle::start(
+        config(members[0].directory.path()),
+        Default::default(),
+    ));
+    let error = alone.map(|_| ()).expect_err("it cannot lead alone").to_string();
+    assert!(error.contains("a cluster of 3 members"), "{error}");
+}
+
+#[test]
+fn a_leader_that_stops_hands_over_first() {
+    let mut members = start_all(3);
+    let leader = members.iter().position(Member::is_leader).expect("a leader");
+    let stopping = members[leader].handle().clone();
+    let runtime = members[leader].runtime.take().expect("a runtime");
+    runtime.block_on(stopping.stop(Duration::from_secs(2)));
+    let survivor = members
+        .iter()
+        .enumerate()
+        .find(|(number, _)| *number != leader)
+        .expect("a survivor")
+        .1;
+    let started = Instant::now();
+    assert!(survivor.create("/next").result.is_ok());
+    assert!(
+        started.elapsed() < Duration::from_millis(200),
+        "{:?}",
+        started.elapsed()
+    );
+    assert!(
+        members
+            .iter()
+            .enumerate()
+            .any(|(number, member)| number != leader && member.is_leader())
+    );
+    runtime.shutdown_background();
+}
+
+#[test]
+fn a_member_that_lacks_purged_entries_receives_a_snapshot() {
+    let mut members = start_all(3);
+    let peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();
+    let lost = members
+        .iter()
+        .position(|member| !member.is_leader())
+        .expect("a follower");
+    members[lost].kill();
+    let writer = members
+        .iter()
+        .find(|member| member.handle.is_some())
+        .expect("a survivor");
+    let mut number = 0;
+    eventually("the log is purged", || {
+        for _ in 0..20 {
+            assert!(writer.create(&format!("/n{number}")).result.is_ok());
+            number += 1;
+        }
+        members
+            .iter()
+            .filter_map(|member| member.handle.as_ref())
+            .all(|handle| handle.status().first_log > 20)
+    });
+    let wait = members[lost].start(&peers);
+    wait(&mut members[lost]);
+    eventually("the member has all writes", || {
+        (0..number).all(|number| members[lost].has(&format!("/n{number}")))
+    });
+    assert!(members[lost].create("/more").result.is_ok());
+    let digests = || {
+        members
+            .iter()
+            .map(|member| member.handle().read(State::digest))
+            .collect::<Vec<_>>()
+    };
+    eventually("all members have the same state", || {
+        digests().iter().all(|digest| *digest == digests()[0])
+    });
+}

@@ -1,0 +1,456 @@
+//! The settings of the server: validated values, each with its origin.
+//!
+//! Precedence, lowest first: defaults, `orana.toml`, `ORANA_…` variables, flags. Loading is a pure
+//! function of [`ConfigSources`]. The caller reads the file, the environment and the command line.
+
+mod error;
+mod key;
+mod print;
+mod source;
+#[cfg(test)]
+mod tests;
+mod value;
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use orana_access::{AnonymousPolicy, Frontend};
+use orana_tls::ClientAuthentication;
+use tracing::level_filters::LevelFilter;
+
+pub use self::error::ServerConfigError;
+use self::key::SettingField;
+pub use self::key::{KEYS, SettingKey};
+pub use self::source::{ConfigFile, ConfigSources, SettingOrigin};
+pub use self::value::{FOUR_LETTER_WORDS, FourLetterWords, LogFormat, SessionBound, TlsMode};
+pub(crate) use self::value::{format_duration, parse_duration};
+
+/// The settings of one server. The `doc` text of each entry of [`KEYS`] is the reference.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServerConfig {
+    /// Address for ZooKeeper clients; `None` if the front-end is off.
+    pub zookeeper: Option<SocketAddr>,
+    /// Address for applications that use a `dubbo://` registry; `None` if the front-end is off.
+    pub dubbo: Option<SocketAddr>,
+    /// Address of the HTTP API; `None` if it is off.
+    pub http: Option<SocketAddr>,
+    /// Address for Nacos clients over HTTP; those over gRPC use the port 1,000 higher. `None` if the
+    /// front-end is off.
+    pub nacos: Option<SocketAddr>,
+    /// Address for Eureka clients; `None` if the front-end is off.
+    pub eureka: Option<SocketAddr>,
+    /// The settings above whose address is a default that another process may use. The server then starts
+    /// without this front-end.
+    pub optional_ports: Vec<&'static str>,
+    /// Host names under which browsers may reach an HTTP address on loopback, in lowercase.
+    pub host_names: Vec<String>,
+    /// Address for the other members of a cluster; `None` for a cluster of one.
+    pub peer: Option<SocketAddr>,
+    /// The peer addresses of all members, this one included.
+    pub peers: Vec<String>,
+    /// The peer address of a member whose cluster this one joins.
+    pub join: Option<String>,
+    /// The address that the other members are told; `None` for the entry of `peers` that leads to this
+    /// member.
+    pub peer_address: Option<String>,
+    /// The address under which clients reach the ZooKeeper port of this member; `None` keeps it from them.
+    pub client_address: Option<String>,
+    /// For tests of upgrades: the log format that this member claims to read; 0 for the real one.
+    pub test_upgrade_format: usize,
+    /// Directory with the certificates of this member.
+    pub certificates: Option<PathBuf>,
+    /// Whether ZooKeeper clients use TLS.
+    pub zookeeper_tls: TlsMode,
+    /// Whether applications that use a `dubbo://` registry use TLS.
+    pub dubbo_tls: TlsMode,
+    /// Whether clients of the HTTP API use TLS.
+    pub http_tls: TlsMode,
+    /// Whether clients that use TLS need a certificate.
+    pub client_certificates: ClientAuthentication,
+    /// Maximum time for which a write waits for a majority of the members.
+    pub write_timeout: Duration,
+    /// The data directory.
+    pub data: PathBuf,
+    /// Lowest severity that is logged.
+    pub log_level: LevelFilter,
+    /// Format of log lines.
+    pub log_format: LogFormat,
+    /// Whether the server may listen on addresses other than loopback.
+    pub allow_remote: bool,
+    /// The front-ends that serve clients without an account. `None` for those that listen on loopback.
+    pub anonymous: Option<Vec<Frontend>>,
+    /// Address of Dubbo's `MonitorService`.
+    pub monitor: Option<SocketAddr>,
+    /// Base URL of a Prometheus server with the metrics of Dubbo 3 applications.
+    pub prometheus: Option<String>,
+    /// Time that a Dubbo consumer needs to use a list without a drained instance.
+    pub drain_apply_dubbo: Duration,
+    /// The same for other consumers.
+    pub drain_apply_other: Duration,
+    /// Maximum size of the journal of instances.
+    pub journal_bytes: usize,
+    /// Interval at which session expiry is checked.
+    pub tick_time: Duration,
+    /// Shortest session time-out; [`ServerConfig::min_session_timeout`] converts it to a duration.
+    pub min_session: SessionBound,
+    /// Longest session time-out; [`ServerConfig::max_session_timeout`] converts it to a duration.
+    pub max_session: SessionBound,
+    /// Minimum number of clients that fall silent together for a mass expiry.
+    pub mass_expiry_clients: usize,
+    /// Percentage of the clients that they must exceed.
+    pub mass_expiry_percent: usize,
+    /// Time within which they fall silent; zero for their renewal interval.
+    pub mass_expiry_interval: Duration,
+    /// How long a mass expiry is held back.
+    pub mass_expiry_hold: Duration,
+    /// Time after which the lease of a lost connection ends; zero if it lasts its whole period.
+    pub lost_connection_grace: Duration,
+    /// Maximum length of a request frame, without the length prefix.
+    pub max_request_bytes: usize,
+    /// Maximum number of connections.
+    pub max_connections: usize,
+    /// Maximum number of connections from one address; 0 means no limit.
+    pub max_connections_per_address: usize,
+    /// Maximum bytes of accepted but unanswered requests, over all connections.
+    pub max_outstanding_bytes: usize,
+    /// Maximum number of accepted but unanswered requests of one connection.
+    pub max_requests_per_connection: usize,
+    /// Maximum bytes queued for one connection.
+    pub max_out_queue_bytes: usize,
+    /// Maximum bytes queued for all connections together.
+    pub max_unread_bytes: usize,
+    /// Maximum number of watches of one connection.
+    pub max_watches_per_connection: usize,
+    /// Time in which a new connection must open a session or send a four-letter word.
+    pub handshake_timeout: Duration,
+    /// Time after which a silent connection of a `dubbo://` application is closed; also the period of its
+    /// lease.
+    pub dubbo_session_timeout: Duration,
+    /// How long registrations of a `dubbo://` application remain after its connection has closed.
+    pub dubbo_grace: Duration,
+    /// Maximum number of URLs that one `dubbo://` connection may register.
+    pub dubbo_max_registrations: usize,
+    /// Maximum number of subscriptions of one `dubbo://` connection.
+    pub dubbo_max_callbacks: usize,
+    /// Whether missing directories of a Dubbo registry are created with the first ephemeral node below them.
+    pub dubbo_directories: bool,
+    /// How long child events of a busy directory may be delayed to merge them; zero disables this.
+    pub event_window: Duration,
+    /// Interval at which empty container nodes and expired TTL nodes are deleted.
+    pub reap_interval: Duration,
+    /// Enabled four-letter words.
+    pub four_letter_words: FourLetterWords,
+    /// Free space on the file system of the data directory below which writes are refused.
+    pub disk_reserve: usize,
+    /// Size of the log at which a snapshot is taken.
+    pub snapshot_log_bytes: usize,
+    /// Number of log entries at which a snapshot is taken.
+    pub snapshot_log_entries: usize,
+    /// Whether the superuser may change the members of the cluster with ZooKeeper's `reconfig`.
+    pub reconfig: bool,
+    /// `user:base64(sha1(user:password))` of the superuser, which passes every access check.
+    pub super_digest: Option<String>,
+}
+
+/// The settings with the origin of each value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoadedConfig {
+    /// The effective values.
+    pub config: ServerConfig,
+    /// One origin per entry of [`KEYS`], in the same order.
+    origins: Vec<SettingOrigin>,
+    /// One [`ServerConfigError::UnknownKey`] per ignored variable.
+    unknown_variables: Vec<ServerConfigError>,
+}
+
+impl ServerConfig {
+    /// Merges `sources` with the defaults and validates the result.
+    pub fn load(sources: &ConfigSources) -> Result<LoadedConfig, ServerConfigError> {
+        let mut config = ServerConfig::default();
+        let mut origins = vec![SettingOrigin::Default; KEYS.len()];
+        let (given, unknown_variables) = sources.settings()?;
+        for (key, origin) in KEYS.iter().zip(&mut origins) {
+            // The layer with the highest precedence wins. Overridden values are not validated.
+            let Some(setting) = given.iter().rev().find(|setting| setting.key.name == key.name) else {
+                continue;
+            };
+            key.parse(&mut config, &setting.text)
+                .map_err(|expected| ServerConfigError::InvalidValue {
+                    key: key.name,
+                    origin: setting.origin.clone(),
+                    given: match key.field {
+                        SettingField::SuperDigest(_) => "(not shown)".to_owned(),
+                        _ => setting.text.clone(),
+                    },
+                    expected,
+                })?;
+            *origin = setting.origin.clone();
+            config.optional_ports.retain(|optional| *optional != key.name);
+        }
+        let loaded = LoadedConfig {
+            config,
+            origins,
+            unknown_variables,
+        };
+        loaded.check()?;
+        Ok(loaded)
+    }
+
+    /// Shortest session time-out.
+    pub fn min_session_timeout(&self) -> Duration {
+        self.min_session.to_duration(self.tick_time)
+    }
+
+    /// Longest session time-out.
+    pub fn max_session_timeout(&self) -> Duration {
+        self.max_session.to_duration(self.tick_time)
+    }
+
+    /// The front-ends that serve clients without an account.
+    pub(crate) fn anonymous_policy(&self) -> AnonymousPolicy {
+        if let Some(named) = &self.anonymous {
+            return AnonymousPolicy {
+                on_loopback: named.clone(),
+                elsewhere: named.clone(),
+            };
+        }
+        // A required certificate authenticates a client, too.
+        let is_open = |frontend: &Frontend| {
+            (self.allow_remote && *frontend != Frontend::Http)
+                || (self.client_certificates == ClientAuthentication::Required
+                    && self.port_of(*frontend).1 != TlsMode::Off)
+        };
+        AnonymousPolicy {
+            on_loopback: Frontend::ALL.into(),
+            elsewhere: Frontend::ALL.into_iter().filter(is_open).collect(),
+        }
+    }
+
+    /// The address of a front-end, and its use of TLS.
+    pub(crate) fn port_of(&self, frontend: Frontend) -> (Option<SocketAddr>, TlsMode) {
+        match frontend {
+            Frontend::ZooKeeper => (self.zookeeper, self.zookeeper_tls),
+            Frontend::Dubbo => (self.dubbo, self.dubbo_tls),
+            Frontend::Http => (self.http, self.http_tls),
+            Frontend::Nacos => (self.nacos, self.http_tls),
+            Frontend::Eureka => (self.eureka, self.http_tls),
+        }
+    }
+
+    /// The origin of a client at the own port of a front-end.
+    pub(crate) fn origin(
+        &self,
+        frontend: Frontend,
+        client: SocketAddr,
+        is_encrypted: bool,
+    ) -> orana_access::ClientOrigin {
+        let is_loopback_port = self.port_of(frontend).0.is_none_or(is_loopback);
+        orana_access::ClientOrigin {
+            frontend,
+            address: client.ip(),
+            is_loopback_port,
+            is_encrypted,
+        }
+    }
+
+    /// Describes the ports that are open to all machines, and those that no client can use.
+    pub fn access_warnings(&self) -> Vec<String> {
+        let describe = |frontend: Frontend| {
+            let ((address, tls), key) = (self.port_of(frontend), frontend.name());
+            let address = address.filter(|address| !is_loopback(*address))?;
+            let problem = match (self.anonymous_policy().role(frontend, false), tls) {
+                (Some(_), _) if tls == TlsMode::Off || self.client_certificates == ClientAuthentication::Off => {
+                    "other machines can connect, and clients are not authenticated".to_owned()
+                }
+                (None, _) if frontend == Frontend::Dubbo => {
+                    "its clients have no passwords and are all refused; add `dubbo` to `anonymous`".to_owned()
+                }
+                (None, TlsMode::Off) => {
+                    format!("clients need a user, and passwords need TLS; enable TLS, or add `{key}` to `anonymous`")
+                }
+                _ => return None,
+            };
+            Some(format!("`{key}` is `{address}`: {problem}"))
+        };
+        let old = self
+            .allow_remote
+            .then(|| "`allow-remote` is outdated; write `anonymous = \"zookeeper,nacos,eureka,dubbo\"`".to_owned());
+        old.into_iter()
+            .chain(Frontend::ALL.into_iter().filter_map(describe))
+            .collect()
+    }
+
+    /// The listening addresses for clients, with the key and the use of TLS of each.
+    fn client_ports(&self) -> impl Iterator<Item = (&'static str, SocketAddr, TlsMode)> {
+        Frontend::ALL
+            .into_iter()
+            .filter_map(|frontend| Some((frontend.name(), self.port_of(frontend).0?, self.port_of(frontend).1)))
+    }
+}
+
+pub(crate) fn is_loopback(address: SocketAddr) -> bool {
+    address.ip().to_canonical().is_loopback()
+}
+
+impl Default for ServerConfig {
+    fn default() -> ServerConfig {
+        let mass_expiry = orana_member::MassExpiryConfig::default();
+        ServerConfig {
+            zookeeper: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 2181))),
+            dubbo: None,
+            http: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7710))),
+            nacos: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8848))),
+            eureka: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8761))),
+            optional_ports: vec!["nacos", "eureka"],
+            host_names: Vec::new(),
+            peer: None,
+            peers: Vec::new(),
+            join: None,
+            peer_address: None,
+            client_address: None,
+            test_upgrade_format: 0,
+            certificates: None,
+            zookeeper_tls: TlsMode::Off,
+            dubbo_tls: TlsMode::Off,
+            http_tls: TlsMode::Off,
+            client_certificates: ClientAuthentication::Off,
+            write_timeout: Duration::from_secs(10),
+            data: "./orana-data".into(),
+            log_level: LevelFilter::INFO,
+            log_format: LogFormat::Text,
+            allow_remote: false,
+            anonymous: None,
+            monitor: None,
+            prometheus: None,
+            // Dubbo 3 delays a notification by up to 5 s, and Spring's load balancer caches a list for 35 s.
+            drain_apply_dubbo: Duration::from_secs(5),
+            drain_apply_other: Duration::from_secs(35),
+            journal_bytes: 64 << 20,
+            tick_time: Duration::from_secs(2),
+            min_session: SessionBound::Ticks(2),
+            max_session: SessionBound::Ticks(20),
+            mass_expiry_clients: mass_expiry.min_clients,
+            mass_expiry_percent: mass_expiry.percent,
+            mass_expiry_interval: mass_expiry.interval,
+            mass_expiry_hold: mass_expiry.hold,
+            lost_connection_grace: Duration::ZERO,
+            // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
+            max_request_bytes: 1_048_575,
+            // One misbehaving host is expected to open up to 10,000 idle connections. The other half stays
+            // free for other clients, at a few KiB for each connection.
+            max_connections: 20_000,
+            max_connections_per_address: 0,
+            max_outstanding_bytes: 64 << 20,
+            // ZooKeeper's default (`globalOutstandingLimit`), but applied to each connection.
+            max_requests_per_connection: 1_000,
+            max_out_queue_bytes: 64 << 20,
+            // Enough for eight connections with a full output queue, or for 25 KiB on each of
+            // `max-connections`.
+            max_unread_bytes: 512 << 20,
+            // Enough for an admin console that watches four directories of each of 50,000 services.
+            max_watches_per_connection: 250_000,
+            handshake_timeout: Duration::from_secs(10),
+            // An application of Dubbo 2.7 reconnects within this time after a server restart: it checks the
+            // connection every 3 s and registers again 5 to 10 s later.
+            dubbo_session_timeout: Duration::from_secs(40),
+            dubbo_grace: Duration::ZERO,
+            dubbo_max_registrations: 10_000,
+            // Dubbo's client-side default (`callbacks`).
+            dubbo_max_callbacks: 10_000,
+            dubbo_directories: true,
+            event_window: Duration::from_millis(50),
+            reap_interval: Duration::from_secs(60),
+            four_letter_words: value::read_only_words(),
+            disk_reserve: 256 << 20,
+            snapshot_log_bytes: 64 << 20,
+            snapshot_log_entries: 200_000,
+            reconfig: false,
+            super_digest: None,
+        }
+    }
+}
+
+impl LoadedConfig {
+    /// Returns the origin of the value of `key`.
+    pub fn origin(&self, key: &str) -> Option<&SettingOrigin> {
+        self.rows().find(|(row, _)| row.name == key).map(|(_, origin)| origin)
+    }
+
+    /// Warnings for the operator about values that have no effect.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.unknown_variables
+            .iter()
+            .map(|unknown| format!("ignored an {unknown}"))
+    }
+
+    /// All keys with their origins, in the order of [`KEYS`].
+    fn rows(&self) -> impl Iterator<Item = (&'static SettingKey, &SettingOrigin)> {
+        KEYS.iter().zip(&self.origins)
+    }
+
+    /// Checks that depend on more than one value.
+    fn check(&self) -> Result<(), ServerConfigError> {
+        let config = &self.config;
+        let (min, max) = (config.min_session_timeout(), config.max_session_timeout());
+        let (request, outstanding) = (config.max_request_bytes, config.max_outstanding_bytes);
+        let encrypted_port = config.client_ports().find(|(.., tls)| *tls != TlsMode::Off);
+        let problem = if config.monitor.is_some_and(|address| {
+            config
+                .anonymous_policy()
+                .role(Frontend::Dubbo, is_loopback(address))
+                .is_none()
+        }) {
+            "applications send no password to `monitor`; add `dubbo` to `anonymous`".to_owned()
+        } else if config.monitor.is_some_and(|address| address.ip().is_unspecified()) && config.client_address.is_none()
+        {
+            "`monitor` listens on all addresses; set `client-address`, so that applications learn the host".to_owned()
+        } else if config.client_ports().next().is_none() {
+            "`zookeeper`, `dubbo`, `http`, `nacos` and `eureka` are all `off`; enable at least one of them".to_owned()
+        } else if config.peer.is_none() && (!config.peers.is_empty() || config.join.is_some()) {
+            "`peers` and `join` need `peer`, the address where this member listens for the others".to_owned()
+        } else if config.peer.is_none() && config.monitor.is_none() && config.client_address.is_some() {
+            "`client-address` needs `peer`: it tells clients the members of a cluster".to_owned()
+        } else if let Some(address) = config
+            .client_address
+            .as_ref()
+            .filter(|address| value::is_wildcard(address))
+        {
+            format!("`client-address` is `{address}`; clients need the name or address of this machine")
+        } else if config.peer.is_some_and(|peer| peer.ip().is_unspecified())
+            && config.peers.is_empty()
+            && config.peer_address.is_none()
+            && config.certificates.is_some()
+        {
+            "`peer` does not name this machine; set `peers`, the addresses of all members, or `peer-address`".to_owned()
+        } else if let Some(peer) = config.peer
+            && !peer.ip().to_canonical().is_loopback()
+            && config.certificates.is_none()
+        {
+            format!(
+                "`peer` is `{peer}`, which other machines can reach, but `certificates` is not set; \
+                 `orana certificates` creates them"
+            )
+        } else if let (Some((key, ..)), None) = (encrypted_port, &config.certificates) {
+            format!(
+                "`{key}-tls` needs `certificates`, the directory with the certificate that clients see; \
+                 `orana certificates` creates them"
+            )
+        } else if encrypted_port.is_none() && config.client_certificates == ClientAuthentication::Required {
+            "`client-certificates = required` needs a port with TLS; set `zookeeper-tls`, `dubbo-tls` or `http-tls` to \
+             `required`"
+                .to_owned()
+        } else if min > max {
+            let (min, max) = (value::format_duration(min), value::format_duration(max));
+            format!("`min-session-timeout` ({min}) must not exceed `max-session-timeout` ({max})")
+        } else if outstanding < request {
+            format!(
+                "`max-outstanding-bytes` ({outstanding}) must be at least `max-request-bytes` ({request}), otherwise \
+                 the largest request could never be accepted"
+            )
+        } else {
+            return Ok(());
+        };
+        Err(ServerConfigError::Contradiction(problem))
+    }
+}

@@ -1,0 +1,68 @@
+//! `/v1/backup`: streams a copy of the state, as a file for `orana restore`. It contains the data of all
+//! nodes, whatever their access control lists say, and the secrets of all sessions. So only clients on the
+//! machine of the server get it.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::{Router, middleware, routing};
+use futures_util::stream::poll_fn;
+use orana_member::Backup;
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+
+use crate::app::RunningServer;
+use crate::http::{HttpState, RequestGuard};
+
+/// Parts of about 256 KiB that wait for a slow client.
+const MAX_WAITING_PARTS: usize = 4;
+/// Time after which a client that reads nothing is disconnected. Until then, the copy needs memory for each
+/// part of the state that changes.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
+
+/// The route `/v1/backup`.
+pub(super) fn routes(guard: RequestGuard) -> Router<HttpState> {
+    let permit = Arc::new(Semaphore::new(1));
+    let answer = move |server: RunningServer| {
+        let permit = permit.clone().try_acquire_owned();
+        async move {
+            match permit {
+                Ok(permit) => stream(server.member.back_up().await, permit),
+                Err(_) => {
+                    let refusal = "this server is sending another backup; try again when it is complete\n";
+                    (StatusCode::SERVICE_UNAVAILABLE, refusal).into_response()
+                }
+            }
+        }
+    };
+    Router::new()
+        .route("/v1/backup", routing::get(answer))
+        .route_layer(middleware::from_fn_with_state(guard, RequestGuard::filter_changes))
+}
+
+/// Encodes the parts as fast as the client reads them. `permit` is released at the end.
+fn stream(backup: Backup, permit: OwnedSemaphorePermit) -> Response {
+    let (sender, mut parts) = mpsc::channel::<Vec<u8>>(MAX_WAITING_PARTS);
+    tokio::task::spawn_blocking(move || {
+        for part in backup.encode() {
+            let sent = async { tokio::time::timeout(MAX_SILENCE, sender.send(part)).await };
+            match Handle::current().block_on(sent) {
+                Ok(Ok(())) => {}
+                // The client has closed the connection.
+                Ok(Err(_)) => break,
+                Err(_) => {
+                    tracing::warn!("a client does not read its backup and is disconnected");
+                    break;
+                }
+            }
+        }
+        drop(permit);
+    });
+    let stream = poll_fn(move |context| parts.poll_recv(context).map(|part| part.map(Ok::<_, Infallible>)));
+    let content_type = [(header::CONTENT_TYPE, "application/octet-stream")];
+    (content_type, Body::from_stream(stream)).into_response()
+}

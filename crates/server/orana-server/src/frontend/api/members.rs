@@ -1,0 +1,68 @@
+//! `/v1/members`: where clients reach the HTTP API of each member, so that they follow changes of the
+//! cluster. Each member records its own address in the system part of the state.
+
+use std::time::Duration;
+
+use axum::Json;
+use orana_member::MemberHandle;
+use orana_member::peer::MemberId;
+use orana_state::{Command, CommandAction, RecordWrite, State};
+use orana_wire::instance_api::HttpMemberList;
+use tokio::sync::watch;
+
+use super::instances::InstanceServer;
+
+/// The area of the system part.
+const AREA: &str = "http-addresses";
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Records the address of this member, or removes an earlier one. Repeats that until there is a majority.
+pub(crate) async fn announce_address(
+    member: MemberHandle,
+    address: Option<String>,
+    mut stopping: watch::Receiver<bool>,
+) {
+    let id = member.status().member.to_string();
+    let write = RecordWrite {
+        names: vec![AREA.into(), id.as_str().into()],
+        data: address.map(String::into_bytes),
+        expected: None,
+    };
+    let announce = async {
+        while member.read(|state| state.record(&[AREA, &id]).map(|record| record.data) != write.data.as_deref()) {
+            if let Err(error) = member
+                .propose(Command::of_server(CommandAction::WriteRecord(write.clone())))
+                .await
+            {
+                tracing::debug!(%error, "cannot record the HTTP address of this member; retrying");
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    };
+    tokio::select! {
+        () = announce => {}
+        _ = stopping.wait_for(|stopping| *stopping) => {}
+    }
+}
+
+pub(super) async fn list(server: InstanceServer) -> Json<HttpMemberList> {
+    Json(HttpMemberList {
+        members: addresses(&server.member),
+    })
+}
+
+pub(super) fn addresses(member: &MemberHandle) -> Vec<String> {
+    let members = member.members();
+    member.read(|state| {
+        members
+            .iter()
+            .filter_map(|(report, _)| http_address(state, report.member))
+            .collect()
+    })
+}
+
+/// The address that a member has recorded.
+pub(crate) fn http_address(state: &State, member: MemberId) -> Option<String> {
+    let record = state.record(&[AREA, &member.to_string()])?;
+    Some(String::from_utf8_lossy(record.data).into_owned())
+}

@@ -1,0 +1,162 @@
+//! State shared by all `dubbo://` connections: the member, limits, counters and the session table.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use orana_access::{AccessControl, Frontend};
+use orana_core::LogThrottle;
+use orana_member::MemberHandle;
+use orana_operations::ServiceSubscriber;
+use orana_rpc::dubbo::CallerConnection;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::client_session::ClientSession;
+use super::layout::RegistrationNode;
+use super::path_owners::PathOwners;
+use super::publisher::ListPublisher;
+use super::stats::DubboCounters;
+use crate::config::ServerConfig;
+
+/// The Dubbo front-end, one for each listening address.
+pub struct DubboFrontend {
+    pub(super) member: MemberHandle,
+    pub(super) access: Arc<AccessControl>,
+    pub(super) config: Arc<ServerConfig>,
+    pub(crate) stats: DubboCounters,
+    pub(crate) publisher: ListPublisher,
+    pub(super) path_owners: PathOwners,
+    stopping: watch::Sender<bool>,
+    sessions: Mutex<HashMap<u64, Arc<ClientSession>, ahash::RandomState>>,
+    /// One task for each session.
+    tasks: Mutex<JoinSet<()>>,
+    /// Limits log lines about clients, by address.
+    log_throttle: Mutex<LogThrottle<IpAddr>>,
+    id_counter: AtomicU64,
+}
+
+impl DubboFrontend {
+    /// Creates the front-end of this member.
+    pub fn new(member: MemberHandle, config: Arc<ServerConfig>, access: Arc<AccessControl>) -> Arc<DubboFrontend> {
+        Arc::new(DubboFrontend {
+            publisher: ListPublisher::new(member.clone()),
+            member,
+            config,
+            stats: DubboCounters::default(),
+            access,
+            path_owners: PathOwners::default(),
+            stopping: watch::Sender::new(false),
+            sessions: Mutex::default(),
+            tasks: Mutex::default(),
+            log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
+            id_counter: AtomicU64::new(1),
+        })
+    }
+
+    /// Returns a new unique id.
+    pub(super) fn next_id(&self) -> u64 {
+        self.id_counter.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Returns another session that has registered the node at `path`, with its registration.
+    pub(super) fn other_owner(&self, path: &str) -> Option<(Arc<ClientSession>, RegistrationNode)> {
+        self.path_owners.owners(path).into_iter().find_map(|number| {
+            let other = self.sessions.lock().get(&number).cloned()?;
+            let node = other.registration(path)?;
+            Some((other, node))
+        })
+    }
+
+    /// Returns the session of a connection. The first request creates it.
+    pub(super) fn session(self: &Arc<Self>, connection: &CallerConnection) -> Arc<ClientSession> {
+        let mut sessions = self.sessions.lock();
+        let number = connection.id();
+        if let Some(known) = sessions.get(&number) {
+            return known.clone();
+        }
+        let session = ClientSession::new(self.clone(), number, connection.address());
+        sessions.insert(number, session.clone());
+        drop(sessions);
+        let (running, connection) = (session.clone(), connection.clone());
+        let mut tasks = self.tasks.lock();
+        while tasks.try_join_next().is_some() {}
+        tasks.spawn(async move {
+            let closed = async {
+                connection.closed().await;
+                connection.is_silent()
+            };
+            running.run(closed, || connection.take_was_heard()).await;
+            connection.close();
+        });
+        session
+    }
+
+    /// Ends all sessions but keeps their registrations: the applications reconnect after a restart.
+    pub(super) async fn close(&self, timeout: Duration) {
+        self.stopping.send_replace(true);
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
+        let all = async { while tasks.join_next().await.is_some() {} };
+        if tokio::time::timeout(timeout, all).await.is_err() {
+            tracing::warn!("some `dubbo://` sessions did not end in time; they are aborted");
+        }
+    }
+
+    pub(super) fn remove_session(&self, number: u64) {
+        self.sessions.lock().remove(&number);
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        *self.stopping.borrow()
+    }
+
+    /// Returns when the server stops.
+    pub(super) async fn stopped(&self) {
+        // `self` owns the sender, so this cannot fail.
+        let _ = self.stopping.subscribe().wait_for(|stop| *stop).await;
+    }
+
+    /// Logs an error of a client, rate-limited per client address.
+    pub(super) fn log_client_error(&self, peer: std::net::SocketAddr, what: std::fmt::Arguments<'_>) {
+        let admitted = self.log_throttle.lock().admit(peer.ip(), Instant::now());
+        if let Some(withheld) = admitted {
+            tracing::warn!(%peer, withheld, "{what}");
+        }
+    }
+
+    /// Number of open sessions.
+    pub(crate) fn session_count(&self) -> usize {
+        self.sessions.lock().len()
+    }
+
+    /// A subscriber has the present list once it has answered all notifications.
+    pub(crate) fn subscribers(&self, directories: &[&str]) -> Vec<ServiceSubscriber> {
+        let interfaces: Vec<_> = directories
+            .iter()
+            .filter_map(|path| orana_core::registry::tree::interface_in_path("/dubbo", path))
+            .collect();
+        let (sessions, mut found) = (Vec::from_iter(self.sessions.lock().values().cloned()), Vec::new());
+        for session in sessions {
+            let (lease, subscriptions) = session.subscriptions();
+            let wanted = subscriptions.iter().filter(|subscription| {
+                subscription
+                    .query
+                    .categories()
+                    .iter()
+                    .any(|category| **category == *"providers")
+                    && interfaces.iter().any(|name| **name == **subscription.query.interface())
+            });
+            let revisions = wanted.map(|subscription| if subscription.is_delivering() { 0 } else { i64::MAX });
+            found.extend(revisions.map(|revision| ServiceSubscriber {
+                frontend: Frontend::Dubbo,
+                address: session.peer,
+                revision,
+                lease,
+            }));
+        }
+        found
+    }
+}

@@ -1,0 +1,336 @@
+//! The configuration service over HTTP: the first API with plain texts, the second and third one with JSON.
+
+mod console;
+mod history;
+mod long_poll;
+
+use axum::Router;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use orana_wire::nacos::ConfigPublication;
+use orana_wire::nacos::config::NacosConfigKey;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::error::ConfigError;
+use super::http_request::ConfigRequest;
+use super::place::ConfigId;
+use super::releases::ReleaseScope;
+use super::search::ConfigSearch;
+use super::service::ConfigChange;
+use super::stored_config::ConfigText;
+use crate::http::HttpState;
+
+/// The version of the API, which decides the form of an answer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ApiVersion {
+    /// Plain texts.
+    V1,
+    /// `{"code":0,"message":"success","data":…}`.
+    V2,
+}
+
+/// The parameters that belong to a text. Some clients send them as headers.
+const ATTRIBUTES: [&str; 11] = [
+    "appName",
+    "betaIps",
+    "config_tags",
+    "desc",
+    "effect",
+    "encryptedDataKey",
+    "schema",
+    "src_user",
+    "tag",
+    "type",
+    "use",
+];
+
+/// The paths below `/nacos`.
+pub(crate) fn routes() -> Router<HttpState> {
+    let v1 = get(get_or_search).post(publish_v1).delete(remove_v1);
+    Router::new()
+        .route("/nacos/v1/cs/configs", v1)
+        .route(
+            "/nacos/v1/cs/configs/listener",
+            post(long_poll::listen).get(console::listeners),
+        )
+        .route("/nacos/v1/cs/configs/catalog", get(console::attributes))
+        .route("/nacos/v1/cs/history/configs", get(console::list_v1))
+        .route("/nacos/v2/cs/history/configs", get(console::list_v2))
+        .route("/nacos/v2/cs/config", get(get_v2).post(publish_v2).delete(remove_v2))
+        .route("/nacos/v2/cs/config/searchDetail", get(search_v2))
+        .route("/nacos/v3/client/cs/config", get(get_v3))
+        .merge(history::routes())
+}
+
+fn success(data: impl Serialize) -> Response {
+    axum::Json(json!({"code": 0, "message": "success", "data": data})).into_response()
+}
+
+fn failure(version: ApiVersion, error: &ConfigError) -> Response {
+    let status = error.status();
+    match version {
+        ApiVersion::V1 => (status, format!("{error}\n")).into_response(),
+        ApiVersion::V2 => {
+            let body = json!({"code": error.code(), "message": error.to_string(), "data": null});
+            (status, axum::Json(body)).into_response()
+        }
+    }
+}
+
+/// The name of the result for clients that changed something.
+fn done(version: ApiVersion, result: Result<(), ConfigError>) -> Response {
+    match (result, version) {
+        (Err(error), _) => failure(version, &error),
+        (Ok(()), ApiVersion::V1) => "true".into_response(),
+        (Ok(()), ApiVersion::V2) => success(true),
+    }
+}
+
+/// `GET /v1/cs/configs` reads one text, or with `search` a page of configurations.
+async fn get_or_search(request: ConfigRequest) -> Response {
+    let found = match request.text(&["search"]) {
+        "" if request.text(&["beta"]) == "true" => get_beta(&request),
+        "" => return get_text(&request),
+        _ => search(&request).await.map(|page| axum::Json(page).into_response()),
+    };
+    found.unwrap_or_else(|error| failure(ApiVersion::V1, &error))
+}
+
+/// The text that a client gets.
+fn get_text(request: &ConfigRequest) -> Response {
+    let id = match request.config_id() {
+        Ok(id) => id,
+        Err(error) => return failure(ApiVersion::V1, &error),
+    };
+    let releases = request.server.configs.read(&id);
+    let release = match request.text(&["tag"]) {
+        "" => releases.select(&request.client()),
+        tag => releases.tagged(tag),
+    };
+    let Some((scope, text)) = release else {
+        return (StatusCode::NOT_FOUND, "config data not exist\n").into_response();
+    };
+    let mut headers = HeaderMap::new();
+    let mut set = |name: &'static str, value: &str| {
+        if let Ok(value) = HeaderValue::from_str(value) {
+            headers.insert(HeaderName::from_static(name), value);
+        }
+    };
+    set("content-md5", &text.md5());
+    set("config-type", kind_of(text));
+    set("last-modified", &http_date(text.modified_at));
+    if !text.attributes.encrypted_data_key.is_empty() {
+        set("encrypted-data-key", &text.attributes.encrypted_data_key);
+    }
+    match scope {
+        ReleaseScope::All => {}
+        ReleaseScope::Beta(_) => set("isbeta", "true"),
+        ReleaseScope::Tag(tag) => set("vipserver-tag", tag),
+    }
+    // Nacos names this type for all texts.
+    headers.insert(
+        header::CONTENT_TYPE,
+        HeaderValue::from_static("text/plain;charset=UTF-8"),
+    );
+    (headers, text.content.clone()).into_response()
+}
+
+fn kind_of(text: &ConfigText) -> &str {
+    match &*text.attributes.kind {
+        "" => "text",
+        kind => kind,
+    }
+}
+
+fn get_beta(request: &ConfigRequest) -> Result<Response, ConfigError> {
+    let id = request.config_id()?;
+    let releases = request.server.configs.read(&id);
+    let data = releases.beta().map(|(scope, text)| {
+        let mut item = describe(&id, text);
+        if let (ReleaseScope::Beta(addresses), Some(fields)) = (scope, item.as_object_mut()) {
+            fields.insert("betaIps".into(), addresses.join(",").into());
+        }
+        item
+    });
+    Ok(axum::Json(json!({"code": 200, "message": "query beta ok", "data": data})).into_response())
+}
+
+async fn get_v2(request: ConfigRequest) -> Response {
+    let id = match request.config_id() {
+        Ok(id) => id,
+        Err(error) => return failure(ApiVersion::V2, &error),
+    };
+    let releases = request.server.configs.read(&id);
+    let release = match request.text(&["tag"]) {
+        "" => releases.select(&request.client()),
+        tag => releases.tagged(tag),
+    };
+    match release {
+        Some((_, text)) => success(&text.content),
+        None => not_found(),
+    }
+}
+
+fn not_found() -> Response {
+    let body = json!({"code": 20004, "message": "resource not found", "data": "config data not exist"});
+    (StatusCode::NOT_FOUND, axum::Json(body)).into_response()
+}
+
+async fn get_v3(request: ConfigRequest) -> Response {
+    let id = match request.config_id() {
+        Ok(id) => id,
+        Err(error) => return failure(ApiVersion::V2, &error),
+    };
+    let releases = request.server.configs.read(&id);
+    let Some((scope, text)) = releases.select(&request.client()) else {
+        return not_found();
+    };
+    success(json!({
+        "content": text.content,
+        "contentType": kind_of(text),
+        "md5": text.md5(),
+        "lastModified": text.modified_at,
+        "encryptedDataKey": text.attributes.encrypted_data_key,
+        "beta": matches!(scope, ReleaseScope::Beta(_)),
+        "resultCode": 200,
+        "errorCode": 0,
+        "success": true,
+    }))
+}
+
+async fn search(request: &ConfigRequest) -> Result<Value, ConfigError> {
+    let text = |name: &str| request.text(&[name]).to_owned();
+    let first = |names: [&str; 2]| {
+        names
+            .into_iter()
+            .map(text)
+            .find(|text| !text.is_empty())
+            .unwrap_or_default()
+    };
+    let search = ConfigSearch {
+        tenant: first(["tenant", "namespaceId"]),
+        group: first(["group", "groupName"]),
+        data_id: text("dataId"),
+        application: text("appName"),
+        config_tags: text("config_tags"),
+        has_wildcards: request.text(&["search"]) != "accurate",
+        page: request.number("pageNo", 1)?,
+        size: request.number("pageSize", 100)?,
+    };
+    let page = request.server.configs.search(search).await;
+    let items = page.items.iter().map(|(id, text)| describe(id, text));
+    Ok(json!({
+        "totalCount": page.total,
+        "pageNumber": page.page,
+        "pagesAvailable": page.pages,
+        "pageItems": items.collect::<Vec<_>>(),
+    }))
+}
+
+async fn search_v2(request: ConfigRequest) -> Response {
+    match search(&request).await {
+        Ok(page) => success(page),
+        Err(error) => failure(ApiVersion::V2, &error),
+    }
+}
+
+/// A configuration in a list.
+fn describe(id: &ConfigId, text: &ConfigText) -> Value {
+    json!({
+        "id": text.id.to_string(),
+        "dataId": id.data_id,
+        "group": id.group,
+        "tenant": tenant(id),
+        "content": text.content,
+        "md5": text.md5(),
+        "type": kind_of(text),
+        "appName": text.attributes.application,
+        "encryptedDataKey": text.attributes.encrypted_data_key,
+        "createTime": text.created_at,
+        "lastModifiedTime": text.modified_at,
+    })
+}
+
+/// In lists, Nacos 2.x writes nothing for `public`.
+fn tenant(id: &ConfigId) -> &str {
+    match &*id.namespace {
+        orana_state::registration::PUBLIC_NAMESPACE => "",
+        namespace => namespace,
+    }
+}
+
+async fn publish_v1(request: ConfigRequest) -> Response {
+    done(ApiVersion::V1, publish(request).await)
+}
+
+async fn publish_v2(request: ConfigRequest) -> Response {
+    done(ApiVersion::V2, publish(request).await)
+}
+
+async fn publish(request: ConfigRequest) -> Result<(), ConfigError> {
+    let id = request.config_id()?;
+    let Some(content) = request.parameters.find(&["content"]) else {
+        return Err(ConfigError::Invalid(
+            "Required parameter 'content' is missing".to_owned(),
+        ));
+    };
+    let attributes = ATTRIBUTES.iter().filter_map(|name| {
+        let value = request.header(name).or_else(|| request.parameters.find(&[name]))?;
+        Some(((*name).to_owned(), value.to_owned()))
+    });
+    let publication = ConfigPublication {
+        key: NacosConfigKey::default(),
+        content: content.to_owned(),
+        replaced_md5: request.header("casMd5").map(str::to_owned),
+        attributes: attributes.collect(),
+    };
+    let change = ConfigChange::new(publication, &request.client().address);
+    request.server.configs.publish(&id, &change).await
+}
+
+async fn remove_v1(request: ConfigRequest) -> Response {
+    if request.text(&["delType"]) == "ids" {
+        return console::remove_by_ids(request).await;
+    }
+    if request.text(&["beta"]) != "true" {
+        return done(ApiVersion::V1, remove(&request).await);
+    }
+    let removed = async {
+        let scope = ReleaseScope::Beta(Vec::new());
+        request
+            .server
+            .configs
+            .remove_release(&request.config_id()?, &scope)
+            .await
+    };
+    match removed.await {
+        Ok(()) => axum::Json(json!({"code": 200, "message": "stop beta ok", "data": true})).into_response(),
+        Err(error) => failure(ApiVersion::V1, &error),
+    }
+}
+
+async fn remove_v2(request: ConfigRequest) -> Response {
+    done(ApiVersion::V2, remove(&request).await)
+}
+
+async fn remove(request: &ConfigRequest) -> Result<(), ConfigError> {
+    let id = request.config_id()?;
+    match request.text(&["tag"]) {
+        "" => request.server.configs.remove(&id, &request.author()).await,
+        tag => {
+            request
+                .server
+                .configs
+                .remove_release(&id, &ReleaseScope::Tag(tag.to_owned()))
+                .await
+        }
+    }
+}
+
+/// The time of a header.
+fn http_date(millis: i64) -> String {
+    let time = chrono::DateTime::from_timestamp_millis(millis).unwrap_or_default();
+    time.format("%a, %d %b %Y %H:%M:%S GMT").to_string()
+}

@@ -1,0 +1,113 @@
+//! The long poll of clients of Nacos 1.x: the response arrives when one of their configurations has changed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::{HeaderName, HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use orana_wire::nacos::config::NacosConfigKey;
+use orana_wire::nacos::long_poll::{read_listening_configs, write_changed_configs};
+use tokio::sync::Notify;
+
+use super::{ApiVersion, failure};
+use crate::frontend::nacos::config::ConfigSubscription;
+use crate::frontend::nacos::config::error::ConfigError;
+use crate::frontend::nacos::config::http_request::ConfigRequest;
+use crate::frontend::nacos::config::place::ConfigId;
+use crate::frontend::nacos::config::releases::ConfigClient;
+use crate::http::HttpState;
+
+/// Maximum number of configurations of one request.
+const MAX_CONFIGS: usize = 10_000;
+/// The response arrives this much earlier than the client gives up.
+const MARGIN: Duration = Duration::from_millis(500);
+const MIN_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A configuration with the version of the client.
+struct PolledConfig {
+    key: NacosConfigKey,
+    md5: String,
+    subscription: ConfigSubscription,
+}
+
+pub(super) async fn listen(State(admin): State<HttpState>, request: ConfigRequest) -> Response {
+    let changed = Arc::new(Notify::new());
+    let polled = match subscribe(&request, &changed) {
+        Ok(polled) => polled,
+        Err(error) => return failure(ApiVersion::V1, &error),
+    };
+    let client = request.client();
+    let Some(timeout) = request.header("Long-Pulling-Timeout") else {
+        return answer_short_poll(&find_changed(&polled, &client));
+    };
+    let timeout = Duration::from_millis(timeout.parse().unwrap_or_default());
+    let timeout = timeout.saturating_sub(MARGIN).clamp(MIN_TIMEOUT, MAX_TIMEOUT);
+    let has_changed = async {
+        loop {
+            let keys = find_changed(&polled, &client);
+            if !keys.is_empty() {
+                return keys;
+            }
+            changed.notified().await;
+        }
+    };
+    let mut stopping = admin.stopping.clone();
+    let keys = match request.header("Long-Pulling-Timeout-No-Hangup") {
+        Some("true") => find_changed(&polled, &client),
+        _ => tokio::select! {
+            keys = has_changed => keys,
+            () = tokio::time::sleep(timeout) => Vec::new(),
+            _ = stopping.wait_for(|stopping| *stopping) => Vec::new(),
+        },
+    };
+    write_changed_configs(keys).into_response()
+}
+
+fn subscribe(request: &ConfigRequest, changed: &Arc<Notify>) -> Result<Vec<PolledConfig>, ConfigError> {
+    let text = request.parameters.find(&["Listening-Configs"]).unwrap_or_default();
+    let contexts =
+        read_listening_configs(text).map_err(|error| ConfigError::Invalid(format!("invalid probeModify: {error}")))?;
+    if contexts.is_empty() || contexts.len() > MAX_CONFIGS {
+        let message = format!("invalid probeModify: 1 to {MAX_CONFIGS} configurations are allowed");
+        return Err(ConfigError::Invalid(message));
+    }
+    let polled = contexts.into_iter().map(|context| {
+        let id = ConfigId::from_key(&context.key)?;
+        let changed = changed.clone();
+        Ok(PolledConfig {
+            key: context.key,
+            md5: context.md5,
+            subscription: request
+                .server
+                .configs
+                .listeners
+                .listen(&id, move || changed.notify_one()),
+        })
+    });
+    polled.collect()
+}
+
+fn find_changed<'p>(polled: &'p [PolledConfig], client: &ConfigClient) -> Vec<&'p NacosConfigKey> {
+    let changed = polled
+        .iter()
+        .filter(|polled| polled.subscription.md5(client) != polled.md5);
+    changed.map(|polled| &polled.key).collect()
+}
+
+/// Clients that do not wait find the keys in the headers.
+fn answer_short_poll(keys: &[&NacosConfigKey]) -> Response {
+    let old: String = keys
+        .iter()
+        .map(|key| format!("{}:{};", key.data_id, key.group))
+        .collect();
+    let new = write_changed_configs(keys.iter().copied());
+    let mut response = StatusCode::OK.into_response();
+    for (name, value) in [("probe-modify-response", old), ("probe-modify-response-new", new)] {
+        if let Ok(value) = HeaderValue::from_str(&value) {
+            response.headers_mut().insert(HeaderName::from_static(name), value);
+        }
+    }
+    response
+}

@@ -1,0 +1,264 @@
+//! Tests the configuration service on a real member.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use orana_member::{MemberConfig, MemberHandle};
+use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
+use orana_wire::nacos::{ConfigPublication, content_md5};
+
+use super::error::ConfigError;
+use super::place::ConfigId;
+use super::releases::{ConfigClient, ReleaseScope};
+use super::search::ConfigSearch;
+use super::service::{ConfigAuthor, ConfigChange, ConfigService};
+
+async fn service(dir: &Path) -> Arc<ConfigService> {
+    let member = MemberHandle::start(MemberConfig::new(dir), Default::default()).await;
+    ConfigService::new(member.expect("a member"))
+}
+
+fn id(tenant: &str, group: &str, data_id: &str) -> ConfigId {
+    ConfigId::new(tenant, group, data_id).expect("a valid id")
+}
+
+fn change(content: &str, replaced_md5: Option<&str>, attributes: &[(&str, &str)]) -> ConfigChange {
+    let attributes = attributes
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let publication = ConfigPublication {
+        content: content.to_owned(),
+        replaced_md5: replaced_md5.map(str::to_owned),
+        attributes: attributes.collect::<BTreeMap<_, _>>(),
+        ..ConfigPublication::default()
+    };
+    ConfigChange::new(publication, "10.0.0.1")
+}
+
+fn text(service: &ConfigService, id: &ConfigId) -> Option<String> {
+    let releases = service.read(id);
+    releases.formal().map(|(_, text)| text.content.clone())
+}
+
+/// Writes as a ZooKeeper client.
+async fn write(member: &MemberHandle, path: &str, data: Option<&str>) {
+    let path: Arc<str> = path.into();
+    let exists = member.read(|state| state.node(&path).is_some());
+    let operation = match data {
+        None => WriteOp::Delete { path, version: -1 },
+        Some(data) if exists => WriteOp::SetData {
+            path,
+            data: Some(data.as_bytes().to_vec()),
+            version: -1,
+        },
+        Some(data) => WriteOp::CreateWithParents {
+            path,
+            data: Some(data.as_bytes().to_vec()),
+            acl: vec![AclEntry::open()],
+            lifetime: NodeLifetime::Persistent,
+            siblings: Vec::new(),
+        },
+    };
+    let command = Command {
+        issuer: None,
+        identities: [].into(),
+        action: CommandAction::Write(operation),
+    };
+    let outcome = member.propose(command).await.expect("an outcome");
+    outcome.result.expect("the write is valid");
+}
+
+#[tokio::test]
+async fn zookeeper_and_nacos_clients_share_configurations() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let service = service(dir.path()).await;
+    let rule = id("", "dubbo", "shop.condition-router");
+    service
+        .publish(&rule, &change("a", None, &[]))
+        .await
+        .expect("published");
+    let data = |path: &str| {
+        service
+            .member
+            .read(|state| state.node(path)?.data().map(<[u8]>::to_vec))
+    };
+    assert_eq!(
+        data("/dubbo/config/dubbo/shop.condition-router").as_deref(),
+        Some(&b"a"[..])
+    );
+    write(&service.member, "/dubbo/config/dubbo/shop.condition-router", Some("b")).await;
+    assert_eq!(text(&service, &rule).as_deref(), Some("b"));
+
+    let mapping = id("public", "mapping", "com.a.B___C");
+    write(&service.member, "/dubbo/mapping/com.a.B$C", Some("shop")).await;
+    assert_eq!(text(&service, &mapping).as_deref(), Some("shop"));
+    let result = service.publish(&mapping, &change("shop,pay", Some("0"), &[])).await;
+    assert_eq!(result, Err(ConfigError::Replaced));
+    let replaced = change("shop,pay", Some(&content_md5("shop")), &[]);
+    service
+        .publish(&mapping, &replaced)
+        .await
+        .expect("the checksum is right");
+    assert_eq!(data("/dubbo/mapping/com.a.B$C").as_deref(), Some(&b"shop,pay"[..]));
+
+    let document = r#"{"app":"shop","revision":"1a","services":{}}"#;
+    let metadata = id("", "1a", "shop");
+    service
+        .publish(&metadata, &change(document, None, &[]))
+        .await
+        .expect("published");
+    assert_eq!(data("/dubbo/metadata/shop/1a").as_deref(), Some(document.as_bytes()));
+    service
+        .publish(&metadata, &change("no document", None, &[]))
+        .await
+        .expect("published");
+    assert_eq!(text(&service, &metadata).as_deref(), Some("no document"));
+    assert_eq!(data("/dubbo/metadata/shop/1a"), None);
+
+    service.remove(&rule, &ConfigAuthor::default()).await.expect("removed");
+    service
+        .remove(&rule, &ConfigAuthor::default())
+        .await
+        .expect("it is gone already");
+    assert_eq!(
+        (text(&service, &rule), data("/dubbo/config/dubbo/shop.condition-router")),
+        (None, None)
+    );
+}
+
+#[tokio::test]
+async fn a_text_is_replaced_only_if_it_is_the_expected_one() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let service = service(dir.path()).await;
+    for id in [id("", "g", "d"), id("other", "g", "d"), id("", "g", "..")] {
+        let first = change("1", Some("0"), &[]);
+        service.publish(&id, &first).await.expect("an absent text is inserted");
+        let second = change("2", Some("0"), &[]);
+        assert_eq!(service.publish(&id, &second).await, Err(ConfigError::Replaced));
+        // Both replace the same text, so one of them fails.
+        let md5 = content_md5("1");
+        let (one, other) = (change("3", Some(&md5), &[]), change("4", Some(&md5), &[]));
+        let (one, other) = tokio::join!(service.publish(&id, &one), service.publish(&id, &other));
+        assert!(one.is_ok() != other.is_ok(), "{one:?} {other:?}");
+        service.remove(&id, &ConfigAuthor::default()).await.expect("removed");
+        assert_eq!(text(&service, &id), None);
+    }
+}
+
+#[tokio::test]
+async fn attributes_releases_and_history_belong_to_a_configuration() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let service = service(dir.path()).await;
+    for id in [id("", "g", "d"), id("other", "g", "d")] {
+        let attributes = [("type", "yaml"), ("appName", "shop"), ("config_tags", "a,b")];
+        service
+            .publish(&id, &change("1", None, &attributes))
+            .await
+            .expect("published");
+        service
+            .publish(&id, &change("2", None, &attributes))
+            .await
+            .expect("published");
+        service
+            .publish(&id, &change("2", None, &attributes))
+            .await
+            .expect("nothing changes");
+        service
+            .publish(&id, &change("beta", None, &[("betaIps", "10.0.0.9")]))
+            .await
+            .expect("published");
+        service
+            .publish(&id, &change("tagged", None, &[("tag", "t")]))
+            .await
+            .expect("published");
+        let for_client = |address: &str, tag: &str| {
+            let client = ConfigClient {
+                address: address.into(),
+                tag: tag.into(),
+            };
+            let releases = service.read(&id);
+            releases
+                .select(&client)
+                .map(|(_, text)| (text.content.clone(), text.attributes.kind.clone()))
+        };
+        let text = |text: &str| Some((text.to_owned(), "yaml".to_owned()));
+        assert_eq!(for_client("10.0.0.9", ""), text("beta"));
+        assert_eq!(for_client("10.0.0.1", "t"), text("tagged"));
+        assert_eq!(for_client("10.0.0.1", ""), text("2"));
+        let scope = ReleaseScope::Beta(Vec::new());
+        service.remove_release(&id, &scope).await.expect("removed");
+        service.remove_release(&id, &scope).await.expect("it is gone already");
+        assert_eq!(for_client("10.0.0.9", ""), text("2"));
+
+        let found = service
+            .search(ConfigSearch {
+                tenant: id.namespace.to_string(),
+                data_id: "d*".to_owned(),
+                config_tags: "b".to_owned(),
+                has_wildcards: true,
+                ..ConfigSearch::default()
+            })
+            .await;
+        assert_eq!(found.items.iter().map(|(id, _)| id).collect::<Vec<_>>(), [&id]);
+
+        service.remove(&id, &ConfigAuthor::default()).await.expect("removed");
+        let entries = service.history.entries(&id);
+        let history: Vec<_> = entries
+            .iter()
+            .map(|entry| (&*entry.record.operation, &*entry.record.content))
+            .collect();
+        assert_eq!(history, [("D", "2"), ("U", "1"), ("I", "1")]);
+    }
+}
+
+#[tokio::test]
+async fn listeners_hear_of_changes_of_all_protocols() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let service = service(dir.path()).await;
+    let (_stop, stopping) = tokio::sync::watch::channel(false);
+    tokio::spawn(service.clone().run(stopping));
+    let (public, other) = (id("", "g", "d"), id("other", "g", "d"));
+    let heard: [Arc<AtomicUsize>; 2] = Default::default();
+    let listen = |id: &ConfigId, heard: &Arc<AtomicUsize>| {
+        let heard = heard.clone();
+        service.listeners.listen(id, move || {
+            heard.fetch_add(1, Ordering::Relaxed);
+        })
+    };
+    let subscriptions = [listen(&public, &heard[0]), listen(&other, &heard[1])];
+    let client = ConfigClient::default();
+    assert!(
+        subscriptions
+            .iter()
+            .all(|subscription| subscription.md5(&client).is_empty())
+    );
+    let wait = async |expected: [usize; 2]| {
+        let deadline = Instant::now() + Duration::from_secs(10);
+        while heard.each_ref().map(|heard| heard.load(Ordering::Relaxed)) != expected {
+            assert!(Instant::now() < deadline, "{heard:?} instead of {expected:?}");
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    write(&service.member, "/dubbo/config/g/d", Some("1")).await;
+    wait([1, 0]).await;
+    assert_eq!(subscriptions[0].md5(&client), content_md5("1"));
+    service
+        .publish(&other, &change("1", None, &[]))
+        .await
+        .expect("published");
+    wait([1, 1]).await;
+    service
+        .publish(&other, &change("1", None, &[("betaIps", "10.0.0.9")]))
+        .await
+        .expect("published");
+    wait([1, 2]).await;
+    // The same text again is no news.
+    write(&service.member, "/dubbo/config/g/d", Some("1")).await;
+    write(&service.member, "/dubbo/config/g/d", None).await;
+    wait([2, 2]).await;
+    drop(subscriptions);
+    assert_eq!(service.listeners.len(), 0);
+}

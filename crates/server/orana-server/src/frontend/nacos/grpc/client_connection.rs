@@ -1,0 +1,155 @@
+//! One client: what it has told about itself, its subscriptions, and the lease of its instances.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use ahash::RandomState;
+use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
+use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
+use parking_lot::Mutex;
+
+use super::connection_lease::{ConnectionLease, LeaseError};
+use super::fuzzy_watch::FuzzyWatch;
+use super::push_queue::{Push, PushQueue};
+use super::service_topics::{TopicId, TopicSubscription};
+use crate::frontend::nacos::config::{ConfigId, ConfigSubscription};
+
+/// Time without a message after which the client is asked for a sign of life.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Time in which it must answer.
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// An open connection after its set-up.
+pub(super) struct ClientConnection {
+    pub(super) peer: SocketAddr,
+    /// The address that the client has named, or else that of the connection.
+    pub(super) address: String,
+    pub(super) setup: ConnectionSetup,
+    pub(super) pushes: Arc<PushQueue>,
+    /// Dropping an entry ends the interest.
+    pub(super) configs: Mutex<HashMap<ConfigId, ConfigSubscription, RandomState>>,
+    /// Dropping an entry ends the subscription.
+    pub(super) services: Mutex<HashMap<TopicId, TopicSubscription, RandomState>>,
+    pub(super) fuzzy_watches: Mutex<HashMap<FuzzyPattern, Arc<FuzzyWatch>, RandomState>>,
+    /// The sender of the latest request with a token.
+    pub(super) caller: Mutex<Option<orana_access::Caller>>,
+    lease: ConnectionLease,
+    liveness: Mutex<Liveness>,
+    /// The client registers its instances on another connection, which replaces them.
+    keeps_instances: AtomicBool,
+}
+
+struct Liveness {
+    heard_at: Instant,
+    detection_sent: bool,
+}
+
+impl ClientConnection {
+    /// Pushes must end when the account has lost its rights.
+    pub(super) fn has_changed_account(&self) -> bool {
+        let mut callers: Vec<_> = self
+            .fuzzy_watches
+            .lock()
+            .values()
+            .filter_map(|watch| watch.caller())
+            .collect();
+        callers.extend(self.caller.lock().clone());
+        callers.iter().any(|caller| !caller.is_current())
+    }
+
+    pub(super) fn new(
+        member: MemberHandle,
+        peer: SocketAddr,
+        address: &str,
+        setup: ConnectionSetup,
+        pushes: Arc<PushQueue>,
+    ) -> Arc<ClientConnection> {
+        Arc::new(ClientConnection {
+            peer,
+            address: match address {
+                "" => peer.ip().to_canonical().to_string(),
+                address => address.to_owned(),
+            },
+            setup,
+            pushes,
+            configs: Mutex::default(),
+            caller: Mutex::default(),
+            services: Mutex::default(),
+            fuzzy_watches: Mutex::default(),
+            lease: ConnectionLease::new(member),
+            liveness: Mutex::new(Liveness {
+                heard_at: Instant::now(),
+                detection_sent: false,
+            }),
+            keeps_instances: AtomicBool::new(false),
+        })
+    }
+
+    /// The client has sent a message.
+    pub(super) fn hear(&self) {
+        self.lease.renew(Instant::now());
+        *self.liveness.lock() = Liveness {
+            heard_at: Instant::now(),
+            detection_sent: false,
+        };
+    }
+
+    /// The lease for ephemeral instances.
+    pub(super) async fn get_or_grant_lease(self: &Arc<Self>) -> Result<orana_state::LeaseId, LeaseError> {
+        self.lease.get_or_grant(self).await
+    }
+
+    /// The lease, if the client has registered an instance.
+    pub(super) fn lease(&self) -> Option<orana_state::LeaseId> {
+        self.lease.current()
+    }
+
+    /// Called every second: repeats requests, and closes the connection of a dead client.
+    pub(super) fn supervise(&self, now: Instant) {
+        self.pushes.repeat_overdue(now);
+        let silence = {
+            let mut liveness = self.liveness.lock();
+            let silence = now.saturating_duration_since(liveness.heard_at);
+            if silence >= SILENCE_TIMEOUT && !std::mem::replace(&mut liveness.detection_sent, true) {
+                self.pushes.push(Push::Detection);
+            }
+            silence
+        };
+        // The lease expires a moment later, unless many clients have fallen silent together.
+        if silence >= SILENCE_TIMEOUT + DETECTION_TIMEOUT {
+            self.send_elsewhere();
+        }
+    }
+
+    /// Closes the connection. The client connects again, here or elsewhere, and registers its instances
+    /// there.
+    pub(super) fn send_elsewhere(&self) {
+        self.keeps_instances.store(true, Ordering::Release);
+        self.pushes.close();
+    }
+
+    /// The connection has ended.
+    pub(super) fn close(&self, server_stops: bool) {
+        self.configs.lock().clear();
+        self.services.lock().clear();
+        self.lease
+            .close(server_stops || self.keeps_instances.load(Ordering::Acquire));
+    }
+}
+
+impl LeaseHolder for ClientConnection {
+    fn isolated(&self) {
+        self.send_elsewhere();
+    }
+
+    fn revoked(&self, _: &mut PendingWakeups) {
+        self.send_elsewhere();
+    }
+
+    fn replaced(&self) {
+        self.send_elsewhere();
+    }
+}

@@ -1,0 +1,122 @@
+//! The lease that owns the ephemeral instances of one connection. It is granted with the first instance, so
+//! that clients that only subscribe need none.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_member::{Completion, LeaseDeadline, LeaseHolder, MemberError, MemberHandle, PendingWakeups};
+use orana_state::{Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, State};
+use parking_lot::Mutex;
+
+/// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and
+/// register again within a few seconds.
+const LEASE_PERIOD: Duration = Duration::from_secs(30);
+
+/// Why there is no lease.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum LeaseError {
+    #[error("the connection is closed")]
+    Closed,
+    #[error("the registry cannot write now: {0}; retry later")]
+    Unavailable(#[from] MemberError),
+    #[error("the system provides no random numbers: {0}")]
+    NoRandomness(getrandom::Error),
+}
+
+/// The lease of one connection.
+pub(super) struct ConnectionLease {
+    member: MemberHandle,
+    state: Mutex<LeaseState>,
+    /// Locked while a lease is granted, so that there is only one.
+    granting: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct LeaseState {
+    granted: Option<GrantedLease>,
+    is_closed: bool,
+}
+
+struct GrantedLease {
+    id: LeaseId,
+    deadline: Arc<LeaseDeadline>,
+}
+
+impl ConnectionLease {
+    pub(super) fn new(member: MemberHandle) -> ConnectionLease {
+        ConnectionLease {
+            member,
+            state: Mutex::default(),
+            granting: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// The lease, if there is one.
+    pub(super) fn current(&self) -> Option<LeaseId> {
+        self.state.lock().granted.as_ref().map(|lease| lease.id)
+    }
+
+    /// Returns the lease. The first call grants it; `holder` learns when it is lost.
+    pub(super) async fn get_or_grant(&self, holder: &Arc<impl LeaseHolder>) -> Result<LeaseId, LeaseError> {
+        let _granting = self.granting.lock().await;
+        if let Some(lease) = self.current() {
+            return Ok(lease);
+        }
+        let mut secret = [0; 16];
+        getrandom::fill(&mut secret).map_err(LeaseError::NoRandomness)?;
+        let grant = CommandAction::Grant {
+            period_ms: u32::try_from(LEASE_PERIOD.as_millis()).unwrap_or(u32::MAX),
+            secret,
+        };
+        self.member.wait_for_capacity().await;
+        let outcome = self.member.propose(Command::of_server(grant)).await?;
+        let Ok(CommandEffect::Granted(id)) = outcome.result else {
+            return Err(MemberError::OutcomeUnknown("the grant returned no lease".into()).into());
+        };
+        let deadline = self.member.lease_deadline(id).ok_or(LeaseError::Closed)?;
+        deadline.attach(Arc::downgrade(holder) as _);
+        let mut state = self.state.lock();
+        if state.is_closed {
+            self.revoke(id);
+            return Err(LeaseError::Closed);
+        }
+        state.granted = Some(GrantedLease { id, deadline });
+        Ok(id)
+    }
+
+    /// Renews the lease, if there is one.
+    pub(super) fn renew(&self, now: Instant) {
+        if let Some(lease) = &self.state.lock().granted {
+            lease.deadline.touch(now);
+        }
+    }
+
+    /// The connection has ended. Its instances are removed, unless the client is about to register them
+    /// again.
+    pub(super) fn close(&self, keeps_instances: bool) {
+        let lease = {
+            let mut state = self.state.lock();
+            state.is_closed = true;
+            state.granted.take()
+        };
+        if let Some(lease) = lease.filter(|_| !keeps_instances) {
+            self.revoke(lease.id);
+        }
+    }
+
+    /// Does not wait. If the command is lost, the lease expires.
+    fn revoke(&self, lease: LeaseId) {
+        let revoke = Command::of_server(CommandAction::Revoke(lease));
+        self.member.submit(revoke, 64, Arc::new(IgnoredOutcome), 0);
+    }
+}
+
+struct IgnoredOutcome;
+
+impl Completion for IgnoredOutcome {
+    fn applied(&self, _: u64, _: &State, _: CommandOutcome, _: &mut PendingWakeups) {}
+
+    fn failed(&self, _: u64, error: &MemberError, _: &mut PendingWakeups) {
+        tracing::debug!(%error, "cannot revoke the lease of a closed connection; it expires");
+    }
+}

@@ -1,0 +1,169 @@
+//! Requests and answers of the naming API. The versions of the API differ in the form of their answers.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{ConnectInfo, FromRequest, Request};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde_json::{Value, json};
+
+use super::parameters::RequestParameters;
+use crate::app::RunningServer;
+use crate::frontend::nacos::naming::{NamingError, NamingService, PendingRegistration, ServiceId};
+use crate::http::{HttpConnection, HttpState, shorten};
+
+/// Maximum size of a body. Metadata are small.
+const MAX_BODY_BYTES: usize = 1 << 20;
+
+/// A request to the naming service.
+pub(super) struct NamingRequest {
+    pub(super) server: RunningServer,
+    /// The address of the client.
+    pub(super) client: IpAddr,
+    pub(super) parameters: RequestParameters,
+}
+
+/// What a handler returns.
+pub(super) enum Answer {
+    /// `ok`
+    Done,
+    Json(Value),
+    /// JSON as bytes.
+    Encoded(bytes::Bytes),
+    /// A code without success, although the request was understood.
+    Code(u32, &'static str),
+}
+
+/// An answer that the client gets once its registration is written.
+pub(super) struct PendingAnswer {
+    pub(super) answer: Answer,
+    pub(super) registration: Option<PendingRegistration>,
+}
+
+/// The result of a handler.
+pub(super) type Answered = Result<Answer, NamingError>;
+
+impl FromRequest<HttpState> for NamingRequest {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, admin: &HttpState) -> Result<NamingRequest, Response> {
+        let connection = request.extensions().get::<ConnectInfo<HttpConnection>>();
+        let client = connection.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |ConnectInfo(ends)| ends.client.ip());
+        NamingRequest::read(request, client, admin).await
+    }
+}
+
+impl NamingRequest {
+    pub(super) async fn read(request: Request, client: IpAddr, admin: &HttpState) -> Result<NamingRequest, Response> {
+        let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
+        NamingRequest::new(parameters, client, admin).map_err(|refusal| *refusal)
+    }
+
+    /// Returns the refusal if the server does not run, or if the parameters are invalid.
+    pub(super) fn new(
+        parameters: Result<RequestParameters, NamingError>,
+        client: IpAddr,
+        admin: &HttpState,
+    ) -> Result<NamingRequest, Box<Response>> {
+        Ok(NamingRequest {
+            server: running_server(admin).map_err(IntoResponse::into_response)?,
+            client,
+            parameters: parameters.map_err(|error| plain(Err(error)))?,
+        })
+    }
+}
+
+impl PendingAnswer {
+    pub(super) async fn wait(self) -> Answered {
+        if let Some(registration) = self.registration {
+            registration.await?;
+        }
+        Ok(self.answer)
+    }
+}
+
+/// The server, if it can answer clients.
+pub(crate) fn running_server(admin: &HttpState) -> Result<RunningServer, (StatusCode, String)> {
+    let running = admin.running_server();
+    let running = running.and_then(|server| match server.member.removal() {
+        Some(removal) => Err(removal),
+        None => Ok(server),
+    });
+    running.map_err(|reason| server_down(&reason))
+}
+
+pub(crate) fn server_down(reason: &str) -> (StatusCode, String) {
+    let text = format!("server is DOWNnow, detailed error message: Optional[{reason}]");
+    (StatusCode::SERVICE_UNAVAILABLE, text)
+}
+
+impl NamingRequest {
+    pub(super) fn naming(&self) -> &Arc<NamingService> {
+        &self.server.naming
+    }
+
+    /// The service that the request names.
+    pub(super) fn service(&self) -> Result<ServiceId, NamingError> {
+        self.service_named(self.parameters.required("serviceName")?)
+    }
+
+    /// A service in the namespace and group of the request.
+    pub(super) fn service_named(&self, name: &str) -> Result<ServiceId, NamingError> {
+        ServiceId::new(self.namespace(), self.parameters.text("groupName"), name)?.permitted()
+    }
+
+    pub(super) fn namespace(&self) -> &str {
+        self.parameters.text("namespaceId")
+    }
+}
+
+/// The form of version 1: texts and JSON without an envelope.
+pub(super) fn plain(answered: Answered) -> Response {
+    match answered {
+        Ok(Answer::Done) => "ok".into_response(),
+        Ok(Answer::Json(json)) => axum::Json(json).into_response(),
+        Ok(Answer::Encoded(json)) => encoded(json),
+        Ok(Answer::Code(code, message)) => axum::Json(json!({"code": code, "message": message})).into_response(),
+        Err(error) => (error.status(), shorten(&error)).into_response(),
+    }
+}
+
+/// The form of versions 2 and 3.
+pub(super) fn enveloped(answered: Answered) -> Response {
+    let envelope = |code: u32, message: &str, data: Value| json!({"code": code, "message": message, "data": data});
+    match answered {
+        Ok(Answer::Done) => axum::Json(envelope(0, "success", "ok".into())).into_response(),
+        Ok(Answer::Json(data)) => axum::Json(envelope(0, "success", data)).into_response(),
+        Ok(Answer::Encoded(data)) => encoded(
+            [&br#"{"code":0,"message":"success","data":"#[..], &data, b"}"]
+                .concat()
+                .into(),
+        ),
+        Ok(Answer::Code(code, message)) => axum::Json(envelope(code, message, Value::Null)).into_response(),
+        Err(error) => {
+            let body = envelope(error.code(), error.title(), shorten(&error).into());
+            (error.status(), axum::Json(body)).into_response()
+        }
+    }
+}
+
+/// JSON in the format gzip.
+pub(super) fn compressed(json: bytes::Bytes) -> Response {
+    let mut response = encoded(json);
+    let encoding = const { header::HeaderValue::from_static("gzip") };
+    response.headers_mut().insert(header::CONTENT_ENCODING, encoding);
+    response
+}
+
+fn encoded(json: bytes::Bytes) -> Response {
+    (
+        [(
+            header::CONTENT_TYPE,
+            const { header::HeaderValue::from_static("application/json;charset=UTF-8") },
+        )],
+        Body::from(json),
+    )
+        .into_response()
+}

@@ -1,0 +1,251 @@
+//! The naming API of Nacos over HTTP, and the paths that its clients need besides: logins, namespaces,
+//! probes.
+//!
+//! ```text
+//!  request ─▶ NamingRequest (query and form) ─▶ handler ─▶ Answer ─▶ plain (v1) or enveloped (v2, v3)
+//! ```
+
+mod answer;
+mod client;
+mod instance;
+mod namespace;
+mod operator;
+mod parameters;
+mod service;
+mod udp_push;
+
+use std::future::ready;
+use std::net::IpAddr;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::Method;
+use axum::response::Response;
+use axum::routing::{any, get, post, put};
+use futures_util::FutureExt;
+use futures_util::future::Either;
+
+use crate::http::HttpState;
+use answer::{NamingRequest, enveloped, plain};
+
+pub(super) use answer::running_server;
+pub(crate) use answer::server_down;
+pub(super) use parameters::RequestParameters;
+pub(crate) use udp_push::UdpPushes;
+
+const LOGIN_PATHS: [&str; 3] = ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"];
+const PROBE_PATHS: [&str; 3] = ["v1/console/health", "v2/console/health", "v3/admin/core/state"];
+
+/// Whether a client without rights may use the path.
+pub(crate) fn is_public(path: &str) -> bool {
+    let path = path.strip_prefix("/nacos/").unwrap_or_default();
+    let probe = path
+        .strip_suffix("/liveness")
+        .or_else(|| path.strip_suffix("/readiness"));
+    LOGIN_PATHS.contains(&path) || probe.is_some_and(|parent| PROBE_PATHS.contains(&parent))
+}
+
+/// The requests that make up nearly all traffic. They do not pass the router, which costs as much as they do.
+pub(crate) enum FrequentRoute {
+    Register,
+    List,
+    Beat,
+}
+
+impl FrequentRoute {
+    pub(crate) fn of(method: &Method, path: &str) -> Option<FrequentRoute> {
+        match (method, path.strip_prefix("/nacos/v1/ns/instance")?) {
+            (&Method::POST, "") => Some(FrequentRoute::Register),
+            (&Method::GET, "/list") => Some(FrequentRoute::List),
+            (&Method::PUT, "/beat") => Some(FrequentRoute::Beat),
+            _ => None,
+        }
+    }
+
+    pub(crate) async fn answer(self, request: Request, client: IpAddr, admin: &HttpState) -> Response {
+        match NamingRequest::read(request, client, admin).await {
+            Ok(request) => self.start(Ok(request)).await,
+            Err(refusal) => refusal,
+        }
+    }
+
+    /// For a request without a body. The returned future only waits for the log.
+    pub(crate) fn answer_without_body(
+        self,
+        request: Request,
+        client: IpAddr,
+        admin: &HttpState,
+    ) -> impl Future<Output = Response> + use<> {
+        let parameters = RequestParameters::of_query(request.into_parts().0);
+        self.start(NamingRequest::new(parameters, client, admin))
+    }
+
+    fn start(self, request: Result<NamingRequest, Box<Response>>) -> impl Future<Output = Response> + use<> {
+        let pending = match (self, request) {
+            (FrequentRoute::Register, Ok(request)) => instance::start_registration(&request),
+            (FrequentRoute::Beat, Ok(request)) => instance::start_beat(&request),
+            (FrequentRoute::List, Ok(request)) => return Either::Left(ready(instance::list_v1(&request))),
+            (_, Err(refusal)) => return Either::Left(ready(*refusal)),
+        };
+        match pending {
+            Ok(pending) => Either::Right(pending.wait().map(plain)),
+            Err(error) => Either::Left(ready(plain(Err(error)))),
+        }
+    }
+}
+
+/// A handler with the answers of version 1.
+macro_rules! v1 {
+    ($handler:path) => {
+        |request: NamingRequest| async move { plain($handler(request).await) }
+    };
+}
+
+/// A handler with the answers of versions 2 and 3.
+macro_rules! v2 {
+    ($handler:path) => {
+        |request: NamingRequest| async move { enveloped($handler(request).await) }
+    };
+}
+
+/// The paths below `/nacos`, without the configuration service.
+pub(super) fn routes() -> Router<HttpState> {
+    naming_v1()
+        .merge(naming_v2())
+        .merge(naming_v3())
+        .merge(operators())
+        .merge(console())
+}
+
+fn naming_v1() -> Router<HttpState> {
+    let instance = get(v1!(instance::get))
+        .post(v1!(instance::register))
+        .delete(v1!(instance::deregister))
+        .put(v1!(instance::update))
+        .patch(v1!(instance::patch));
+    let service = get(v1!(service::get))
+        .post(v1!(service::create))
+        .delete(v1!(service::delete))
+        .put(v1!(service::update));
+    let metadata = put(v1!(instance::add_metadata)).delete(v1!(instance::remove_metadata));
+    Router::new()
+        .route("/nacos/v1/ns/instance", instance)
+        .route(
+            "/nacos/v1/ns/instance/list",
+            get(async |request| instance::list_v1(&request)),
+        )
+        .route("/nacos/v1/ns/instance/beat", put(v1!(instance::beat)))
+        .route("/nacos/v1/ns/instance/statuses", get(v1!(instance::statuses)))
+        .route("/nacos/v1/ns/instance/metadata/batch", metadata)
+        .route("/nacos/v1/ns/service", service)
+        .route("/nacos/v1/ns/service/list", get(v1!(service::list)))
+        .route("/nacos/v1/ns/service/names", get(v1!(service::names)))
+        .route("/nacos/v1/ns/service/selector/types", get(v1!(service::selector_types)))
+        .route("/nacos/v1/ns/cluster", put(v1!(service::update_cluster)))
+        .route("/nacos/v1/ns/catalog/services", get(v1!(service::catalog)))
+        .route("/nacos/v1/ns/catalog/service", get(v1!(service::catalog_service)))
+        .route("/nacos/v1/ns/catalog/instances", get(v1!(service::catalog_instances)))
+        .route("/nacos/v1/ns/health", put(v1!(operator::set_health)))
+        .route("/nacos/v1/ns/health/instance", put(v1!(operator::set_health)))
+        .route("/nacos/v1/ns/health/server", get(v1!(operator::naming_health)))
+        .route("/nacos/v1/ns/health/checkers", get(v1!(operator::checkers)))
+        .route("/nacos/v1/ns/service/subscribers", get(v1!(client::subscribers_v1)))
+        .route("/nacos/v1/ns/{*path}", any(operator::unknown_path))
+}
+
+fn naming_v2() -> Router<HttpState> {
+    let instance = get(v2!(instance::get))
+        .post(v2!(instance::register))
+        .delete(v2!(instance::deregister))
+        .put(v2!(instance::update))
+        .patch(v2!(instance::patch));
+    let service = get(v2!(service::get))
+        .post(v2!(service::create))
+        .delete(v2!(service::delete))
+        .put(v2!(service::update));
+    let metadata = put(v2!(instance::add_metadata)).delete(v2!(instance::remove_metadata));
+    Router::new()
+        .route("/nacos/v2/ns/instance", instance)
+        .route("/nacos/v2/ns/instance/list", get(v2!(instance::list)))
+        .route("/nacos/v2/ns/instance/beat", put(v2!(instance::beat)))
+        .route("/nacos/v2/ns/instance/statuses", get(v2!(instance::statuses)))
+        .route("/nacos/v2/ns/instance/metadata/batch", metadata)
+        .route("/nacos/v2/ns/service", service)
+        .route("/nacos/v2/ns/service/list", get(v2!(service::list_v2)))
+        .route("/nacos/v2/ns/health", put(v2!(operator::set_health)))
+        .route("/nacos/v2/ns/health/instance", put(v2!(operator::set_health)))
+        .route("/nacos/v2/ns/client", get(v2!(client::get)))
+        .route("/nacos/v2/ns/client/list", get(v2!(client::list)))
+        .route("/nacos/v2/ns/client/publish/list", get(v2!(client::published)))
+        .route("/nacos/v2/ns/client/subscribe/list", get(v2!(client::subscribed)))
+        .route(
+            "/nacos/v2/ns/client/service/publisher/list",
+            get(v2!(client::publishers)),
+        )
+        .route(
+            "/nacos/v2/ns/client/service/subscriber/list",
+            get(v2!(client::subscribers_v2)),
+        )
+}
+
+/// The part that applications use.
+fn naming_v3() -> Router<HttpState> {
+    let instance = post(v2!(instance::register_or_renew)).delete(v2!(instance::deregister));
+    Router::new()
+        .route("/nacos/v3/client/ns/instance", instance)
+        .route("/nacos/v3/client/ns/instance/list", get(v2!(instance::list_array)))
+}
+
+/// The state of the server and of its members.
+fn operators() -> Router<HttpState> {
+    let (metrics, metrics_v2) = (get(v1!(operator::metrics)), get(v2!(operator::metrics)));
+    let switches = get(v1!(operator::switches)).put(operator::refuse_setting);
+    let switches_v2 = get(v2!(operator::switches)).put(operator::refuse_setting);
+    Router::new()
+        .route("/nacos/v1/ns/operator/metrics", metrics.clone())
+        .route("/nacos/v1/ns/ops/metrics", metrics)
+        .route("/nacos/v2/ns/operator/metrics", metrics_v2.clone())
+        .route("/nacos/v2/ns/ops/metrics", metrics_v2)
+        .route("/nacos/v1/ns/operator/switches", switches.clone())
+        .route("/nacos/v1/ns/ops/switches", switches)
+        .route("/nacos/v2/ns/operator/switches", switches_v2.clone())
+        .route("/nacos/v2/ns/ops/switches", switches_v2)
+        .route("/nacos/v1/ns/operator/log", put(operator::refuse_setting))
+        .route("/nacos/v1/ns/operator/push/state", get(v1!(operator::push_state)))
+        .route(
+            "/nacos/v1/ns/operator/distro/client",
+            get(v1!(operator::responsible_server)),
+        )
+        .route("/nacos/v1/core/cluster/nodes", get(v1!(operator::members)))
+        .route("/nacos/v1/core/cluster/self", get(v1!(operator::own_member)))
+        .route("/nacos/v1/core/cluster/self/health", get(v1!(operator::own_health)))
+        .route("/nacos/v1/core/cluster/health", get(v1!(operator::own_health)))
+}
+
+/// What belongs to the server as a whole.
+fn console() -> Router<HttpState> {
+    let namespaces_v1 = get(v1!(namespace::list_v1))
+        .post(v1!(namespace::create_v1))
+        .put(v1!(namespace::update))
+        .delete(v1!(namespace::delete));
+    let namespace_v2 = get(v2!(namespace::get))
+        .post(v2!(namespace::create))
+        .put(v2!(namespace::update))
+        .delete(v2!(namespace::delete));
+    let mut router = Router::new()
+        .route("/nacos/v1/console/namespaces", namespaces_v1)
+        .route("/nacos/v2/console/namespace", namespace_v2)
+        .route("/nacos/v2/console/namespace/list", get(v2!(namespace::list_v2)))
+        .route("/nacos/v3/admin/core/namespace/list", get(v2!(namespace::list_v3)))
+        .route("/nacos/v1/console/server/state", get(v1!(operator::server_state)))
+        .route("/nacos/v3/admin/core/state", get(v2!(operator::server_state)));
+    for path in LOGIN_PATHS {
+        router = router.route(&format!("/nacos/{path}"), post(operator::login));
+    }
+    for path in PROBE_PATHS {
+        for probe in ["liveness", "readiness"] {
+            router = router.route(&format!("/nacos/{path}/{probe}"), get(operator::probe));
+        }
+    }
+    router
+}

@@ -1,0 +1,210 @@
+//! The state of the server as clients, scripts and consoles ask for it; logins; and the health of instances
+//! that an operator decides.
+
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use orana_access::{Caller, Credentials, Role, SessionTicket};
+use orana_member::unix_ms;
+use orana_state::InstanceAddress;
+use serde_json::{Value, json};
+
+use super::answer::{Answer, Answered, NamingRequest};
+use crate::frontend::api::http_address;
+use crate::frontend::nacos::grpc::push_counts;
+use crate::frontend::nacos::naming::{BeatSchedule, DEFAULT_CLUSTER, NamingError};
+
+/// The version of Nacos whose behaviour clients can expect.
+const NACOS_VERSION: &str = "2.5.1";
+/// Lifetime of a token in seconds. Clients log in again before it ends.
+const TOKEN_TTL: u32 = 18_000;
+/// The server accepts every user, so the token has no secret.
+const TOKEN: &str = "AUTH_DISABLED";
+
+/// `GET /v1/ns/operator/metrics`: older clients read `status` before they register.
+pub(super) async fn metrics(request: NamingRequest) -> Answered {
+    let status = if request.server.member.has_majority() {
+        "UP"
+    } else {
+        "READ_ONLY"
+    };
+    if request.parameters.flag(&["onlyStatus"]).unwrap_or(true) {
+        return Ok(Answer::Json(json!({"status": status})));
+    }
+    let services = request.naming().all_services("", None).await;
+    let count = |service| request.naming().with_instances(service, |instances, _| instances.len());
+    let instances: usize = services.iter().map(count).sum();
+    Ok(Answer::Json(json!({
+        "status": status,
+        "serviceCount": services.len(),
+        "instanceCount": instances,
+    })))
+}
+
+/// `GET /v1/ns/operator/switches`: those switches of Nacos that describe this server, too.
+pub(super) async fn switches(_request: NamingRequest) -> Answered {
+    Ok(Answer::Json(json!({
+        "clientBeatInterval": BeatSchedule::of_metadata(&Default::default())?.interval_ms,
+        "defaultInstanceEphemeral": true,
+        "healthCheckEnabled": true,
+        "autoChangeHealthCheckEnabled": true,
+        "lightBeatEnabled": true,
+        "pushEnabled": true,
+        "distroEnabled": false,
+        "overriddenServerStatus": null,
+    })))
+}
+
+/// `PUT …/switches` and `PUT …/log`. An `ok` without an effect would mislead the operator.
+pub(super) async fn refuse_setting(_request: NamingRequest) -> Response {
+    let text = "this server has neither the switches nor the logs of Nacos; `orana server --help` lists its settings";
+    (StatusCode::NOT_IMPLEMENTED, text).into_response()
+}
+
+/// `GET /v1/ns/operator/push/state`: the pushes of this member over gRPC.
+pub(super) async fn push_state(_request: NamingRequest) -> Answered {
+    let [acknowledged, sent] = push_counts();
+    let ratio = acknowledged as f64 / sent.max(1) as f64;
+    Ok(Answer::Json(
+        json!({"succeed": acknowledged, "total": sent, "ratio": ratio, "reset": false}),
+    ))
+}
+
+/// `GET /v1/ns/operator/distro/client`. Each member accepts each client.
+pub(super) async fn responsible_server(request: NamingRequest) -> Answered {
+    Ok(Answer::Json(
+        json!({"responsibleServer": request.parameters.header(header::HOST)}),
+    ))
+}
+
+fn describe_member(address: &str, state: &str) -> Value {
+    let InstanceAddress { host, port } = InstanceAddress::parse(address);
+    json!({"ip": host, "port": port, "address": address, "state": state, "extendInfo": {"version": NACOS_VERSION}})
+}
+
+/// The envelope of the answers about members in version 1.
+fn member_answer(data: Value) -> Answered {
+    Ok(Answer::Json(json!({"code": 200, "message": null, "data": data})))
+}
+
+/// `GET /v1/core/cluster/self`
+pub(super) async fn own_member(request: NamingRequest) -> Answered {
+    member_answer(describe_member(request.parameters.header(header::HOST), "UP"))
+}
+
+/// `GET /v1/core/cluster/nodes`: the HTTP addresses of the members, which serve the paths of Nacos, too. If
+/// no member has declared its address, the list contains the address of this request.
+pub(super) async fn members(request: NamingRequest) -> Answered {
+    let member = &request.server.member;
+    let mut members = Vec::new();
+    for summary in member.cluster_report().await.members {
+        let state = if summary.load.is_some() { "UP" } else { "DOWN" };
+        let address = member.read(|replicated| http_address(replicated, summary.member));
+        members.extend(address.map(|address| describe_member(&address, state)));
+    }
+    if members.is_empty() {
+        members.push(describe_member(request.parameters.header(header::HOST), "UP"));
+    }
+    member_answer(members.into())
+}
+
+/// `GET /v1/core/cluster/health`. A member that does not run refuses the request earlier.
+pub(super) async fn own_health(_request: NamingRequest) -> Answered {
+    member_answer("UP".into())
+}
+
+/// `GET /v1/ns/health/server`
+pub(super) async fn naming_health(request: NamingRequest) -> Answered {
+    let count = request.naming().all_services("", None).await.len();
+    let message = format!("Hello! I am Nacos-Naming and healthy! total services: {count}, local port:0");
+    Ok(Answer::Json(json!({"msg": message})))
+}
+
+/// `GET /v1/ns/health/checkers`
+pub(super) async fn checkers(_request: NamingRequest) -> Answered {
+    Ok(Answer::Json(json!({
+        "TCP": {"type": "TCP"},
+        "HTTP": {"type": "HTTP", "path": "", "headers": "", "expectedResponseCode": 200},
+        "NONE": {"type": "NONE"},
+    })))
+}
+
+/// `PUT /v1/ns/health/instance`: only for persistent instances that the server does not check.
+pub(super) async fn set_health(request: NamingRequest) -> Answered {
+    let (service, parameters) = (request.service()?, &request.parameters);
+    let ip = parameters.required("ip")?;
+    let port = parameters
+        .number("port")?
+        .ok_or(NamingError::MissingParameter("port"))?;
+    let cluster = match parameters.text("clusterName") {
+        "" => DEFAULT_CLUSTER,
+        cluster => cluster,
+    };
+    let healthy = parameters
+        .flag(&["healthy", "valid"])
+        .ok_or(NamingError::MissingParameter("healthy"))?;
+    let settings = request.naming().settings(&service);
+    let checker = settings
+        .clusters
+        .get(cluster)
+        .and_then(|cluster| cluster.health_checker.get("type"));
+    if checker != Some(&Value::from("NONE")) {
+        let reason = format!("health check is still working, service: {service}");
+        return Err(NamingError::InvalidParameter(reason));
+    }
+    request
+        .naming()
+        .set_persistent_health(&service, ip, port, healthy)
+        .await?;
+    Ok(Answer::Done)
+}
+
+/// `GET /v1/console/server/state`
+pub(super) async fn server_state(request: NamingRequest) -> Answered {
+    let mode = if request.server.member.has_other_members() {
+        "cluster"
+    } else {
+        "standalone"
+    };
+    Ok(Answer::Json(json!({
+        "version": NACOS_VERSION,
+        "standalone_mode": mode,
+        "function_mode": null,
+        "auth_enabled": "false",
+        "login_page_enabled": "false",
+        "startup_mode": mode,
+    })))
+}
+
+/// The probes of containers.
+pub(super) async fn probe(_request: NamingRequest) -> &'static str {
+    "OK"
+}
+
+/// Logs a user in. If Nacos clients may be anonymous, an unknown user gets a token without effect.
+pub(super) async fn login(request: NamingRequest) -> Response {
+    let Some(origin) = Caller::current().map(|caller| caller.origin()) else {
+        return StatusCode::FORBIDDEN.into_response();
+    };
+    let [name, password] = ["username", "password"].map(|name| request.parameters.find(&[name]).unwrap_or_default());
+    let caller = match request
+        .server
+        .access
+        .authenticate(origin, Credentials::Password(name.into(), password.into()))
+        .await
+    {
+        Ok(caller) => caller,
+        Err(denial) => return (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
+    };
+    let token = caller.account().map_or(TOKEN.to_owned(), |account| {
+        SessionTicket::new(account, unix_ms()).sign(account, unix_ms())
+    });
+    let is_admin = caller.account().is_none_or(|account| account.role == Role::Admin);
+    let body = json!({"accessToken": token, "tokenTtl": TOKEN_TTL, "globalAdmin": is_admin, "username": name});
+    ([(header::AUTHORIZATION, format!("Bearer {token}"))], axum::Json(body)).into_response()
+}
+
+/// A path below `/v1/ns` that does not exist.
+pub(super) async fn unknown_path(method: axum::http::Method, uri: axum::http::Uri) -> Response {
+    let text = format!("no such api:{method}:{}", uri.path());
+    (StatusCode::NOT_IMPLEMENTED, text).into_response()
+}

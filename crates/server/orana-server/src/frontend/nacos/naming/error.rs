@@ -1,0 +1,104 @@
+//! Why a request of a Nacos client failed, with the codes of Nacos.
+
+use axum::http::StatusCode;
+use orana_member::MemberError;
+use orana_state::RefusalReason;
+
+/// The reason. Its text is the message that the client gets.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum NamingError {
+    #[error("Param '{0}' is required.")]
+    MissingParameter(&'static str),
+    #[error("{0}")]
+    InvalidParameter(String),
+    #[error("specified service {0} already exists!")]
+    ServiceExists(String),
+    #[error("service not found, {0}")]
+    UnknownService(String),
+    #[error("service {0} is not empty, can't be delete. Please unregister instance first")]
+    ServiceInUse(String),
+    #[error("{0}")]
+    UnknownInstance(String),
+    #[error("clientId [ {0} ] not exist")]
+    UnknownClient(String),
+    #[error("the namespace {0} already exists")]
+    NamespaceExists(String),
+    #[error("namespaceId [ {0} ] not exist")]
+    UnknownNamespace(String),
+    /// The state has refused the command.
+    #[error("caused: the registry refused the write: {0};")]
+    Refused(RefusalReason),
+    #[error("caused: {0};")]
+    Node(#[from] MemberError),
+    #[error("caused: the system provides no random numbers: {0};")]
+    NoRandomness(getrandom::Error),
+    #[error("caused: this server watches too many services;")]
+    TooManyServices,
+    #[error("caused: other clients keep changing {0};")]
+    Contested(String),
+    #[error(transparent)]
+    Denied(#[from] orana_access::AccessDenied),
+}
+
+impl NamingError {
+    /// Names the parameter, as Nacos does.
+    pub(crate) fn illegal(parameter: &str, reason: &str) -> NamingError {
+        NamingError::InvalidParameter(format!("Param '{parameter}' is illegal, {reason}"))
+    }
+
+    /// The status of the HTTP response.
+    pub(crate) fn status(&self) -> StatusCode {
+        match self {
+            NamingError::MissingParameter(_)
+            | NamingError::InvalidParameter(_)
+            | NamingError::ServiceExists(_)
+            | NamingError::UnknownService(_)
+            | NamingError::ServiceInUse(_)
+            | NamingError::NamespaceExists(_) => StatusCode::BAD_REQUEST,
+            NamingError::UnknownInstance(_) | NamingError::UnknownClient(_) | NamingError::UnknownNamespace(_) => {
+                StatusCode::NOT_FOUND
+            }
+            NamingError::Refused(_) | NamingError::NoRandomness(_) | NamingError::Contested(_) => {
+                StatusCode::INTERNAL_SERVER_ERROR
+            }
+            NamingError::Denied(_) => StatusCode::FORBIDDEN,
+            NamingError::Node(_) | NamingError::TooManyServices => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+
+    /// The name of the code in the v2 API.
+    pub(crate) fn title(&self) -> &'static str {
+        match self {
+            NamingError::MissingParameter(_) => "parameter missing",
+            NamingError::InvalidParameter(_) => "parameter validate error",
+            NamingError::UnknownInstance(_) => "instance not found",
+            NamingError::UnknownClient(_) => "resource not found",
+            NamingError::ServiceExists(_) => "service already exists",
+            NamingError::UnknownService(_) => "service not exist",
+            NamingError::ServiceInUse(_) => "service delete failure",
+            NamingError::Contested(_) => "resource conflict",
+            NamingError::NamespaceExists(_) => "namespace id illegal",
+            NamingError::UnknownNamespace(_) => "namespace not exist",
+            NamingError::Denied(_) => "access denied",
+            _ => "server error",
+        }
+    }
+
+    /// The code in answers of the v2 API and over gRPC.
+    pub(crate) fn code(&self) -> u32 {
+        match self {
+            NamingError::MissingParameter(_) => 10000,
+            NamingError::InvalidParameter(_) => 20002,
+            NamingError::UnknownInstance(_) => 21003,
+            NamingError::UnknownClient(_) => 20004,
+            NamingError::ServiceExists(_) => 21007,
+            NamingError::UnknownService(_) => 21008,
+            NamingError::ServiceInUse(_) => 21009,
+            NamingError::Contested(_) => 20005,
+            NamingError::NamespaceExists(_) => 22000,
+            NamingError::UnknownNamespace(_) => 22001,
+            NamingError::Denied(_) => 403,
+            _ => 30000,
+        }
+    }
+}

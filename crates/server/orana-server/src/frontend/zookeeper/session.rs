@@ -1,0 +1,145 @@
+//! ZooKeeper sessions. A session is a lease in the replicated state. Opening one is a command; resuming
+//! one only changes the connection that holds it. Without a majority, a new client gets its session before
+//! the command is applied, so that it can read.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use orana_member::{LeaseDeadline, LeaseHolder, MemberHandle};
+use orana_state::{CommandAction, LeaseId, State};
+use orana_wire::zookeeper::{ConnectRequest, ConnectResponse};
+use subtle::ConstantTimeEq;
+
+use crate::config::ServerConfig;
+
+/// The session of a connection.
+pub(super) struct SessionLease {
+    pub(super) lease: LeaseId,
+    pub(super) deadline: Arc<LeaseDeadline>,
+    pub(super) timeout_ms: u32,
+}
+
+/// How to answer a connect request.
+pub(super) enum ConnectDecision {
+    /// The client has seen a newer zxid than this server has. Closing the connection makes it try another
+    /// server.
+    ClientAhead,
+    /// Propose this command to create a session.
+    New { grant: CommandAction, timeout_ms: u32 },
+    /// Resume an existing session.
+    Resumed(SessionLease),
+    /// The session is about to end. It continues if the leader changes before.
+    Ending,
+    /// The session is unknown or expired.
+    SessionExpired,
+    /// The password of the session is wrong.
+    WrongPassword,
+}
+
+/// Decides how to answer a connect request.
+pub(super) fn decide_connect(
+    member: &MemberHandle,
+    config: &ServerConfig,
+    request: &ConnectRequest<'_>,
+) -> ConnectDecision {
+    if request.last_zxid_seen > member.read(|state| state.zxid().0) {
+        return ConnectDecision::ClientAhead;
+    }
+    let timeout_ms = clamp_timeout(
+        request.timeout_ms,
+        config.min_session_timeout(),
+        config.max_session_timeout(),
+    );
+    if request.session_id == 0 {
+        let mut secret = [0; 16];
+        if let Err(error) = getrandom::fill(&mut secret) {
+            tracing::error!(%error, "cannot create a session: the system provides no random numbers");
+            return ConnectDecision::SessionExpired;
+        }
+        let period_ms = timeout_ms;
+        // A cluster of one has no majority while its disk does not work.
+        let drawn = (member.has_other_members() || !member.has_majority()).then(getrandom::u64);
+        let grant = match drawn {
+            // The client can have the session before the command is applied.
+            Some(Ok(random)) => CommandAction::GrantDrawn {
+                lease: LeaseId::drawn(random),
+                period_ms,
+                secret,
+            },
+            Some(Err(_)) | None => CommandAction::Grant { period_ms, secret },
+        };
+        return ConnectDecision::New { grant, timeout_ms };
+    }
+    let lease = LeaseId(request.session_id);
+    let deadline = member.find_lease(lease);
+    // The password is checked first, so a client with a wrong password cannot disturb the session.
+    let secret = member.read(|state| find_secret(state, lease, deadline.as_deref()));
+    let proved = match (&secret, request.password) {
+        (Some(secret), Some(password)) => bool::from(secret.as_slice().ct_eq(password)),
+        _ => false,
+    };
+    match deadline {
+        Some(deadline) if proved && deadline.is_revoking() => ConnectDecision::Ending,
+        Some(deadline) if proved => ConnectDecision::Resumed(SessionLease {
+            lease,
+            deadline,
+            timeout_ms,
+        }),
+        _ if secret.is_some() && !proved => ConnectDecision::WrongPassword,
+        _ => ConnectDecision::SessionExpired,
+    }
+}
+
+/// The secret of a lease, also if the command that creates it is not applied yet.
+pub(super) fn find_secret(state: &State, lease: LeaseId, deadline: Option<&LeaseDeadline>) -> Option<[u8; 16]> {
+    let known = state.lease(lease).map(|lease| lease.secret);
+    known.or_else(|| deadline?.unwritten_secret())
+}
+
+/// Makes `holder` the only connection of the session and renews the lease.
+pub(super) fn attach(session: &SessionLease, holder: std::sync::Weak<dyn LeaseHolder>, now: Instant) {
+    session
+        .deadline
+        .set_period(Duration::from_millis(u64::from(session.timeout_ms)));
+    session.deadline.touch(now);
+    session.deadline.attach(holder);
+}
+
+/// Encodes the connect response. It has the `readOnly` byte only if the client sent one.
+pub(super) fn connect_response(lease: LeaseId, secret: [u8; 16], timeout_ms: u32, read_only: Option<bool>) -> BytesMut {
+    let mut frame = BytesMut::new();
+    ConnectResponse {
+        timeout_ms: timeout_ms as i32,
+        session_id: lease.0,
+        password: secret,
+        read_only: read_only.map(|_| false),
+    }
+    .encode(&mut frame);
+    frame
+}
+
+/// Encodes the connect response for an expired session.
+pub(super) fn refused_response(read_only: Option<bool>) -> BytesMut {
+    let mut frame = BytesMut::new();
+    ConnectResponse::refused(read_only.map(|_| false)).encode(&mut frame);
+    frame
+}
+
+fn clamp_timeout(requested_ms: i32, min: Duration, max: Duration) -> u32 {
+    let request = Duration::from_millis(u64::try_from(requested_ms).unwrap_or(0));
+    request.max(min).min(max).as_millis() as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_timeout_is_clamped_to_the_limits() {
+        let (min, max) = (Duration::from_secs(4), Duration::from_secs(40));
+        for (request, granted) in [(-5, 4000), (1, 4000), (10_000, 10_000), (100_000_000, 40_000)] {
+            assert_eq!(clamp_timeout(request, min, max), granted);
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Finds the ZooKeeper clients that follow a list. A client has the present list while its watch is set: a
+//! change removes the watch, and the next read sets it again.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+use ahash::RandomState;
+use orana_access::Frontend;
+use orana_member::WatchKind;
+use orana_operations::{ConfigListener, ServiceSubscriber};
+use orana_state::{State, drain, path};
+use orana_wire::zookeeper::ClientRequest;
+
+use super::client_connection::ClientConnection;
+use super::frontend::ZooKeeperFrontend;
+
+/// A client that keeps its session for this time, but does not read a changed list, has unsubscribed.
+const UNSUBSCRIBE_TIME: Duration = Duration::from_secs(60);
+
+/// The lists of services that a connection has read with a watch, by the hash of their paths.
+#[derive(Default)]
+pub(super) struct FollowedLists {
+    revisions: HashMap<u64, i64, RandomState>,
+    behind_since: HashMap<u64, Instant, RandomState>,
+}
+
+impl ClientConnection {
+    pub(super) fn record_list_read(&self, state: &State, request: &ClientRequest<'_>) {
+        let (paths, revision) = match request {
+            ClientRequest::GetChildren(list) | ClientRequest::GetChildren2(list) if list.watch => {
+                (std::slice::from_ref(&list.path), state.zxid().0)
+            }
+            ClientRequest::SetWatches(watches) => (watches.child.as_deref().unwrap_or_default(), watches.relative_zxid),
+            ClientRequest::SetWatches2(watches) => (
+                watches.one_shot.child.as_deref().unwrap_or_default(),
+                watches.one_shot.relative_zxid,
+            ),
+            _ => return,
+        };
+        for path in paths
+            .iter()
+            .flatten()
+            .filter(|path| drain::applies_to(path) && state.node(path).is_some())
+        {
+            let mut lists = self.followed_lists.lock();
+            let hash = lists.revisions.hasher().hash_one(&**path);
+            if lists.revisions.len() < self.frontend.config.max_watches_per_connection {
+                lists.revisions.insert(hash, revision);
+            }
+            lists.behind_since.remove(&hash);
+        }
+    }
+
+    /// Whether a watch of this kind, or a persistent one, covers the path.
+    fn is_watching(&self, path: &str, kind: WatchKind) -> bool {
+        self.watcher.lock().as_ref().is_some_and(|watcher| {
+            let mut above = std::iter::successors(Some(path), |path| (*path != "/").then(|| path::parent(path)));
+            [kind, WatchKind::Persistent]
+                .into_iter()
+                .any(|kind| watcher.contains(path, Some(kind)))
+                || above.any(|path| watcher.contains(path, Some(WatchKind::Recursive)))
+        })
+    }
+
+    fn known_revision(&self, path: &str, now: Instant) -> Option<i64> {
+        let read = {
+            let lists = self.followed_lists.lock();
+            let hash = lists.revisions.hasher().hash_one(path);
+            lists.revisions.get(&hash).map(|revision| (hash, *revision))
+        };
+        // Only the caches of Curator use persistent watches, and only for instances of applications.
+        if (read.is_some() || !path.ends_with("/providers")) && self.is_watching(path, WatchKind::Child) {
+            return Some(i64::MAX);
+        }
+        let (hash, revision) = read?;
+        (now < *self.followed_lists.lock().behind_since.entry(hash).or_insert(now) + UNSUBSCRIBE_TIME)
+            .then_some(revision)
+    }
+}
+
+impl ZooKeeperFrontend {
+    pub(crate) fn subscribers(&self, directories: &[&str]) -> Vec<ServiceSubscriber> {
+        let now = Instant::now();
+        let describe = |connection: &std::sync::Arc<ClientConnection>| {
+            let revision = directories
+                .iter()
+                .filter_map(|path| connection.known_revision(path, now))
+                .min()?;
+            Some(ServiceSubscriber {
+                frontend: Frontend::ZooKeeper,
+                address: connection.peer,
+                revision,
+                lease: connection.session.get().map(|session| session.lease),
+            })
+        };
+        self.all_connections().iter().filter_map(describe).collect()
+    }
+
+    pub(crate) fn config_listeners(&self, path: &str) -> Vec<ConfigListener> {
+        let watchers = self
+            .all_connections()
+            .into_iter()
+            .filter(|connection| connection.is_watching(path, WatchKind::Data));
+        watchers
+            .map(|connection| ConfigListener {
+                frontend: Frontend::ZooKeeper,
+                address: connection.peer,
+                current: true,
+            })
+            .collect()
+    }
+}

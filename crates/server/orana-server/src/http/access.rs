@@ -1,0 +1,188 @@
+//! Authenticates each request on an HTTP port and checks its role, before any route sees it. A path that this
+//! file does not know needs a role, so a new route is closed by default. The handlers check the patterns,
+//! because only they know the service.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::extract::Request;
+use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use orana_access::{AccessControl, AccessDenied, Caller, ClientOrigin, Credentials, Frontend, Role};
+use orana_operations::{AdminApi, ApiError, session_cookie};
+
+use crate::frontend::nacos;
+
+/// The client of one connection.
+pub(super) struct HttpClientAccess {
+    origin: ClientOrigin,
+    /// By front-end.
+    anonymous: [OnceLock<Caller>; Frontend::ALL.len()],
+}
+
+pub(crate) fn current_caller() -> Result<Caller, AccessDenied> {
+    Caller::current().ok_or(AccessDenied::Anonymous(Role::Viewer))
+}
+
+pub(super) fn frontend_of(path: &str) -> Frontend {
+    match path {
+        _ if path.starts_with("/nacos/") => Frontend::Nacos,
+        _ if path.starts_with("/eureka/") => Frontend::Eureka,
+        _ => Frontend::Http,
+    }
+}
+
+fn is_read(method: &Method) -> bool {
+    method == Method::GET || method == Method::HEAD
+}
+
+/// `str::contains` takes several times as long for a path.
+fn is_console(path: &str) -> bool {
+    const DIRECTORY: &[u8] = b"/console/";
+    path.as_bytes().windows(DIRECTORY.len()).any(|part| part == DIRECTORY)
+}
+
+/// The role that a request needs, and whether it concerns all services.
+fn requirement(frontend: Frontend, method: &Method, path: &str) -> Option<(Role, bool)> {
+    let by_method = if is_read(method) { Role::Viewer } else { Role::Client };
+    Some(
+        match (
+            frontend,
+            path.strip_prefix("/v1/").and_then(|rest| rest.split('/').next()),
+        ) {
+            (Frontend::Nacos, _) if nacos::is_public(path) => return None,
+            (Frontend::Nacos, _) if path == "/nacos/v1/cs/configs/listener" => (Role::Viewer, false),
+            (Frontend::Nacos, _) if !is_read(method) && is_console(path) => (Role::Operator, true),
+            (Frontend::Nacos | Frontend::Eureka, _) | (_, Some("instances" | "leases" | "documents")) => {
+                (by_method, false)
+            }
+            (_, Some("imports")) => (Role::Operator, true),
+            // These check further rights themselves.
+            (_, Some(_)) if AdminApi::is_public(method.as_str(), path) => return None,
+            (_, None) if path.starts_with("/health/") || orana_console::is_public(path) => return None,
+            _ => (Role::Viewer, false),
+        },
+    )
+}
+
+fn credentials(frontend: Frontend, uri: &Uri, headers: &HeaderMap) -> Option<Credentials> {
+    if frontend == Frontend::Nacos {
+        let in_query = || {
+            uri.query()
+                .filter(|query| query.contains("accessToken="))?
+                .split('&')
+                .find_map(|pair| pair.strip_prefix("accessToken="))
+        };
+        let in_header = headers
+            .get(const { header::HeaderName::from_static("accesstoken") })
+            .and_then(|value| value.to_str().ok());
+        if let Some(token) = in_header.or_else(in_query).filter(|token| !token.is_empty()) {
+            return Some(Credentials::Bearer(token.to_owned()));
+        }
+    }
+    let (scheme, value) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    let basic = scheme
+        .eq_ignore_ascii_case("basic")
+        .then(|| String::from_utf8(STANDARD.decode(value.trim()).ok()?).ok())
+        .flatten();
+    Some(match basic.as_ref().and_then(|text| text.split_once(':')) {
+        Some((name, password)) => Credentials::Password(name.to_owned(), password.to_owned()),
+        None => Credentials::Bearer(value.trim().to_owned()),
+    })
+}
+
+/// The guard has compared `Origin` with the host.
+fn is_from_own_page(headers: &HeaderMap) -> bool {
+    headers
+        .get("sec-fetch-site")
+        .map_or(headers.contains_key(header::ORIGIN), |site| {
+            site == "same-origin" || site == "none"
+        })
+}
+
+impl HttpClientAccess {
+    pub(super) fn new(origin: ClientOrigin) -> HttpClientAccess {
+        HttpClientAccess {
+            origin,
+            anonymous: Default::default(),
+        }
+    }
+
+    fn anonymous(&self, access: &Arc<AccessControl>, frontend: Frontend) -> &Caller {
+        self.anonymous[frontend as usize].get_or_init(|| {
+            access.anonymous(ClientOrigin {
+                frontend,
+                ..self.origin
+            })
+        })
+    }
+
+    /// The client of a Nacos request that has no credentials and needs none. `None` if
+    /// [`HttpClientAccess::admit`] has to decide.
+    pub(super) fn admit_anonymous(&self, access: &Arc<AccessControl>, request: &Request) -> Option<&Caller> {
+        let path = request.uri().path();
+        let frontend = Some(frontend_of(path)).filter(|frontend| *frontend == Frontend::Nacos)?;
+        let (role, concerns_all) = requirement(frontend, request.method(), path)?;
+        if concerns_all || credentials(frontend, request.uri(), request.headers()).is_some() {
+            return None;
+        }
+        Some(self.anonymous(access, frontend)).filter(|caller| caller.role() >= Some(role))
+    }
+
+    pub(super) async fn admit(
+        &self,
+        access: &Arc<AccessControl>,
+        method: &Method,
+        uri: &Uri,
+        headers: &HeaderMap,
+    ) -> Result<Caller, AccessDenied> {
+        let (frontend, path) = (frontend_of(uri.path()), uri.path());
+        let (origin, required) = (
+            ClientOrigin {
+                frontend,
+                ..self.origin
+            },
+            requirement(frontend, method, path),
+        );
+        // On the heap, because most requests do not need its state.
+        let authenticate = |credentials| Box::pin(access.authenticate(origin, credentials));
+        let mut caller = None;
+        if let Some(credentials) = credentials(frontend, uri, headers) {
+            // An old token must not prevent a new login.
+            caller = authenticate(credentials)
+                .await
+                .map(Some)
+                .or_else(|denial| if required.is_some() { Err(denial) } else { Ok(None) })?;
+        } else if frontend == Frontend::Http
+            && let Some(ticket) = session_cookie(headers, origin.is_encrypted)
+        {
+            caller = authenticate(Credentials::Bearer(ticket.to_owned())).await.ok();
+            if let Some(caller) = caller
+                .as_ref()
+                .filter(|_| !is_read(method) && !is_from_own_page(headers))
+            {
+                let reason = "a change with a session cookie must come from a page of this server; scripts use a token";
+                return Err(caller.refuse(method.as_str(), path, AccessDenied::Forbidden(reason.into())));
+            }
+        }
+        let caller = caller.unwrap_or_else(|| self.anonymous(access, frontend).clone());
+        if let Some((role, concerns_all)) = required {
+            caller.require(role, method.as_str(), path)?;
+            if concerns_all {
+                caller.check_path("*", "/")?;
+            }
+        }
+        Ok(caller)
+    }
+}
+
+/// The refusal in the form that the client understands.
+pub(super) fn refusal(denial: AccessDenied, uri: &Uri) -> Response {
+    match (frontend_of(uri.path()), denial) {
+        // After this status, Nacos clients log in again.
+        (Frontend::Nacos, denial) => (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
+        (_, AccessDenied::Anonymous(_)) if orana_console::is_page(uri.path()) => orana_console::ask_for_login(uri),
+        (_, denial) => ApiError::from(denial).with("instance", uri.path()).into_response(),
+    }
+}

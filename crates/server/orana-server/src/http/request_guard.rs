@@ -1,0 +1,251 @@
+//! Protects the HTTP API from web pages. A page of any site can make the browser of a developer send requests
+//! to `localhost`. With DNS rebinding, it can even read the responses: it resolves its own host name to
+//! 127.0.0.1, so that the browser takes the server for a part of the site.
+//!
+//! Clients have no credentials, so backups and requests that change something are accepted only from
+//! processes of the same machine with the user of the server, or root. This excludes proxies, which pass on
+//! requests of others.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::uri::{Authority, Uri};
+use axum::http::{HeaderMap, HeaderName, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use orana_access::{Caller, Role};
+use orana_tls::is_trusted_process;
+
+use super::listener::HttpConnection;
+
+const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+
+/// Decides which requests are answered.
+#[derive(Clone)]
+pub(crate) struct RequestGuard {
+    /// The listening address.
+    address: IpAddr,
+    /// The accepted names besides `localhost` and addresses.
+    host_names: Arc<[String]>,
+}
+
+impl RequestGuard {
+    /// `address` is the listening address, `host_names` the setting.
+    pub(crate) fn new(address: SocketAddr, host_names: Vec<String>) -> RequestGuard {
+        RequestGuard {
+            address: address.ip().to_canonical(),
+            host_names: host_names.into(),
+        }
+    }
+
+    /// The middleware for backups and requests that change something.
+    pub(crate) async fn filter_changes(
+        State(guard): State<RequestGuard>,
+        ConnectInfo(connection): ConnectInfo<HttpConnection>,
+        request: Request,
+        next: Next,
+    ) -> Response {
+        // Without an account, the user of the server's process counts as an administrator.
+        let of_process = match Caller::current().is_some_and(|caller| caller.account().is_some()) {
+            true => None,
+            false => Some(guard.check_change(connection, request.headers())),
+        };
+        let checked = match of_process {
+            Some(Ok(())) => Ok(()),
+            _ => Caller::check_current(|caller| {
+                caller.require(Role::Admin, request.method().as_str(), request.uri().path())
+            }),
+        };
+        match (of_process, checked) {
+            (Some(Err(refusal)), _) => refusal.into_response(),
+            (_, Err(denial)) => super::ApiError::from(denial).into_response(),
+            _ => next.run(request).await,
+        }
+    }
+
+    pub(super) fn is_loopback(&self) -> bool {
+        self.address.is_loopback()
+    }
+
+    /// Like [`RequestGuard::check`], but a link on another site may open a page of the console. That site
+    /// cannot read the page, and opening it changes nothing.
+    pub(super) fn check_request<B>(&self, request: &axum::http::Request<B>) -> Result<(), (StatusCode, String)> {
+        let headers = request.headers();
+        self.check(headers).or_else(|refusal| {
+            let is_link = request.method() == "GET"
+                && !headers.contains_key(header::ORIGIN)
+                && headers.get("sec-fetch-dest").is_some_and(|kind| kind == "document");
+            if is_link && refusal.0 == StatusCode::FORBIDDEN && orana_console::is_page(request.uri().path()) {
+                Ok(())
+            } else {
+                Err(refusal)
+            }
+        })
+    }
+
+    fn check_change(&self, connection: HttpConnection, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
+        self.check_host(headers)?;
+        let HttpConnection { client, server } = connection;
+        // The table of all connections takes time to read, so clients of other machines must not cause it.
+        let is_local = client.ip().to_canonical().is_loopback() || client.ip() == server.ip();
+        let refusal = match is_local.then(|| is_trusted_process(client, server)) {
+            Some(Ok(true)) => return Ok(()),
+            Some(Err(error)) => format!("cannot find out the user of this client: {error}\n"),
+            _ => "backups and changes are accepted on the machine of the server only, from its user or root; run the \
+                  command there, for example with `sudo`, or send the token of an administrator\n"
+                .to_owned(),
+        };
+        Err((StatusCode::FORBIDDEN, refusal))
+    }
+
+    /// The check of every request.
+    pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
+        // An address that other machines can reach may have any name. But browsers send the origin with each
+        // request that changes something, and then the name may be that of a page.
+        if self.address.is_loopback() || headers.contains_key(header::ORIGIN) {
+            self.check_host(headers)?;
+        }
+        let text = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()));
+        let authority = |origin: &str| origin.parse::<Uri>().ok()?.into_parts().authority;
+        let same_site = text(header::ORIGIN).is_none_or(|origin| {
+            let host = text(header::HOST).and_then(|host| host.parse::<Authority>().ok());
+            host.is_some() && authority(&origin) == host
+        });
+        if !same_site || text(SEC_FETCH_SITE).is_some_and(|site| site == "cross-site") {
+            let refusal = "requests from pages of other sites are refused\n".to_owned();
+            return Err((StatusCode::FORBIDDEN, refusal));
+        }
+        Ok(())
+    }
+
+    fn check_host(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
+        // Only clients other than browsers leave out the host.
+        let host = headers
+            .get(header::HOST)
+            .map(|host| String::from_utf8_lossy(host.as_bytes()));
+        match host {
+            Some(host) if !self.accepts_host(&host) => {
+                let refusal = format!("unknown host `{}`; add its name to `host-names`\n", host.escape_debug());
+                Err((StatusCode::MISDIRECTED_REQUEST, refusal))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// DNS rebinding needs a name, so addresses are accepted.
+    fn accepts_host(&self, host: &str) -> bool {
+        if host.parse::<std::net::SocketAddrV4>().is_ok() {
+            return true;
+        }
+        let Ok(authority) = host.parse::<Authority>() else {
+            return false;
+        };
+        let name = authority.host().trim_end_matches('.').to_ascii_lowercase();
+        let address = name.trim_start_matches('[').trim_end_matches(']');
+        name == "localhost" || address.parse::<IpAddr>().is_ok() || self.host_names.contains(&name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    fn status(address: &str, names: &[&str], headers: &[(&'static str, &str)]) -> u16 {
+        let names = names.iter().map(|name| (*name).to_owned()).collect();
+        let guard = RequestGuard::new(address.parse().expect("an address"), names);
+        let headers = headers
+            .iter()
+            .map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
+        guard
+            .check(&headers.collect())
+            .map_or_else(|(status, _)| status.as_u16(), |()| 200)
+    }
+
+    #[test]
+    fn on_loopback_only_known_host_names_are_answered() {
+        for host in [
+            "localhost",
+            "LocalHost:7710",
+            "127.0.0.1:7710",
+            "[::1]:7710",
+            "192.168.0.7",
+            "registry.example.com:7710",
+        ] {
+            let names = ["registry.example.com"];
+            assert_eq!(status("127.0.0.1:7710", &names, &[("host", host)]), 200, "{host}");
+        }
+        for host in [
+            "evil.example.com",
+            "localhost.example.com",
+            "",
+            "127.0.0.1.example.com",
+            "a b",
+        ] {
+            for address in ["127.0.0.1:7710", "[::1]:7710", "[::ffff:127.0.0.1]:7710"] {
+                assert_eq!(status(address, &[], &[("host", host)]), 421, "{host}");
+            }
+            assert_eq!(status("0.0.0.0:7710", &[], &[("host", host)]), 200, "{host}");
+        }
+        assert_eq!(status("127.0.0.1:7710", &[], &[]), 200);
+    }
+
+    #[test]
+    fn requests_from_other_sites_are_refused_on_all_addresses() {
+        for address in ["127.0.0.1:7710", "0.0.0.0:7710"] {
+            let status = |header, value| status(address, &[], &[("host", "localhost:7710"), (header, value)]);
+            assert_eq!(status("origin", "http://localhost:7710"), 200);
+            for origin in [
+                "http://evil.example.com",
+                "http://localhost:3000",
+                "null",
+                "",
+                "file://",
+            ] {
+                assert_eq!(status("origin", origin), 403, "{origin}");
+            }
+            assert_eq!(status("sec-fetch-site", "cross-site"), 403);
+            for site in ["same-origin", "none"] {
+                assert_eq!(status("sec-fetch-site", site), 200, "{site}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_page_cannot_register_anything_under_its_own_name() {
+        let names = ["registry.example.com"];
+        for (host, expected) in [
+            ("evil.example.com", 421),
+            ("registry.example.com", 200),
+            ("10.0.0.5", 200),
+        ] {
+            let origin = format!("http://{host}");
+            let headers = [("host", host), ("origin", origin.as_str())];
+            assert_eq!(status("0.0.0.0:7710", &names, &headers), expected, "{host}");
+        }
+        assert_eq!(status("0.0.0.0:7710", &names, &[("host", "any.example.com")]), 200);
+    }
+
+    #[test]
+    fn changes_are_accepted_from_own_processes_only() {
+        let listener = TcpListener::bind(("127.0.0.1", 0)).expect("a port");
+        let own = TcpStream::connect(listener.local_addr().expect("an address")).expect("a connection");
+        let client = own.local_addr().expect("an address");
+        let server = own.peer_addr().expect("an address");
+        let status = |client: SocketAddr, server: SocketAddr, host: &str| {
+            let guard = RequestGuard::new(server, Vec::new());
+            let headers = [(header::HOST, host.parse().expect("a value"))];
+            let checked = guard.check_change(HttpConnection { client, server }, &headers.into_iter().collect());
+            checked.map_or_else(|(status, _)| status.as_u16(), |()| 200)
+        };
+        assert_eq!(status(client, server, "localhost:7710"), 200);
+        assert_eq!(status(client, server, "evil.example.com"), 421);
+        let remote = "10.0.0.6:40000".parse().expect("an address");
+        assert_eq!(status(remote, server, "10.0.0.5:7710"), 403);
+        // A connection that this machine does not know.
+        let unknown = SocketAddr::from(([127, 0, 0, 1], 1));
+        assert_eq!(status(unknown, server, "localhost:7710"), 403);
+    }
+}

@@ -1,0 +1,21 @@
+//! The registry server: the ZooKeeper and Dubbo front-ends, the admin API, metrics and the configuration.
+//!
+//! This crate knows the protocols and uses a cluster member through [`orana_member`]. It does not know how
+//! the member stores or orders data.
+
+mod app;
+pub mod config;
+// All input of these modules comes from the network, so they must not panic.
+#[deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
+#[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
+pub mod frontend;
+mod http;
+mod instances;
+mod peer_transport;
+
+pub use app::{ServerError, run};
+pub use orana_access::SetupSecret;
+// For the commands that work with the data of a server that does not run.
+pub use orana_member::{
+    BackupChecker, BackupError, BackupHeader, RecoveryError, SurvivingMember, SurvivorReport, restore_backup,
+};
