@@ -1,6 +1,6 @@
 //! Test infrastructure for scenarios with real peers. Starts the server under test (Orana, or the
 //! original Apache ZooKeeper), builds and runs peer programs in Java, Go, Python and JavaScript, and keeps
-//! their output for failure messages. The scenarios themselves are in `tests/`.
+//! their output for failure messages. The scenarios themselves are in `scenarios/`.
 
 pub mod admin_client;
 mod class_archive;
@@ -43,11 +43,14 @@ pub mod syscall_trace;
 pub mod tcp_proxy;
 pub mod test_cluster;
 pub mod test_server;
+mod test_tier;
 pub mod tree;
 
+pub use orana_test_macros::tier;
 pub use peer::PeerProcess;
 pub use program::{GoProgram, JavaProgram, NodeProgram, PeerProgram, PythonProgram};
 pub use scenario::{TestScenario, run_scenario};
 pub use test_cluster::TestCluster;
 pub use test_server::{ServerProduct, ServerSetup, TestServer};
+pub use test_tier::Tier;
 pub use tree::TreeClient;

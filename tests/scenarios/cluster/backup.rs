@@ -1,0 +1,156 @@
+//! Three members that lose their data: a backup, or the data of one member, becomes the beginning of a new
+//! cluster. Applications that still run continue their sessions there.
+
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Output},
+    thread,
+    time::Duration,
+};
+
+use anyhow::{Context, Result, ensure};
+use orana_tests::{
+    ServerProduct, TestCluster,
+    cluster_drill::{SESSION_MS, WRITE_TIME, finish, run_cluster, wait_for_new_voters, writers},
+    health,
+    node_writer::{NodeWriter, WriterGroup},
+    paths,
+    raw_client::RawClient,
+    requests, tier,
+};
+use orana_wire::zookeeper::ClientRequest;
+
+/// Time in which a member of the earlier cluster tries to return.
+const RETURN_TIME: Duration = Duration::from_secs(5);
+
+fn run_orana(arguments: &[&str], path: &Path) -> Result<Output> {
+    let mut command = Command::new(paths::orana_binary()?);
+    // This variable is for the tests.
+    command.env_remove("ORANA_BIN").args(arguments).arg(path);
+    Ok(command.output()?)
+}
+
+/// Runs a command that must succeed, and returns its output.
+fn orana(arguments: &[&str], path: &Path) -> Result<String> {
+    let output = run_orana(arguments, path)?;
+    let error = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "`orana {}`: {error}", arguments.join(" "));
+    let text = String::from_utf8(output.stdout)?;
+    eprintln!("$ orana {} {}\n{text}", arguments.join(" "), path.display());
+    Ok(text)
+}
+
+/// Waits until a member has received all acknowledged writes.
+fn synchronize(cluster: &TestCluster, number: usize) -> Result<RawClient> {
+    let mut client = RawClient::connect(cluster.ports()[number].number, SESSION_MS)?;
+    ensure!(client.call(&ClientRequest::Sync(Some("/".into())))?.is_ok());
+    Ok(client)
+}
+
+#[tier(peers)]
+fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
+    run_cluster("cluster-backup", ServerProduct::Orana, false, |scenario, cluster| {
+        let writing = WriterGroup::start(writers(cluster, "backup", &[0, 1, 2], 8)?);
+        thread::sleep(WRITE_TIME);
+        let sessions = writing.stop()?;
+        let saved: Vec<_> = sessions.iter().map(NodeWriter::written).collect();
+
+        // The leader is lost while a follower takes the backup.
+        let writing = WriterGroup::start(sessions);
+        let (followers, leader) = cluster.roles()?;
+        synchronize(cluster, followers[0])?.close()?;
+        let address = cluster.server(followers[0]).admin().to_string();
+        let file = scenario.dir().join("backup");
+        let text = thread::scope(|scope| {
+            let saving = scope.spawn(|| orana(&["backup", "--http", &address], &file));
+            cluster.kill(&[leader])?;
+            saving.join().map_err(|_| anyhow::anyhow!("a thread panicked"))?
+        })?;
+        ensure!(text.starts_with("saved "), "{text}");
+        thread::sleep(WRITE_TIME * 2);
+        let mut sessions = writing.stop()?;
+
+        cluster.kill(&followers)?;
+        for number in 0..3 {
+            fs::remove_dir_all(cluster.server(number).data())?;
+        }
+        let data = cluster.server(0).data();
+        let restore = ["restore", file.to_str().context("a path")?, "--data"];
+        orana(&restore, &data)?;
+        let again = run_orana(&restore, &data)?;
+        ensure!(
+            again.status.code() == Some(2) && String::from_utf8_lossy(&again.stderr).contains("is not empty"),
+            "a data directory was replaced: {again:?}"
+        );
+        // The clients have seen changes that the backup lacks. They write while the other members join.
+        cluster.restart(&[0])?;
+        sessions.iter_mut().try_for_each(NodeWriter::ensure_alive)?;
+        let writing = WriterGroup::start(sessions);
+        cluster.restart(&[1, 2])?;
+        wait_for_new_voters(cluster, 2)?;
+        let mut sessions = writing.stop()?;
+        sessions.iter_mut().try_for_each(NodeWriter::ensure_alive)?;
+        for number in 0..3 {
+            let mut client = synchronize(cluster, number)?;
+            for (session, saved) in sessions.iter().zip(&saved) {
+                for number in [0, saved - 1, session.written() - 1] {
+                    let path = format!("{}/{number}", session.directory());
+                    ensure!(client.call(&requests::exists(&path))?.is_ok(), "{path} is missing");
+                }
+            }
+            client.close()?;
+        }
+        sessions.into_iter().try_for_each(NodeWriter::close)
+    });
+}
+
+#[tier(peers)]
+fn one_member_continues_after_the_others_are_lost_for_good() {
+    run_cluster("cluster-recover", ServerProduct::Orana, false, |_, cluster| {
+        let writing = WriterGroup::start(writers(cluster, "recover", &[0, 1, 2], 8)?);
+        thread::sleep(WRITE_TIME);
+        let sessions = writing.stop()?;
+        let (followers, leader) = cluster.roles()?;
+        let (survivor, lost) = (followers[0], [leader, followers[1]]);
+        synchronize(cluster, survivor)?.close()?;
+        cluster.kill(&[0, 1, 2])?;
+
+        let data = cluster.server(survivor).data();
+        let unconfirmed = run_orana(&["cluster", "recover", "--data"], &data)?;
+        let report = String::from_utf8_lossy(&unconfirmed.stdout);
+        ensure!(unconfirmed.status.code() == Some(2), "{unconfirmed:?}");
+        ensure!(
+            report.contains("this member") && report.contains("Last log entry: term "),
+            "{report}"
+        );
+        orana(&["cluster", "recover", "--yes", "--data"], &data)?;
+        let again = run_orana(&["cluster", "recover", "--yes", "--data"], &data)?;
+        ensure!(
+            String::from_utf8_lossy(&again.stderr).contains("only voter"),
+            "{again:?}"
+        );
+        cluster.restart(&[survivor])?;
+        let writing = WriterGroup::start(sessions);
+
+        // A member of the earlier cluster is refused and told what to do. It serves no client.
+        let start = cluster.server(lost[0]).log().length();
+        cluster.server(lost[0]).start_and_kill(RETURN_TIME)?;
+        let log = cluster.server(lost[0]).log();
+        let logged = |text: &str| !health::lines(log, start, &[text]).is_empty();
+        ensure!(
+            !logged("ready zookeeper=") || logged("serves no clients any more"),
+            "it serves clients"
+        );
+        let refused = health::lines(log, 0, &["belongs to cluster", "move its data directory away"]);
+        ensure!(!refused.is_empty(), "no refusal: {}", log.tail(20));
+        for number in lost {
+            fs::remove_dir_all(cluster.server(number).data())?;
+        }
+        cluster.restart(&lost)?;
+        wait_for_new_voters(cluster, 2)?;
+        thread::sleep(WRITE_TIME);
+        finish(cluster, writing.stop()?)?;
+        Ok(())
+    });
+}

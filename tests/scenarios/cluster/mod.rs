@@ -1,0 +1,9 @@
+//! Several members that are killed, frozen, cut off, replaced and restored.
+
+mod applications;
+mod backup;
+mod clients;
+mod drills;
+mod members;
+mod outage;
+mod sessions;

@@ -1,0 +1,222 @@
+//! Three members, of which two are lost: clients of the third one can read, and nothing ends that cannot
+//! continue later.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use orana_tests::{
+    ServerProduct, TestCluster, TestScenario,
+    cluster_drill::{self, SESSION_MS, finish},
+    node_writer::NodeWriter,
+    raw_client::{ConnectOptions, RawClient, RawError},
+    registry_client::DubboRegistryClient,
+    requests::{self, NodeMode},
+    scenario::eventually,
+    tier,
+};
+use orana_wire::dubbo::url::JavaPackage;
+
+const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Maximum time until members have changed their roles.
+const REACTION_TIMEOUT: Duration = Duration::from_secs(20);
+
+fn run_cluster(name: &str, test: impl FnOnce(&TestScenario, &mut TestCluster) -> Result<()>) {
+    cluster_drill::run_cluster(name, ServerProduct::Orana, false, test);
+}
+
+/// Restarts all members with a setting of their own.
+fn configure(cluster: &mut TestCluster, settings: &[(&str, Vec<String>)]) -> Result<()> {
+    for number in 0..3 {
+        cluster.terminate(number)?;
+        for (key, values) in settings {
+            cluster.server(number).change_setting(key, &values[number]);
+        }
+    }
+    cluster.restart(&[0, 1, 2])
+}
+
+#[tier(peers)]
+fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
+    run_cluster("outage-readers", |_, cluster| {
+        configure(
+            cluster,
+            &[("write-timeout", vec![format!("{}s", WRITE_TIMEOUT.as_secs()); 3])],
+        )?;
+        let (followers, leader) = cluster.roles()?;
+        let mut writer = NodeWriter::start(cluster.ports(), leader, "/known", SESSION_MS)?;
+        for (survivor, lost) in [
+            (followers[0], [leader, followers[1]]),
+            (leader, [followers[0], followers[1]]),
+        ] {
+            let port = cluster.ports()[survivor].number;
+            // The end of this session follows `/known` in the log, so the survivor has applied both.
+            RawClient::connect(port, SESSION_MS)?.close()?;
+            cluster.ports()[survivor].allow_disconnects();
+            cluster.kill(&lost)?;
+            let started = Instant::now();
+            let mut client = RawClient::connect(port, SESSION_MS)?;
+            ensure!(client.call(&requests::exists("/known"))?.is_ok(), "the data is missing");
+            let waited = started.elapsed();
+            ensure!(
+                waited <= Duration::from_secs(1),
+                "a new client could read after {waited:.1?}"
+            );
+            let text = cluster.server(survivor).four_letter_word("srvr")?;
+            ensure!(text.contains("Mode: read-only"), "{text}");
+            ensure!(cluster.server(survivor).status()?["cluster"]["majority"] == false);
+
+            let started = Instant::now();
+            let written = client.call(&requests::create("/refused", b"", NodeMode::Persistent));
+            let waited = started.elapsed();
+            ensure!(
+                matches!(written, Err(RawError::Closed))
+                    && (WRITE_TIMEOUT * 2 / 3..WRITE_TIMEOUT * 2).contains(&waited),
+                "a write without a majority was answered after {waited:.1?}: {written:?}"
+            );
+            let session = client.session();
+            let mut client = RawClient::open(port, &ConnectOptions::resume(SESSION_MS, session))?;
+            ensure!(client.call(&requests::exists("/known"))?.is_ok());
+            // Nothing is written for a client that has only read.
+            let started = Instant::now();
+            RawClient::connect(port, SESSION_MS)?.close()?;
+            let waited = started.elapsed();
+            ensure!(waited <= Duration::from_secs(1), "a reader took {waited:.1?}");
+
+            cluster.restart(&lost)?;
+            let path = format!("/owned-{survivor}");
+            let created = client.call(&requests::create(&path, b"", NodeMode::Ephemeral))?;
+            ensure!(created.is_ok(), "the session cannot write after the outage");
+            let other = cluster.ports()[lost[0]].number;
+            let resume = ConnectOptions::resume(SESSION_MS, session).last_seen(created.header.zxid);
+            let mut moved = RawClient::open(other, &resume).context("the session cannot move")?;
+            ensure!(
+                moved.call(&requests::exists(&path))?.is_ok(),
+                "the session has lost its node"
+            );
+            moved.close()?;
+            writer.ensure_alive()?;
+        }
+        finish(cluster, vec![writer])?;
+        Ok(())
+    });
+}
+
+#[tier(peers)]
+fn new_clients_read_while_the_majority_is_frozen() {
+    run_cluster("outage-frozen", |_, cluster| {
+        let mut waits = Vec::new();
+        // The median, because the limit leaves little room for a pause of the machine.
+        for _ in 0..3 {
+            let (followers, leader) = cluster.roles()?;
+            let frozen = [leader, followers[1]];
+            frozen.iter().try_for_each(|member| cluster.pause(*member))?;
+            let started = Instant::now();
+            let mut client = RawClient::connect(cluster.ports()[followers[0]].number, SESSION_MS)?;
+            ensure!(client.call(&requests::exists("/"))?.is_ok());
+            waits.push(started.elapsed());
+            frozen.iter().try_for_each(|member| cluster.resume(*member))?;
+            ensure!(
+                client
+                    .call(&requests::create(
+                        &format!("/{}", waits.len()),
+                        b"",
+                        NodeMode::Ephemeral
+                    ))?
+                    .is_ok()
+            );
+        }
+        waits.sort();
+        ensure!(
+            waits[1] <= Duration::from_secs(1),
+            "new clients could read after {waits:.1?}"
+        );
+        Ok(())
+    });
+}
+
+#[tier(peers)]
+fn a_session_that_was_opened_during_an_outage_can_move_at_once_after_it() {
+    run_cluster("outage-move", |_, cluster| {
+        let (followers, leader) = cluster.roles()?;
+        followers.iter().try_for_each(|member| cluster.pause(*member))?;
+        // The write of this session makes the leader delay its next attempts to send the log.
+        let _first = RawClient::connect(cluster.ports()[leader].number, SESSION_MS)?;
+        std::thread::sleep(WRITE_TIMEOUT);
+        let client = RawClient::connect(cluster.ports()[leader].number, SESSION_MS)?;
+        let resume = ConnectOptions::resume(SESSION_MS, client.session());
+        followers.iter().try_for_each(|member| cluster.resume(*member))?;
+        let started = Instant::now();
+        let mut moved = loop {
+            match RawClient::open(cluster.ports()[followers[0]].number, &resume) {
+                // A real client tries again.
+                Err(RawError::Closed) if started.elapsed() < REACTION_TIMEOUT => {}
+                opened => break opened.context("the session cannot move")?,
+            }
+        };
+        ensure!(moved.call(&requests::exists("/"))?.is_ok());
+        Ok(())
+    });
+}
+
+#[tier(peers)]
+fn a_member_that_starts_alone_serves_reads() {
+    run_cluster("outage-start", |_, cluster| {
+        let writer = NodeWriter::start(cluster.ports(), 0, "/known", SESSION_MS)?;
+        cluster.kill(&[0, 1, 2])?;
+        cluster.restart(&[1])?;
+        let mut client = RawClient::connect(cluster.ports()[1].number, SESSION_MS)?;
+        ensure!(client.call(&requests::exists("/"))?.is_ok());
+        cluster.restart(&[0, 2])?;
+        finish(cluster, vec![writer])?;
+        Ok(())
+    });
+}
+
+#[tier(peers)]
+fn registrations_over_dubbo_stay_until_the_application_is_back_at_another_member() {
+    run_cluster("outage-dubbo", |scenario, cluster| {
+        let ports: Vec<u16> = (0..3).map(|_| scenario.reserve_port()).collect::<Result<_>>()?;
+        let addresses = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+        let timeout = Duration::from_secs(6);
+        let timeouts = vec![format!("{}s", timeout.as_secs()); 3];
+        configure(cluster, &[("dubbo", addresses), ("dubbo-session-timeout", timeouts)])?;
+        let (followers, leader) = cluster.roles()?;
+        let (lost, other) = (followers[0], followers[1]);
+        let connect = |member: usize| DubboRegistryClient::connect(ports[member], JavaPackage::Apache);
+        let provider = |port: u16| format!("dubbo://127.0.0.1:{port}/a.Service?category=providers&interface=a.Service");
+        // Each connection has a lease of its own.
+        let mut applications = Vec::new();
+        for port in [1, 2] {
+            let mut application = connect(lost)?;
+            application.register(&provider(port))?;
+            applications.push(application);
+        }
+        let mut observer = connect(leader)?;
+        let mut listed = || -> Result<Vec<u16>> {
+            let query = "consumer://127.0.0.1/a.Service?category=providers&interface=a.Service";
+            let urls = observer.lookup(query)?;
+            let mut ports: Vec<u16> = urls.iter().filter_map(|url| url.port()).collect();
+            ports.sort_unstable();
+            Ok(ports)
+        };
+        let started = Instant::now();
+        cluster.kill(&[lost])?;
+        ensure!(listed()? == [1, 2], "a registration has ended with its member");
+        let mut returned = connect(other)?;
+        returned.register(&provider(1))?;
+        eventually(REACTION_TIMEOUT, || {
+            // A silent application would lose its session, too.
+            returned.lookup(&provider(1))?;
+            let ports = listed()?;
+            ensure!(ports == [1], "{ports:?} are registered");
+            Ok(())
+        })?;
+        let ended = started.elapsed();
+        ensure!(
+            ended > timeout / 2,
+            "the registration of the lost application has ended after {ended:.1?}"
+        );
+        ensure!(listed()? == [1], "the returned application is not listed");
+        cluster.restart(&[lost])
+    });
+}

@@ -1,0 +1,7 @@
+//! All scenarios, by topic. Each one names its tier with [`orana_tests::tier`].
+
+mod clients;
+mod cluster;
+mod operator;
+mod sdk;
+mod server;

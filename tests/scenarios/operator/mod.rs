@@ -1,0 +1,10 @@
+//! The API for operators, the console and the command line.
+
+mod admin_api;
+mod cli;
+mod cli_registry;
+mod console;
+mod dubbo_intents;
+mod dubbo_monitor;
+mod governance_explain;
+mod import;

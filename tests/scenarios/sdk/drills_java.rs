@@ -1,0 +1,120 @@
+//! Outages with Java on one side: Rust calls Java providers and Java calls Rust providers 500 times per
+//! second without retries, while the registry restarts and providers stop orderly. No call may fail.
+
+use std::{thread, time::Duration, time::Instant};
+
+use anyhow::{Result, bail};
+use orana_tests::{
+    dubbo::{ConsumerProcess, DubboApplication, DubboRelease},
+    run_scenario,
+    sdk::peers::BuiltProgram,
+    sdk_drill::outage::{self, CALLS_PER_SECOND, OutageDrill, SESSION_TIMEOUT},
+    tier,
+};
+
+/// Curator declares a session expired by its own clock, and then the registration may be missing for
+/// seconds: long enough for the start of a server on a busy machine.
+const JAVA_SESSION: Duration = Duration::from_secs(12);
+
+#[tier(peers, originals)]
+fn stopped_java_providers_and_a_registry_restart_fail_no_call_of_a_rust_consumer() {
+    run_scenario("sdk-java-providers", 3, |scenario| {
+        let rust_program = rust_program();
+        let registry = scenario.start_server(outage::registry_setup()?)?;
+        let start = |dubbo: DubboRelease, name: &str| {
+            let java = DubboApplication::new(scenario, dubbo, registry.address());
+            java.without_centres(JAVA_SESSION)
+                .start_provider(&format!("{dubbo}-{name}"))
+        };
+        let starting = [
+            start(DubboRelease::Java33, "stays")?,
+            start(DubboRelease::Java33, "leaves")?,
+            start(DubboRelease::Java27, "leaves")?,
+        ];
+        let providers = starting.into_iter().map(|starting| starting.ready());
+        let providers = providers.collect::<Result<Vec<_>>>()?;
+        let application = outage::applications(scenario, &rust_program, &registry);
+        let mut drill = OutageDrill::with_providers(registry, application, providers)?;
+
+        drill.registry.kill()?;
+        thread::sleep(Duration::from_secs(1));
+        drill.registry.restart()?;
+        // Longer than a session lives that is not resumed.
+        thread::sleep(JAVA_SESSION + Duration::from_secs(2));
+        drill.wait_registered()?;
+        drill.check_calls("registry killed and back", 0)?;
+
+        drill.consumer.set_delay(Duration::from_millis(10))?;
+        while let Some(mut leaving) = drill.providers.pop() {
+            leaving.peer.stop(Duration::from_secs(30))?;
+            drill.wait_all_answer()?;
+            drill.check_calls(&format!("{} has stopped", leaving.peer.name()), 0)?;
+            if drill.providers.len() == 1 {
+                break;
+            }
+        }
+        Ok(())
+    });
+}
+
+#[tier(peers, originals)]
+fn a_stopped_rust_provider_fails_no_call_of_java_consumers() {
+    run_scenario("sdk-java-consumers", 2, |scenario| {
+        let rust_program = rust_program();
+        let registry = scenario.start_server(outage::registry_setup()?)?;
+        let application = outage::applications(scenario, &rust_program, &registry);
+        let starting = ["provider-1", "provider-2"].map(|name| application.start_provider(name));
+        let providers = starting.into_iter().map(|starting| starting?.ready());
+        let mut providers = providers.collect::<Result<Vec<_>>>()?;
+        let [first, second] = providers.as_mut_slice() else {
+            bail!("two providers")
+        };
+        let ports = [first.port, second.port];
+        let starting = [DubboRelease::Java33, DubboRelease::Java27].map(|dubbo| {
+            let java = DubboApplication::new(scenario, dubbo, registry.address()).without_centres(SESSION_TIMEOUT);
+            java.argument(format!("rate={CALLS_PER_SECOND}"))
+                .start_consumer(&format!("consumer-{dubbo}"))
+        });
+        let consumers = starting.into_iter().map(|starting| starting?.ready());
+        let mut consumers = consumers.collect::<Result<Vec<_>>>()?;
+        wait_answered_by(&mut consumers, &ports)?;
+        for consumer in &mut consumers {
+            consumer.set_delay(Duration::from_millis(2))?;
+            consumer.take_totals()?;
+        }
+        let began = Instant::now();
+        for provider in [first, second] {
+            outage::stop_provider(provider)?;
+            let others: Vec<u16> = ports.into_iter().filter(|port| *port != provider.port).collect();
+            wait_answered_by(&mut consumers, &others)?;
+            *provider = application
+                .start_provider_at(provider.peer.name(), provider.port)?
+                .ready()?;
+            wait_answered_by(&mut consumers, &ports)?;
+        }
+        for consumer in &mut consumers {
+            // Java has four calling threads that wait for replies, so a busy machine may reduce the
+            // rate.
+            let calls = consumer.take_totals()?;
+            outage::check_calls(
+                consumer.peer.name(),
+                "both providers restarted",
+                &calls,
+                began.elapsed(),
+                0,
+            )?;
+        }
+        Ok(())
+    });
+}
+
+fn wait_answered_by(consumers: &mut [ConsumerProcess], ports: &[u16]) -> Result<()> {
+    for consumer in consumers {
+        consumer.wait_answered_by(ports)?;
+    }
+    Ok(())
+}
+
+fn rust_program() -> BuiltProgram {
+    BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into())
+}

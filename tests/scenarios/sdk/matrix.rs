@@ -1,0 +1,94 @@
+//! Calls between Rust and Dubbo Java 3.3.6, Dubbo Java 2.7.23 and dubbo-go in both directions: all types,
+//! outcomes, attachments, one-way calls, time-outs and generic calls. The consumer checks every result.
+
+use std::path::PathBuf;
+
+use anyhow::ensure;
+use orana_tests::{
+    run_scenario,
+    sdk::peers::{BuiltProgram, MatrixCell, PeerKind},
+    tier,
+};
+
+/// Number of cases of each consumer. `PeerKind::Go` as provider supports only a part of them.
+const RUST_CASES: usize = 439;
+const RUST_CASES_WITH_GO: usize = 131;
+const JAVA_CASES: usize = 442;
+const GO_CASES: usize = 65;
+
+/// The cases with JSON results, which Dubbo 2.7 does not support as a provider.
+const JSON_CASES: usize = 3;
+
+/// Over Triple, Dubbo supports only ASCII in text attachments.
+const NOT_OVER_TRIPLE: &[&str] = &["attachments.unicode"];
+
+#[tier(peers, originals)]
+fn rust_calls_dubbo_33() {
+    check_calls("dubbo", PeerKind::Java33, PeerKind::Rust, &[], RUST_CASES);
+}
+
+#[tier(peers, originals)]
+fn dubbo_33_calls_rust() {
+    check_calls("dubbo", PeerKind::Rust, PeerKind::Java33, &[], JAVA_CASES);
+}
+
+#[tier(releases, originals)]
+fn rust_calls_dubbo_27() {
+    check_calls(
+        "dubbo",
+        PeerKind::Java27,
+        PeerKind::Rust,
+        &["json"],
+        RUST_CASES - JSON_CASES,
+    );
+}
+
+#[tier(releases, originals)]
+fn dubbo_27_calls_rust() {
+    check_calls("dubbo", PeerKind::Rust, PeerKind::Java27, &[], JAVA_CASES);
+}
+
+#[tier(peers, originals)]
+fn rust_calls_dubbo_33_over_triple() {
+    check_calls("tri", PeerKind::Java33, PeerKind::Rust, NOT_OVER_TRIPLE, RUST_CASES - 1);
+}
+
+#[tier(peers, originals)]
+fn dubbo_33_calls_rust_over_triple() {
+    check_calls("tri", PeerKind::Rust, PeerKind::Java33, NOT_OVER_TRIPLE, JAVA_CASES - 1);
+}
+
+#[tier(peers, originals)]
+fn rust_calls_rust() {
+    check_calls("dubbo", PeerKind::Rust, PeerKind::Rust, &[], RUST_CASES);
+}
+
+#[tier(peers, originals)]
+fn rust_calls_dubbo_go() {
+    check_calls("dubbo", PeerKind::Go, PeerKind::Rust, &[], RUST_CASES_WITH_GO);
+}
+
+#[tier(peers, originals)]
+fn dubbo_go_calls_rust() {
+    check_calls("dubbo", PeerKind::Rust, PeerKind::Go, &[], GO_CASES);
+}
+
+/// Runs the cases of the consumer except those in `except`. Exactly `cases` must pass, so that a consumer
+/// that skips cases fails the test.
+fn check_calls(protocol: &str, provider: PeerKind, consumer: PeerKind, except: &[&str], cases: usize) {
+    let name = format!("sdk-{protocol}-{consumer}-calls-{provider}");
+    run_scenario(&name, provider.jvm_count() + consumer.jvm_count(), |scenario| {
+        let registry = scenario.start_default_server()?;
+        let cell = MatrixCell {
+            protocol,
+            rust: &BuiltProgram(PathBuf::from(env!("CARGO_BIN_EXE_rust-peer"))),
+            provider,
+            consumer,
+            except,
+        };
+        let passed = cell.run(scenario, &registry.address())?;
+        eprintln!("{consumer} calls {provider}: {passed} cases passed");
+        ensure!(passed == cases, "{passed} cases passed, {cases} expected");
+        Ok(())
+    });
+}

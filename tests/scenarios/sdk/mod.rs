@@ -1,0 +1,29 @@
+//! The SDK against registries, providers and consumers of other products.
+
+mod config_center;
+mod deadlines;
+mod discovery_drills;
+mod drills;
+mod drills_java;
+mod examples;
+mod governance_java;
+mod governance_live;
+mod governance_provider;
+mod hessian_java;
+mod impostors;
+mod matrix;
+mod nacos_peers;
+mod registry_eureka;
+mod registry_eureka_peers;
+mod registry_java;
+mod registry_multicast;
+mod registry_nacos;
+mod registry_nodes;
+mod registry_orana;
+mod registry_redis;
+mod registry_redis_java;
+mod registry_simple;
+mod registry_zookeeper;
+mod several_registries;
+mod triple_examples;
+mod triple_grpc;

@@ -1,0 +1,19 @@
+//! One server and its protocols, request by request: sessions, rights, hostile clients, disks and restarts.
+
+mod access_control;
+mod deliberate;
+mod differential;
+mod disk_full;
+mod durability;
+mod eureka_requests;
+mod flush_order;
+mod hostile;
+mod http_hostile;
+mod io_errors;
+mod leases;
+mod lifecycle;
+mod nacos_requests;
+mod rig;
+mod simple_registry_clients;
+mod slow_clients;
+mod trusted_lists;
