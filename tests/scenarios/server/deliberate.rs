@@ -345,3 +345,59 @@ fn an_ephemeral_node_of_dubbo_creates_its_directories_and_clients_that_missed_th
         expect(&mut watcher, &list, ErrorCode::Ok)
     });
 }
+
+fn add_digest(client: &mut RawClient, credentials: &str) -> Result<i32> {
+    let request = ClientRequest::Auth(AuthRequest {
+        kind: 0,
+        scheme: Some("digest".into()),
+        auth: Some(credentials.as_bytes()),
+    });
+    Ok(client.call(&request)?.header.error)
+}
+
+#[tier(basic)]
+fn a_connection_cannot_collect_many_or_large_identities() {
+    with_client("identity-limits", |port, client| {
+        for user in 0..32 {
+            ensure!(add_digest(client, &format!("u{user}:x"))? == 0);
+        }
+        ensure!(add_digest(client, "u0:x")? == 0, "a known identity counts again");
+        ensure!(add_digest(client, "u32:x")? == ErrorCode::AuthFailed as i32);
+        let mut other = RawClient::connect(port, 20_000)?;
+        ensure!(add_digest(&mut other, &format!("{}:x", "u".repeat(1000)))? == ErrorCode::AuthFailed as i32);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_huge_access_list_is_refused_and_the_session_continues() {
+    with_client("access-list-limits", |_, client| {
+        for user in 0..32 {
+            add_digest(client, &format!("u{user}:x"))?;
+        }
+        let auth_entries = |count: i32| {
+            let entry = |perms| Acl {
+                perms,
+                scheme: Some("auth".into()),
+                id: Some("".into()),
+            };
+            Some((1..=count).map(entry).collect())
+        };
+        let create_with = |count| CreateRequest {
+            acl: auth_entries(count),
+            ..create("/guarded", 0)
+        };
+        let set_acl = ClientRequest::SetAcl(SetAclRequest {
+            path: Some("/".into()),
+            acl: auth_entries(20_000),
+            version: -1,
+        });
+        for request in [ClientRequest::Create(create_with(20_000)), set_acl] {
+            ensure!(client.call(&request)?.header.error == ErrorCode::InvalidAcl as i32);
+        }
+        client.call(&ClientRequest::Multi(vec![MultiOp::Create(create_with(20_000))]))?;
+        // This fails if the multi has created the node.
+        ensure!(client.call(&ClientRequest::Create(create_with(8)))?.is_ok());
+        Ok(())
+    });
+}

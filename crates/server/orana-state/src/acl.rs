@@ -1,14 +1,18 @@
 //! Access control lists with ZooKeeper's schemes `world`, `auth`, `digest`, `ip` and `super`.
 //! Authentication of connections is not part of this module.
 
+use std::cell::LazyCell;
+use std::collections::HashSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use ahash::RandomState;
 use serde::{Deserialize, Serialize};
 
 use crate::outcome::RefusalReason;
 use crate::shared_text;
 
+pub mod limits;
 mod table;
 
 pub(crate) use table::{AclId, AclTable, InternedAcl};
@@ -76,70 +80,69 @@ impl AclEntry {
     }
 }
 
+impl ClientIdentity {
+    /// Whether the scheme `auth` stands for this identity. `ip` and `super` are not proved by credentials.
+    fn is_proved(&self) -> bool {
+        !matches!(&*self.scheme, "ip" | "super" | crate::audit::USER_SCHEME)
+    }
+}
+
 /// Returns true if the list grants the permission to one of the identities. An empty list grants
-/// everything.
+/// everything. The time is linear in the number of entries and identities.
 pub fn permits(acl: &[AclEntry], wanted: Permission, identities: &[ClientIdentity]) -> bool {
     if acl.is_empty() || identities.iter().any(|identity| &*identity.scheme == "super") {
         return true;
     }
-    acl.iter()
-        .filter(|entry| entry.permissions & wanted as i32 != 0)
-        .any(|entry| {
-            entry.is_anyone()
-                || identities.iter().any(|identity| {
-                    identity.scheme == entry.scheme
-                        && match &*entry.scheme {
-                            "ip" => ip_matches(&identity.id, &entry.id),
-                            _ => identity.id == entry.id,
-                        }
-                })
-        })
+    let addresses = LazyCell::new(|| addresses(identities));
+    let names = LazyCell::new(|| names(identities));
+    let mut granting = acl.iter().filter(|entry| entry.permissions & wanted as i32 != 0);
+    granting.any(|entry| match &*entry.scheme {
+        "world" => entry.is_anyone(),
+        "ip" => addresses.iter().any(|address| is_in_network(*address, &entry.id)),
+        scheme => names.contains(&(scheme, &*entry.id)),
+    })
+}
+
+/// The addresses among the identities. A connection has one.
+fn addresses(identities: &[ClientIdentity]) -> Vec<IpAddr> {
+    let addresses = identities.iter().filter(|identity| &*identity.scheme == "ip");
+    addresses.filter_map(|identity| identity.id.parse().ok()).collect()
+}
+
+/// Scheme and id of each identity.
+fn names(identities: &[ClientIdentity]) -> HashSet<(&str, &str), RandomState> {
+    let names = identities.iter().map(|identity| (&*identity.scheme, &*identity.id));
+    names.collect()
 }
 
 /// Converts a requested list into the stored form, like ZooKeeper's `fixupACL`: removes duplicates and
-/// replaces `auth` by the authenticated identities of the caller.
+/// replaces `auth` by the authenticated identities of the caller. The time is linear in the size of the
+/// result, which [`limits`] bounds before a command is proposed.
 ///
 /// # Errors
 /// [`RefusalReason::InvalidAcl`] if the list is empty, or contains an unknown scheme or an invalid id.
 pub fn normalise(requested: &[AclEntry], identities: &[ClientIdentity]) -> Result<Vec<AclEntry>, RefusalReason> {
-    let mut list: Vec<AclEntry> = Vec::with_capacity(requested.len());
-    let mut add = |entry: AclEntry| {
-        if !list.contains(&entry) {
-            list.push(entry);
-        }
-    };
+    let proved: Vec<_> = identities.iter().filter(|identity| identity.is_proved()).collect();
+    let mut list = Vec::with_capacity(requested.len());
     for entry in requested {
         match &*entry.scheme {
-            "world" if &*entry.id == "anyone" => add(entry.clone()),
-            "auth" => {
-                let mut any = false;
-                // `ip` and `super` are not proved by credentials, so `auth` does not include them.
-                for identity in identities
-                    .iter()
-                    .filter(|identity| !matches!(&*identity.scheme, "ip" | "super" | crate::audit::USER_SCHEME))
-                {
-                    any = true;
-                    let (scheme, id) = (identity.scheme.clone(), identity.id.clone());
-                    add(AclEntry {
-                        permissions: entry.permissions,
-                        scheme,
-                        id,
-                    });
-                }
-                if !any {
-                    return Err(RefusalReason::InvalidAcl);
-                }
-            }
-            "digest" if is_digest(&entry.id) => add(entry.clone()),
-            "ip" if parse_network(&entry.id).is_some() => add(entry.clone()),
+            "world" if entry.is_anyone() => list.push(entry.clone()),
+            "digest" if is_digest(&entry.id) => list.push(entry.clone()),
+            "ip" if parse_network(&entry.id).is_some() => list.push(entry.clone()),
+            "auth" if !proved.is_empty() => list.extend(proved.iter().map(|identity| AclEntry {
+                permissions: entry.permissions,
+                scheme: identity.scheme.clone(),
+                id: identity.id.clone(),
+            })),
             _ => return Err(RefusalReason::InvalidAcl),
         }
     }
     if list.is_empty() {
-        Err(RefusalReason::InvalidAcl)
-    } else {
-        Ok(list)
+        return Err(RefusalReason::InvalidAcl);
     }
+    // The set is never iterated, so its random seed has no effect on the state.
+    let mut seen = HashSet::with_capacity_and_hasher(list.len(), RandomState::new());
+    Ok(list.iter().filter(|entry| seen.insert(*entry)).cloned().collect())
 }
 
 /// Expects two parts separated by a colon. Like Java's `split`, ignores empty parts at the end.
@@ -161,8 +164,8 @@ fn parse_network(id: &str) -> Option<(IpAddr, u32)> {
     Some((address, bits))
 }
 
-fn ip_matches(address: &str, network: &str) -> bool {
-    let (Ok(address), Some((network, bits))) = (address.parse::<IpAddr>(), parse_network(network)) else {
+fn is_in_network(address: IpAddr, network: &str) -> bool {
+    let Some((network, bits)) = parse_network(network) else {
         return false;
     };
     match (address, network) {
@@ -253,5 +256,15 @@ mod tests {
             Permission::Admin,
             &[identity("super", "")]
         ));
+    }
+
+    /// Logs of earlier versions can contain such a list. With quadratic work, this test takes hours.
+    #[test]
+    fn a_huge_list_is_normalised_and_keeps_its_order() {
+        let identities: Vec<_> = (0..50).map(|user| identity("digest", &format!("u{user}:x"))).collect();
+        let requested: Vec<_> = (0..10_000).chain(0..10).map(|bits| entry(bits, "auth", "")).collect();
+        let list = normalise(&requested, &identities).expect("a valid list");
+        assert_eq!(list.len(), 500_000);
+        assert_eq!(list[51], entry(1, "digest", "u1:x"));
     }
 }

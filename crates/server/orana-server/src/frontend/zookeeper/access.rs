@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::time::Duration;
 
 use orana_access::{AccessDenied, Account, Caller, Credentials, DigestChallenge, Frontend, Role};
+use orana_state::acl::limits;
 use orana_state::audit::USER_SCHEME;
 use orana_state::ensemble::CONFIG_PATH;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -149,6 +150,9 @@ impl ClientConnection {
         let Some(identities) = auth::authenticate(&known, request.scheme.as_deref(), request.auth, super_digest) else {
             return self.answer_login(xid, Err(AccessDenied::WrongCredentials));
         };
+        if let Err(limit) = limits::check_identities(&identities) {
+            return self.answer_login(xid, Err(AccessDenied::Forbidden(limit.to_string())));
+        }
         let (caller, proof) = (
             self.rights.caller(),
             String::from_utf8_lossy(request.auth.unwrap_or_default()),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::time::{Duration, Instant};
 
+use orana_state::acl::limits;
 use orana_state::{Command, CommandAction, LeaseId, RefusalReason};
 use orana_wire::zookeeper::frame::{FrameLengthError, next_frame};
 use orana_wire::zookeeper::record::RecordReader;
@@ -421,11 +422,14 @@ impl ClientConnection {
     /// Submits a write of the session, or the request for a session.
     fn submit(self: &Arc<Self>, xid: i32, action: CommandAction, reply_kind: ReplyKind, bytes: usize, now: Instant) {
         let tag = self.defer_write(xid, reply_kind, now);
-        let command = Command {
+        let mut command = Command {
             issuer: self.session.get().map(|session| session.lease),
             identities: self.queue.lock().identities.clone(),
             action,
         };
+        if let Some(limit) = limits::refuse_oversized_lists(&mut command.action, &command.identities) {
+            self.log_client_error(format_args!("write refused: {limit}"));
+        }
         self.frontend.member.submit(command, bytes, self.clone(), tag);
     }
 
