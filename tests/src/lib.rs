@@ -26,6 +26,7 @@ pub mod network;
 pub mod node_writer;
 pub mod paths;
 pub mod peer;
+pub mod peer_network;
 pub mod peer_suite;
 pub mod ports;
 pub mod process;

@@ -17,9 +17,9 @@ use orana_tests::{
     },
     health, http,
     node_writer::{NodeWriter, WriterGroup},
+    peer_network::PeerNetwork,
     requests::{self, NodeMode},
     scenario::eventually,
-    sdk_drill::BlackholeProxy,
     tier,
 };
 
@@ -141,38 +141,16 @@ fn ensure_silent_leader_was_replaced(longest: Duration) -> Result<()> {
     Ok(())
 }
 
-/// Starts members that reach each other through proxies only. The proxy from member `i` to member `j` has the
-/// number `3 * i + j`, so each member has a list of its own.
-fn start_behind_proxies(scenario: &TestScenario) -> Result<(TestCluster, Vec<BlackholeProxy>)> {
-    let peers: Vec<u16> = (0..3).map(|_| scenario.reserve_port()).collect::<Result<_>>()?;
-    let proxies = (0..9).map(|number| BlackholeProxy::new(peers[number % 3]));
-    let proxies: Vec<_> = proxies.collect::<Result<_>>()?;
-    let orana = ServerProduct::Orana;
-    let cluster = TestCluster::start_with(scenario, orana, 3, TICK, |member, setup| {
-        let own = proxies[3 * member..][..3].iter();
-        let list: Vec<_> = own.map(|proxy| format!("127.0.0.1:{}", proxy.port())).collect();
-        let setup = setup.setting(orana, "peer", &format!("127.0.0.1:{}", peers[member]));
-        setup.setting(orana, "peers", &format!("{list:?}"))
-    })?;
-    Ok((cluster, proxies))
-}
-
 #[tier(peers)]
 fn a_leader_without_a_network_is_replaced_and_returns() {
-    run_cluster_with("cluster-cut", true, start_behind_proxies, |_, cluster, proxies| {
+    run_cluster_with("cluster-cut", true, PeerNetwork::start, |_, cluster, network| {
         let (followers, leader) = cluster.roles()?;
         let writing = WriterGroup::start(writers(cluster, "cut", &followers, 8)?);
         thread::sleep(WRITE_TIME);
-        // A member also tries the address that the other one reports: the proxy from that one to itself.
-        let is_cut = |from, to| from == leader || to == leader || from == to;
-        let cut = (0..9).filter(|number| is_cut(number / 3, number % 3));
-        thread::scope(|scope| {
-            let cutting: Vec<_> = cut.map(|at| scope.spawn(move || proxies[at].drop_packets())).collect();
-            cutting.into_iter().try_for_each(|cut| cut.join().expect("no panic"))
-        })?;
+        network.drop_packets_of(leader)?;
         thread::sleep(Duration::from_secs(2));
         ensure!(cluster.roles()?.1 != leader, "the leader still reaches the others");
-        proxies.iter().for_each(BlackholeProxy::forward_packets);
+        network.repair();
         eventually(RETURN_TIMEOUT, || {
             ensure!(cluster.server(leader).leading_term()?.is_none(), "two members lead");
             Ok(())

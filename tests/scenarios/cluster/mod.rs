@@ -4,6 +4,7 @@ mod applications;
 mod backup;
 mod clients;
 mod drills;
+mod locks;
 mod members;
 mod outage;
 mod sessions;

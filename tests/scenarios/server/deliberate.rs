@@ -352,7 +352,7 @@ fn add_digest(client: &mut RawClient, credentials: &str) -> Result<i32> {
         scheme: Some("digest".into()),
         auth: Some(credentials.as_bytes()),
     });
-    Ok(client.call(&request)?.header.error)
+    Ok(client.call(&request)?.header.err)
 }
 
 #[tier(basic)]
@@ -362,9 +362,9 @@ fn a_connection_cannot_collect_many_or_large_identities() {
             ensure!(add_digest(client, &format!("u{user}:x"))? == 0);
         }
         ensure!(add_digest(client, "u0:x")? == 0, "a known identity counts again");
-        ensure!(add_digest(client, "u32:x")? == ErrorCode::AuthFailed as i32);
+        ensure!(add_digest(client, "u32:x")? == ErrorCode::AuthFailed.as_i32());
         let mut other = RawClient::connect(port, 20_000)?;
-        ensure!(add_digest(&mut other, &format!("{}:x", "u".repeat(1000)))? == ErrorCode::AuthFailed as i32);
+        ensure!(add_digest(&mut other, &format!("{}:x", "u".repeat(1000)))? == ErrorCode::AuthFailed.as_i32());
         Ok(())
     });
 }
@@ -393,7 +393,7 @@ fn a_huge_access_list_is_refused_and_the_session_continues() {
             version: -1,
         });
         for request in [ClientRequest::Create(create_with(20_000)), set_acl] {
-            ensure!(client.call(&request)?.header.error == ErrorCode::InvalidAcl as i32);
+            ensure!(client.call(&request)?.header.err == ErrorCode::InvalidAcl.as_i32());
         }
         client.call(&ClientRequest::Multi(vec![MultiOp::Create(create_with(20_000))]))?;
         // This fails if the multi has created the node.

@@ -3,6 +3,7 @@
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
+use std::time::Instant;
 
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, State};
 
@@ -36,15 +37,17 @@ pub(crate) fn submit(member: &Arc<LocalMember>, lease: LeaseId, attachments: u32
         member: Arc::downgrade(member),
         lease,
         holder,
+        submitted: Instant::now(),
     };
     member.proposer.submit(command, 256, Arc::new(completion), 0);
 }
 
-/// Disconnects the client of a lease that could not be claimed.
+/// Tells the holder that its claim is committed, or disconnects its client.
 struct ClaimCompletion {
     member: Weak<LocalMember>,
     lease: LeaseId,
     holder: Weak<dyn LeaseHolder>,
+    submitted: Instant,
 }
 
 impl ClaimCompletion {
@@ -60,14 +63,22 @@ impl ClaimCompletion {
 }
 
 impl Completion for ClaimCompletion {
-    fn applied(&self, _tag: u64, state: &State, outcome: CommandOutcome, _wakeups: &mut PendingWakeups) {
+    fn applied(&self, _tag: u64, state: &State, outcome: CommandOutcome, wakeups: &mut PendingWakeups) {
         match self.finish() {
             Some((member, true)) if outcome.result.is_err() => {
                 member.replica.lease_deadlines.detach_holder(self.lease, &self.holder);
             }
+            Some((member, true)) => {
+                if let Some(deadline) = member.replica.lease_deadlines.get(self.lease) {
+                    deadline.confirm(self.submitted);
+                }
+                if let Some(holder) = self.holder.upgrade() {
+                    holder.claimed(state, wakeups);
+                }
+            }
             // The client has connected again since.
             Some((member, false)) => submit(&member, self.lease, state.attachments(self.lease)),
-            _ => {}
+            None => {}
         }
     }
 

@@ -28,11 +28,19 @@ pub trait LeaseHolder: Send + Sync + 'static {
     /// The leader does not receive renewals from this member. A client that can connect to another one should
     /// do so before the lease ends.
     fn isolated(&self) {}
+    /// A majority has committed the claim of this holder. Called while the state is locked.
+    fn claimed(&self, _state: &State, _wakeups: &mut PendingWakeups) {}
+    /// Whether the client takes this open connection as proof that it still has its locks.
+    fn vouches_for_locks(&self) -> bool {
+        false
+    }
 }
 
 /// The deadline of one lease. Its holder keeps a reference, so a renewal needs no lookup.
 pub struct LeaseDeadline {
     renewed_ms: AtomicI64,
+    /// The leader is known to have all renewals before this time; see `lock_fence.rs`.
+    confirmed_ms: AtomicI64,
     period_ms: AtomicU32,
     /// Time without a renewal after which the lease is silent; 0 if it never is.
     silence_ms: AtomicU32,
@@ -54,6 +62,7 @@ impl LeaseDeadline {
     fn new(period_ms: u32, now: Instant) -> LeaseDeadline {
         LeaseDeadline {
             renewed_ms: AtomicI64::new(millis(now)),
+            confirmed_ms: AtomicI64::new(millis(now)),
             period_ms: AtomicU32::new(period_ms),
             silence_ms: AtomicU32::new(0),
             is_silent: AtomicBool::new(false),
@@ -73,8 +82,19 @@ impl LeaseDeadline {
     }
 
     /// Starts the period again, without a sign of life from the client.
-    fn postpone(&self, now: Instant) {
+    pub(crate) fn postpone(&self, now: Instant) {
         self.renewed_ms.fetch_max(millis(now), Ordering::Relaxed);
+    }
+
+    /// The leader has all renewals before `time`.
+    pub(crate) fn confirm(&self, time: Instant) {
+        self.confirmed_ms.fetch_max(millis(time), Ordering::Relaxed);
+    }
+
+    /// Whether the last confirmation is at most a third of the period old.
+    pub(crate) fn is_confirmed(&self, now: Instant) -> bool {
+        let age_ms = millis(now) - self.confirmed_ms.load(Ordering::Relaxed);
+        age_ms <= i64::from(self.period_ms.load(Ordering::Relaxed)) / 3
     }
 
     /// Changes the period. The change is lost when the member restarts.
@@ -198,6 +218,13 @@ const MIN_ISOLATION: Duration = Duration::from_millis(2500);
 /// A connection that was lost, and the time of the loss.
 type LostConnection = (Weak<dyn LeaseHolder>, Instant);
 
+/// A lease with its holder.
+pub(crate) struct HeldLease {
+    pub(crate) id: LeaseId,
+    pub(crate) deadline: Arc<LeaseDeadline>,
+    pub(crate) holder: Arc<dyn LeaseHolder>,
+}
+
 /// All lease deadlines of a member.
 #[derive(Default)]
 pub(crate) struct LeaseDeadlines {
@@ -282,6 +309,30 @@ impl LeaseDeadlines {
             // No other member knows an unwritten lease.
             before < due && due <= time && deadline.unwritten_secret().is_none()
         })
+    }
+
+    /// A leader with a majority has received the report that this member began at `reported`. A lease whose
+    /// confirmation has lapsed gets no new one, because the leader may have ended it in between.
+    pub(crate) fn confirm_renewals(&self, reported: Instant, now: Instant) {
+        for deadline in self.deadlines.lock().values() {
+            if deadline.is_confirmed(now) {
+                deadline.confirm(reported);
+            }
+        }
+    }
+
+    /// The leases with a holder at this member whose confirmation has lapsed.
+    pub(crate) fn unconfirmed(&self, now: Instant) -> Vec<HeldLease> {
+        let deadlines = self.deadlines.lock();
+        let lapsed = deadlines.iter().filter(|(_, deadline)| !deadline.is_confirmed(now));
+        let held = lapsed.filter_map(|(id, deadline)| {
+            Some(HeldLease {
+                id: *id,
+                holder: deadline.holder.lock().as_ref()?.upgrade()?,
+                deadline: deadline.clone(),
+            })
+        });
+        held.collect()
     }
 
     /// Calls [`LeaseHolder::isolated`] on all holders, because this member serves no clients any more.
@@ -578,5 +629,23 @@ mod tests {
             deadlines.start_expired_revocations(later + Duration::from_secs(4)),
             [LeaseId(1)]
         );
+    }
+
+    #[test]
+    fn a_confirmation_lasts_a_third_of_the_period_and_a_late_one_does_not_close_the_gap() {
+        let start = Instant::now();
+        let at = |millis| start + Duration::from_millis(millis);
+        // Start of the report, time of its answer, time of the check, and the result.
+        for (reported, answered, checked, is_confirmed) in [
+            (500, 510, 1_490, true),
+            (500, 510, 1_510, false),
+            (100, 990, 1_200, false),
+            (1_100, 1_110, 1_120, false),
+        ] {
+            let deadlines = LeaseDeadlines::default();
+            let deadline = deadlines.insert(LeaseId(1), 3_000, start);
+            deadlines.confirm_renewals(at(reported), at(answered));
+            assert_eq!(deadline.is_confirmed(at(checked)), is_confirmed, "at {checked} ms");
+        }
     }
 }

@@ -16,6 +16,7 @@ mod fan_out;
 mod lease_claim;
 mod leases;
 mod local_member;
+mod lock_fence;
 mod maintenance;
 mod mass_expiry;
 mod member_handle;

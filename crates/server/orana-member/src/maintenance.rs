@@ -9,6 +9,7 @@ use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason
 use crate::clock::unix_ms;
 use crate::error::MemberError;
 use crate::local_member::{LocalMember, MemberConfig};
+use crate::lock_fence;
 use crate::mass_expiry::MassExpiryDetector;
 use crate::raft::Leadership;
 use crate::replica::{Completion, IgnoreOutcome};
@@ -40,6 +41,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         let now = Instant::now();
         extend_leases_after_pause(&member, now.duration_since(last), interval, now);
         last = now;
+        lock_fence::disconnect_unconfirmed(&member, now);
         let store = member.raft.store().ok();
         if let Some(store) = &store {
             measure_disk(&member, store);

@@ -14,6 +14,7 @@ use crate::error::{MemberError, StartError};
 use crate::lease_claim;
 use crate::leases::{LeaseDeadline, LeaseHolder};
 use crate::local_member::{LocalMember, MemberConfig, MemberStatus};
+use crate::lock_fence;
 use crate::membership::{ChangeRequest, MemberAddresses, MemberReport};
 use crate::peer::PeerService;
 use crate::replica::Completion;
@@ -169,6 +170,18 @@ impl MemberHandle {
         if attachments > 0 || self.local.raft.has_other_members() {
             lease_claim::submit(&self.local, id, attachments);
         }
+    }
+
+    /// Whether the lease may hold a lock that other members could give away. Its client must not be resumed
+    /// before [`LeaseHolder::claimed`] then.
+    pub fn lease_needs_claim(&self, id: LeaseId) -> bool {
+        lock_fence::needs_confirmation(&self.local, id)
+    }
+
+    /// False if the lease may hold a lock, and no leader with a majority has confirmed its renewals within a
+    /// third of its period. The connection of its client must close without an answer then.
+    pub fn may_serve_lease(&self, id: LeaseId, deadline: &LeaseDeadline, now: Instant) -> bool {
+        lock_fence::may_serve(&self.local, id, deadline, now)
     }
 
     /// The client of `holder` has disconnected without ending its lease. The lease ends early if the client

@@ -240,6 +240,17 @@ impl Replica {
 
     /// Creates the deadline of a new lease before its id is returned to a client, and follows its changes.
     fn track_lease(&self, state: &State, command: &Command, outcome: &CommandOutcome, now: Instant) {
+        // A client that has just got a lock, or resumed its session, relies on a whole period from now.
+        let active = match &command.action {
+            CommandAction::Attach { lease, .. } => Some(*lease),
+            CommandAction::Write(_) | CommandAction::Multi(_) => command.issuer,
+            _ => None,
+        };
+        if outcome.result.is_ok()
+            && let Some(deadline) = active.and_then(|lease| self.lease_deadlines.get(lease))
+        {
+            deadline.postpone(now);
+        }
         match (&command.action, &outcome.result) {
             (
                 CommandAction::Grant { period_ms, .. } | CommandAction::GrantDrawn { period_ms, .. },

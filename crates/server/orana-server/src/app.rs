@@ -453,7 +453,8 @@ fn admin_config(config: &ServerConfig, http_ports: &[(&str, SocketAddr)]) -> Adm
 fn member_config(config: &ServerConfig) -> MemberConfig {
     MemberConfig {
         dir: config.data.clone(),
-        tick: config.tick_time,
+        // The shortest session must get several confirmations from the leader within its time-out.
+        tick: config.tick_time.min(config.min_session_timeout() / 2),
         event_window: config.event_window,
         max_outstanding_bytes: config.max_outstanding_bytes,
         disk_reserve: config.disk_reserve as u64,

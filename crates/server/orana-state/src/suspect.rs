@@ -49,6 +49,13 @@ impl State {
         self.owned_slots(lease).filter_map(|slot| self.service_of(slot))
     }
 
+    /// Whether a lease owns an ephemeral node of the tree that is no registration. Such a node can be a lock or
+    /// the seat of a leader, and its client relies on being the only owner.
+    pub fn may_hold_lock(&self, lease: LeaseId) -> bool {
+        self.owned_slots(lease)
+            .any(|slot| self.namespace_of(slot).is_none() && self.service_of(slot).is_none())
+    }
+
     /// The registration of a lease that owns nothing else, unless a ZooKeeper client has written it.
     pub fn sole_registration(&self, lease: LeaseId) -> Option<RegistrationRef<'_>> {
         let slot = self.lease(lease).filter(|lease| lease.owned == 1)?.owned_nodes.first;

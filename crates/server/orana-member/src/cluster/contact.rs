@@ -67,8 +67,14 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
     let mut reported = Instant::now();
     let mut isolation = Isolation::ended(reported);
     let mut contact = None;
+    let mut leadership = member.raft.leadership();
     loop {
-        timer.tick().await;
+        // A new leader is asked at once, because clients with locks wait for its confirmation.
+        tokio::select! {
+            biased;
+            Ok(()) = leadership.changed() => {}
+            _ = timer.tick() => {}
+        }
         let now = Instant::now();
         let has_majority = match member.raft.leader() {
             Leadership::Own { .. } => member.raft.has_majority(),
@@ -89,6 +95,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
         // in which this member knew none.
         if has_majority {
             reported = now;
+            member.replica.lease_deadlines.confirm_renewals(now, Instant::now());
         }
         if has_majority || !member.can_others_lead() {
             isolation = Isolation::ended(now);

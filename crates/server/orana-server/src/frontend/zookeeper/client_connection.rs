@@ -24,7 +24,7 @@ use super::error::failure_code;
 use super::frontend::ZooKeeperFrontend;
 use super::read::ReadContext;
 use super::response_queue::{CloseState, DeferredRequest, ResponseQueue, WriteResult};
-use super::session::{self, SessionLease};
+use super::session::{self, ResumedSession, SessionLease};
 use super::socket_writer::SocketWriter;
 use super::stats::LatencyStats;
 
@@ -39,6 +39,8 @@ pub(super) struct ClientConnection {
     pub(super) writer: Mutex<SocketWriter>,
     pub(super) wakeup: TaskNotify,
     pub(super) session: OnceLock<SessionLease>,
+    /// A session that may hold a lock, until a majority has committed its claim.
+    pub(super) unclaimed: Mutex<Option<ResumedSession>>,
     /// Set when the client has to wait for the latest writes before it can have a session.
     pub(super) catches_up: AtomicBool,
     /// Set when this member has applied them.
@@ -99,6 +101,7 @@ impl ClientConnection {
             writer: Mutex::new(writer),
             wakeup: TaskNotify::default(),
             session: OnceLock::new(),
+            unclaimed: Mutex::new(None),
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
             watcher: Mutex::new(None),
@@ -284,6 +287,28 @@ impl ClientConnection {
         }
     }
 
+    /// Queues the connect response for a resumed session.
+    pub(super) fn answer_resumed(&self, state: &State, resumed: ResumedSession, queue: &mut ResponseQueue) {
+        let ResumedSession { session, read_only, .. } = resumed;
+        match session::find_secret(state, session.lease, Some(&session.deadline)) {
+            Some(secret) => {
+                queue.push_frame(&session::connect_response(
+                    session.lease,
+                    secret,
+                    session.timeout_ms,
+                    read_only,
+                ));
+            }
+            // The session ended in the meantime.
+            None => {
+                queue.push_frame(&session::refused_response(read_only));
+                queue.close(CloseState::AfterFlush);
+            }
+        }
+        // Set once, because a connection has one session.
+        let _ = self.session.set(session);
+    }
+
     fn answer_deferred_read(
         &self,
         state: &State,
@@ -456,5 +481,20 @@ impl LeaseHolder for ClientConnection {
 
     fn isolated(&self) {
         self.replaced();
+    }
+
+    fn claimed(&self, state: &State, wakeups: &mut PendingWakeups) {
+        let Some(resumed) = self.unclaimed.lock().take() else {
+            return;
+        };
+        let mut queue = self.queue.lock();
+        if queue.close_state == CloseState::Open {
+            self.answer_resumed(state, resumed, &mut queue);
+            self.notify_task(&mut queue, wakeups);
+        }
+    }
+
+    fn vouches_for_locks(&self) -> bool {
+        self.session.get().is_some()
     }
 }

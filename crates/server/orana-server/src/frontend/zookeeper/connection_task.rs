@@ -46,6 +46,8 @@ const MAX_GRANT_WAIT: Duration = Duration::from_millis(500);
 const MAX_SESSION_WAIT: Duration = Duration::from_millis(700);
 /// Interval between two checks whether there is a majority after that.
 const MAJORITY_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Time for which a client that may hold a lock waits for a majority. Then it tries another member.
+const CLAIM_TIMEOUT: Duration = Duration::from_millis(1500);
 
 thread_local! {
     static READ_BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; READ_BUFFER_BYTES].into_boxed_slice());
@@ -59,6 +61,8 @@ enum CloseReason {
     Finished,
     /// The connection had to close at once, for example because another one has taken over its session.
     Aborted,
+    /// The session may hold a lock, and no majority confirms it.
+    Unconfirmed,
     /// The client violated the protocol.
     Protocol(ProtocolError),
     /// A time-out or a limit of the client was exceeded.
@@ -335,6 +339,10 @@ impl ConnectionTask {
         let now = Instant::now();
         if self.waits_for_session(status) && now >= self.session_due {
             self.session_due = now + MAJORITY_CHECK_INTERVAL;
+            let claimed_since = self.connection.unclaimed.lock().as_ref().map(|resumed| resumed.since);
+            if claimed_since.is_some_and(|since| now >= since + CLAIM_TIMEOUT) {
+                return Some(CloseReason::Unconfirmed);
+            }
             if !self.frontend.member.has_majority() || now >= self.accepted + MAX_SESSION_WAIT {
                 self.connection.open_without_majority();
             }
@@ -381,6 +389,10 @@ impl ConnectionTask {
             .bytes_received
             .fetch_add(fresh.len() as u64, Relaxed);
         if let Some(session) = self.connection.session.get() {
+            let member = &self.frontend.member;
+            if !member.may_serve_lease(session.lease, &session.deadline, now) {
+                return Err(CloseReason::Unconfirmed);
+            }
             session.deadline.touch(now);
         }
         if self.partial.is_empty() {
@@ -488,6 +500,9 @@ impl ConnectionTask {
                 error.to_string()
             }
             CloseReason::LimitExceeded(what) => what.to_owned(),
+            CloseReason::Unconfirmed => {
+                "its session may hold a lock, and no majority of the members confirms it".to_owned()
+            }
             CloseReason::Aborted if overflowed => {
                 format!(
                     "more than {} bytes (`max-out-queue-bytes`) were queued for it",

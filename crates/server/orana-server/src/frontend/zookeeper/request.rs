@@ -15,7 +15,7 @@ use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ErrorCode, OpCode, Re
 use super::client_connection::ClientConnection;
 use super::command::{self, ReplyKind};
 use super::response_queue::{CloseState, DeferredRequest, ResponseQueue};
-use super::session::{self, ConnectDecision};
+use super::session::{self, ConnectDecision, ResumedSession};
 
 /// Maximum number of reads that wait for a write. They run while the state is locked.
 const MAX_DEFERRED_READS: usize = 64;
@@ -124,30 +124,11 @@ impl ClientConnection {
                 queue.push_frame(&session::refused_response(request.read_only));
                 queue.close(CloseState::AfterFlush);
             }
-            ConnectDecision::Resumed(session) => {
-                let (lease, timeout_ms) = (session.lease, session.timeout_ms);
-                // This closes the previous connection of the session before the client receives the
-                // response.
-                let holder: std::sync::Weak<dyn orana_member::LeaseHolder> = Arc::downgrade(self) as _;
-                session::attach(&session, holder, now);
-                self.frontend.member.claim_lease(lease);
-                let secret = self
-                    .frontend
-                    .member
-                    .read(|state| session::find_secret(state, lease, Some(&session.deadline)));
-                let _ = self.session.set(session);
-                let mut queue = self.queue.lock();
-                match secret {
-                    Some(secret) => {
-                        queue.push_frame(&session::connect_response(lease, secret, timeout_ms, request.read_only))
-                    }
-                    // The session ended in the meantime.
-                    None => {
-                        queue.push_frame(&session::refused_response(request.read_only));
-                        queue.close(CloseState::AfterFlush);
-                    }
-                }
-            }
+            ConnectDecision::Resumed(session) => self.resume(ResumedSession {
+                session,
+                read_only: request.read_only,
+                since: now,
+            }),
             ConnectDecision::New { grant, timeout_ms } => {
                 let drawn = match grant {
                     CommandAction::GrantDrawn { lease, .. } => Some(lease),
@@ -162,6 +143,21 @@ impl ClientConnection {
             }
         }
         Ok(used)
+    }
+
+    /// Takes over a session. If it may hold a lock, the client gets its response only after a majority has
+    /// committed the claim.
+    fn resume(&self, resumed: ResumedSession) {
+        let member = &self.frontend.member;
+        let lease = resumed.session.lease;
+        // This closes the previous connection of the session before the client receives the response.
+        session::attach(&resumed.session, self.weak_self.clone(), resumed.since);
+        if member.lease_needs_claim(lease) {
+            *self.unclaimed.lock() = Some(resumed);
+        } else {
+            member.read(|state| self.answer_resumed(state, resumed, &mut self.queue.lock()));
+        }
+        member.claim_lease(lease);
     }
 
     /// Whether this member may lack writes that another one has acknowledged. Then it applies them first, and

@@ -20,6 +20,14 @@ pub(super) struct SessionLease {
     pub(super) timeout_ms: u32,
 }
 
+/// A session whose client waits for the connect response.
+pub(super) struct ResumedSession {
+    pub(super) session: SessionLease,
+    /// The `readOnly` byte of the request.
+    pub(super) read_only: Option<bool>,
+    pub(super) since: Instant,
+}
+
 /// How to answer a connect request.
 pub(super) enum ConnectDecision {
     /// The client has seen a newer zxid than this server has. Closing the connection makes it try another

@@ -1,0 +1,56 @@
+//! Keeps a lock from having two holders.
+//!
+//! A ZooKeeper client believes that it has its locks as long as a member answers it. The leader ends its session
+//! one period after the last renewal that it has received. So a member may answer such a client only while it
+//! knows that the leader receives the renewals:
+//!
+//! ```text
+//!  the claim is committed, or a leader with a majority answers a report ─▶ confirmed for a third of the period
+//!  the confirmation lapses ─▶ the connection closes ─▶ only a committed claim resumes the session
+//! ```
+//!
+//! A client renews in each third of the period, so it is disconnected a third before another one can get its
+//! lock. A session that owns only registrations, or nothing, needs no confirmation and keeps reading.
+
+use std::time::Instant;
+
+use orana_state::LeaseId;
+
+use crate::leases::LeaseDeadline;
+use crate::local_member::LocalMember;
+
+/// Whether a lease may hold a lock that other members could give to another client.
+pub(crate) fn needs_confirmation(member: &LocalMember, lease: LeaseId) -> bool {
+    member.raft.has_other_members() && member.replica.state.read().may_hold_lock(lease)
+}
+
+/// Whether this member may answer the client of a lease now.
+pub(crate) fn may_serve(member: &LocalMember, lease: LeaseId, deadline: &LeaseDeadline, now: Instant) -> bool {
+    if deadline.is_confirmed(now) {
+        return true;
+    }
+    if needs_confirmation(member, lease) {
+        return false;
+    }
+    // The client gets a lock only by a later write, and the leader counts that write as a renewal.
+    deadline.confirm(now);
+    true
+}
+
+/// Closes the connections that [`may_serve`] refuses, without waiting for their next request.
+pub(crate) fn disconnect_unconfirmed(member: &LocalMember, now: Instant) {
+    let mut clients = 0;
+    for held in member.replica.lease_deadlines.unconfirmed(now) {
+        if held.holder.vouches_for_locks() && !may_serve(member, held.id, &held.deadline, now) {
+            held.holder.isolated();
+            clients += 1;
+        }
+    }
+    if clients > 0 {
+        tracing::warn!(
+            clients,
+            "no leader with a majority confirms the sessions of this member: clients that may hold a lock are \
+             disconnected, and can continue at a member with a majority"
+        );
+    }
+}
