@@ -378,7 +378,7 @@ impl TestServer {
         command.args([
             "--zookeeper",
             &self.address(),
-            "--admin",
+            "--http",
             &self.admin().to_string(),
             "--log-level",
             "info",

@@ -266,7 +266,7 @@ impl MeasuredProduct {
         command.env_remove("ORANA_BIN").arg("server").arg("--data").arg("data");
         command.args(["--zookeeper", &format!("127.0.0.1:{}", port.number())]);
         command.args(["--nacos", "off", "--eureka", "off"]);
-        command.args(["--admin", &format!("127.0.0.1:{}", admin.number())]);
+        command.args(["--http", &format!("127.0.0.1:{}", admin.number())]);
         if self.members.len() > 1 {
             let peers = self.members.iter().map(|member| member.ports[2].number());
             let peers: Vec<_> = peers.map(|peer| format!("127.0.0.1:{peer}")).collect();

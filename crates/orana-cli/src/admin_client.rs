@@ -45,7 +45,6 @@ pub(crate) struct AdminClient {
     /// HTTP address of the server, or https://HOST:PORT. ORANA_HTTP sets the default
     #[arg(
         long = "http",
-        alias = "admin",
         global = true,
         value_name = "HOST:PORT",
         default_value_t = default_address()
@@ -71,12 +70,9 @@ trait ServerStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ServerStream for T {}
 
-/// `ORANA_ADMIN` is the earlier name. clap would treat a variable like an option, which conflicts with
-/// others.
+/// clap would treat the variable like an option, which conflicts with others.
 fn default_address() -> String {
-    std::env::var("ORANA_HTTP")
-        .or_else(|_| std::env::var("ORANA_ADMIN"))
-        .unwrap_or_else(|_| "127.0.0.1:7710".to_owned())
+    std::env::var("ORANA_HTTP").unwrap_or_else(|_| "127.0.0.1:7710".to_owned())
 }
 
 impl AdminClient {

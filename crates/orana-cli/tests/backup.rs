@@ -28,7 +28,7 @@ fn a_backup_becomes_a_data_directory() {
     let directory = directory("backup-files");
     let (file, data) = (directory.join("backup"), directory.join("data"));
     let server = Server::start("backup-source", &["--http", "127.0.0.1:0"]);
-    let address = server.address("admin");
+    let address = server.address("http");
     fs::write(&file, "an earlier backup").expect("written");
     let (code, out, error) = orana(&["backup", text(&file), "--http", address]);
     assert_eq!((code, error.as_str()), (0, ""));
@@ -63,7 +63,7 @@ fn a_backup_becomes_a_data_directory() {
         assert_eq!(mode & 0o077, 0, "other users can read {}", secret.display());
     }
     let restored = Server::start_with_data(&data, &["--http", "127.0.0.1:0"]);
-    let (code, out, error) = orana(&["cluster", "--json", "--http", restored.address("admin")]);
+    let (code, out, error) = orana(&["cluster", "--json", "--http", restored.address("http")]);
     assert_eq!(code, 0, "{error}");
     assert!(!out.contains("\"cluster\": null"), "{out}");
 }
@@ -73,7 +73,7 @@ fn damaged_and_foreign_files_are_refused_and_leave_no_data() {
     let directory = directory("backup-damaged");
     let (file, data) = (directory.join("backup"), directory.join("data"));
     let server = Server::start("backup-damaged-source", &["--http", "127.0.0.1:0"]);
-    let (code, _, error) = orana(&["backup", text(&file), "--http", server.address("admin")]);
+    let (code, _, error) = orana(&["backup", text(&file), "--http", server.address("http")]);
     assert_eq!(code, 0, "{error}");
     let bytes = fs::read(&file).expect("a backup");
     let newer = String::from_utf8_lossy(&bytes).replacen("format = 1", "format = 7", 1);

@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs `orana cluster` against this server.
 fn cluster(server: &Server, arguments: &[&str]) -> (i32, String, String) {
-    orana(&[&["cluster", "--admin", server.address("admin")], arguments].concat())
+    orana(&[&["cluster", "--http", server.address("http")], arguments].concat())
 }
 
 fn document(server: &Server) -> Value {
@@ -65,10 +65,10 @@ fn member_at<'a>(document: &'a Value, address: &str) -> &'a Value {
 #[test]
 fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
     let data = ["grown", "foreign"].map(|name| {
-        drop(Server::start(name, &["--admin", "off"]));
+        drop(Server::start(name, &["--http", "off"]));
         PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name)
     });
-    let settings = ["--peer", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
+    let settings = ["--peer", "127.0.0.1:0", "--http", "127.0.0.1:0"];
     let grown = Server::start_with_data(&data[0], &settings);
     wait_for(&grown, "announced", |document| document["members"][0]["address"] != "");
     let address = own_address(&grown);
@@ -79,7 +79,7 @@ fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
     let foreign = Server::start_with_data(&data[1], &joining);
     grown.signal("CONT");
     let start = Instant::now();
-    while !orana(&["status", "--check", "ready", "--admin", foreign.address("admin")])
+    while !orana(&["status", "--check", "ready", "--http", foreign.address("http")])
         .2
         .contains("belongs to cluster")
     {
@@ -108,7 +108,7 @@ fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
 
 #[test]
 fn the_peer_port_refuses_connections_until_the_state_is_loaded() {
-    let previous = Server::start("late-port", &["--admin", "off"]);
+    let previous = Server::start("late-port", &["--http", "off"]);
     let data = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("late-port");
     let (peer, http) = (free_address(), free_address());
     thread::scope(|scope| {
@@ -127,7 +127,7 @@ fn the_peer_port_refuses_connections_until_the_state_is_loaded() {
 
 #[test]
 fn members_are_listed_transferred_removed_and_added() {
-    let mut servers = Server::start_cluster("cluster", 3, &["--admin", "127.0.0.1:0"]);
+    let mut servers = Server::start_cluster("cluster", 3, &["--http", "127.0.0.1:0"]);
     let addresses: Vec<String> = servers.iter().map(own_address).collect();
     for server in &servers {
         let document = wait_for(server, "complete", |document| {
@@ -206,7 +206,7 @@ fn members_are_listed_transferred_removed_and_added() {
         .expect("a command")
         .split(' ')
         .collect();
-    let added = Server::start("cluster-added", &[&options[..], &["--admin", "127.0.0.1:0"]].concat());
+    let added = Server::start("cluster-added", &[&options[..], &["--http", "127.0.0.1:0"]].concat());
     let (code, text, error) = cluster(&servers[1], &["add", fourth]);
     assert!(
         code == 0 && text.contains(&format!("at {fourth} has a vote")),
@@ -233,7 +233,7 @@ fn members_are_listed_transferred_removed_and_added() {
 
 #[test]
 fn a_lost_member_is_replaced_in_one_step() {
-    let settings = ["--admin", "127.0.0.1:0"];
+    let settings = ["--http", "127.0.0.1:0"];
     let mut servers = Server::start_cluster("replace", 3, &settings);
     let addresses: Vec<String> = servers.iter().map(own_address).collect();
     let (lost, new) = (&addresses[2], &free_address());
@@ -261,7 +261,7 @@ fn a_lost_member_is_replaced_in_one_step() {
 
 #[test]
 fn a_server_alone_lists_itself_and_refuses_pages_of_other_sites() {
-    let server = Server::start("cluster-alone", &["--admin", "127.0.0.1:0"]);
+    let server = Server::start("cluster-alone", &["--http", "127.0.0.1:0"]);
     let document = document(&server);
     assert_eq!((members(&document).len(), &document["cluster"]), (1, &Value::Null));
     let id = members(&document)[0]["id"].as_str().expect("text");
@@ -271,7 +271,7 @@ fn a_server_alone_lists_itself_and_refuses_pages_of_other_sites() {
     assert_eq!(cluster(&server, &["add", "127.0.0.1:7711"]).0, 1);
 
     let post = |body: &str, headers: &str| {
-        let address = server.address("admin");
+        let address = server.address("http");
         let mut stream = TcpStream::connect(address).expect("the server listens");
         let request = format!(
             "POST /v1/cluster/remove HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\nContent-Length: {}\r\n{headers}\r\n{body}",
@@ -310,7 +310,7 @@ fn a_cluster_forms_with_created_certificates() {
     assert!(!directory.join("c").exists());
 
     let settings = [
-        "--admin",
+        "--http",
         "127.0.0.1:0",
         "--certificates",
         &format!("{out}/b.example.com"),

@@ -36,7 +36,7 @@ fn the_commands_use_tls_and_client_certificates() {
         "{text}"
     );
     let settings = [
-        "--admin",
+        "--http",
         "127.0.0.1:0",
         "--certificates",
         &format!("{out}/a"),
@@ -48,7 +48,7 @@ fn the_commands_use_tls_and_client_certificates() {
         "required",
     ];
     let server = Server::start("encrypted", &settings);
-    let (zookeeper, http) = (server.address("zookeeper"), server.address("admin"));
+    let (zookeeper, http) = (server.address("zookeeper"), server.address("http"));
     let file = |name: &str| format!("{out}/clients/shop/{name}");
     let (ca, certificate, key) = (file("ca.pem"), file("certificate.pem"), file("key.pem"));
     let identity = ["--ca", &ca, "--certificate", &certificate, "--key", &key];

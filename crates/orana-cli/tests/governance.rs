@@ -39,7 +39,7 @@ struct Registrations {
 
 impl Registrations {
     fn start(name: &str) -> Registrations {
-        let server = Server::start(name, &["--admin", "off"]);
+        let server = Server::start(name, &["--http", "off"]);
         let url = format!("zookeeper://{}", server.address("zookeeper"));
         let runtime = Runtime::new().expect("a runtime");
         let parsed = ServiceUrl::parse(&format!("{url}?file-cache=false")).expect("a url");

@@ -64,7 +64,7 @@ fn the_examples_of_the_documentation_work() {
     let examples = examples(document);
     assert!(examples.len() >= 7, "{}", examples.len());
     for Example { command, output } in examples {
-        let mut script = command.replace("127.0.0.1:7710", server.address("admin"));
+        let mut script = command.replace("127.0.0.1:7710", server.address("http"));
         for (number, actual) in &numbers {
             script = script.replace(&format!("revision={number}"), &format!("revision={actual}"));
         }
@@ -80,7 +80,7 @@ fn the_examples_of_the_documentation_work() {
 
 /// Sends a request on its own connection. Returns the status and the response.
 fn send(server: &Server, request: &str) -> (u16, String) {
-    let mut stream = TcpStream::connect(server.address("admin")).expect("the server listens");
+    let mut stream = TcpStream::connect(server.address("http")).expect("the server listens");
     let (line, rest) = request.split_once('\n').expect("a request line");
     let head = format!("{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n");
     stream.write_all((head + rest).as_bytes()).expect("the server reads");
@@ -209,7 +209,7 @@ fn requests_wait_for_the_next_change() {
 fn events_continue_after_the_last_one() {
     let server = Server::start("http_events", &["--http", "127.0.0.1:0"]);
     let events = |last: &str| {
-        let mut stream = TcpStream::connect(server.address("admin")).expect("the server listens");
+        let mut stream = TcpStream::connect(server.address("http")).expect("the server listens");
         let target = "/v1/events?topics=service:a%2Cservice:b";
         let head = format!("GET {target} HTTP/1.1\r\nHost: localhost\r\n{last}\r\n");
         stream.write_all(head.as_bytes()).expect("the server reads");
@@ -257,7 +257,7 @@ fn orana(server: &Server, arguments: &[&str]) -> Command {
     command
         .arg("instance")
         .args(arguments)
-        .args(["--http", server.address("admin")]);
+        .args(["--http", server.address("http")]);
     command
 }
 

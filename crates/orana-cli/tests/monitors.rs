@@ -29,7 +29,7 @@ fn exchange(address: &str, text: &str) -> String {
 /// Returns the status code and the body.
 fn get(server: &Server, path: &str) -> (String, String) {
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    let answer = exchange(server.address("admin"), &request);
+    let answer = exchange(server.address("http"), &request);
     let (head, body) = answer.split_once("\r\n\r\n").expect("a head and a body");
     let status = head.split(' ').nth(1).expect("a status");
     (status.to_owned(), body.to_owned())

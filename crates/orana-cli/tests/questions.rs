@@ -112,7 +112,7 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
     let body = r#"{"total": 2, "services": [
         {"interface": "com.a.Greeter", "group": "blue", "version": "1.0.0", "providers": 2, "consumers": 11},
         {"interface": "com.b.B", "group": null, "version": null, "providers": 0, "consumers": 1}]}"#;
-    let (code, out, _) = orana(&["services", "--admin", &http(vec![(200, body.into())]).0]);
+    let (code, out, _) = orana(&["services", "--http", &http(vec![(200, body.into())]).0]);
     assert_eq!(code, 0);
     assert_eq!(
         out,
@@ -120,7 +120,7 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
          com.a.Greeter  blue   1.0.0    2          11\n\
          com.b.B        -      -        0          1\n"
     );
-    let (_, out, _) = orana(&["services", "--json", "--admin", &http(vec![(200, body.into())]).0]);
+    let (_, out, _) = orana(&["services", "--json", "--http", &http(vec![(200, body.into())]).0]);
     assert_eq!(json(&out), json(body));
 }
 
@@ -134,7 +134,7 @@ fn all_pages_are_fetched() {
         )
     };
     let (address, request_lines) = http(vec![page(500), page(1)]);
-    let (code, out, _) = orana(&["services", "--admin", &address]);
+    let (code, out, _) = orana(&["services", "--http", &address]);
     assert_eq!((code, out.lines().count()), (0, 502));
     assert_eq!(
         request_lines.iter().collect::<Vec<_>>(),
@@ -144,7 +144,7 @@ fn all_pages_are_fetched() {
         ]
     );
     let (address, request_lines) = http(vec![page(3)]);
-    let (_, out, _) = orana(&["services", "--page", "7", "--size", "3", "--admin", &address]);
+    let (_, out, _) = orana(&["services", "--page", "7", "--size", "3", "--http", &address]);
     assert!(out.ends_with("3 of 501 services\n"), "{out}");
     assert_eq!(
         request_lines.iter().collect::<Vec<_>>(),
@@ -157,23 +157,23 @@ fn status_shows_unknown_fields_as_well() {
     let body = r#"{"role": "leader", "disk": {"free": 7}}"#;
     let script = || http(vec![(200, body.into())]).0;
     assert_eq!(
-        orana(&["status", "--admin", &script()]).1,
+        orana(&["status", "--http", &script()]).1,
         "role    leader\n\ndisk\n  free  7 B\n"
     );
-    assert_eq!(json(&orana(&["status", "--json", "--admin", &script()]).1), json(body));
+    assert_eq!(json(&orana(&["status", "--json", "--http", &script()]).1), json(body));
 }
 
 #[test]
 fn an_unavailable_or_invalid_admin_api_is_reported() {
     let refused = http(vec![(503, "still loading\n".into())]).0;
-    let (code, _, error) = orana(&["status", "--admin", &refused]);
+    let (code, _, error) = orana(&["status", "--http", &refused]);
     assert!(
         code == 1 && error.contains("503") && error.contains("still loading"),
         "{error}"
     );
     let other = http(vec![(200, "<html>".into())]).0;
-    assert_eq!(orana(&["status", "--admin", &other]).0, 1);
-    let (code, _, error) = orana(&["status", "--admin", "127.0.0.1:1"]);
+    assert_eq!(orana(&["status", "--http", &other]).0, 1);
+    let (code, _, error) = orana(&["status", "--http", "127.0.0.1:1"]);
     assert!(code == 4 && error.contains("127.0.0.1:1"), "{error}");
 }
 

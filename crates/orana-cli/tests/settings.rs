@@ -40,7 +40,7 @@ fn printed_settings_have_their_origins() {
             "--print-config",
             "--log-format",
             "text",
-            "--allow-remote",
+            "--reconfig",
             "--zookeeper",
             "0.0.0.0:2181",
         ],
@@ -66,10 +66,7 @@ fn printed_settings_have_their_origins() {
         origin("log-format"),
         ("log-format = \"text\"".into(), "--log-format".into())
     );
-    assert_eq!(
-        origin("allow-remote"),
-        ("allow-remote = true".into(), "--allow-remote".into())
-    );
+    assert_eq!(origin("reconfig"), ("reconfig = true".into(), "--reconfig".into()));
     assert_eq!(origin("http"), ("http = \"127.0.0.1:7710\"".into(), "default".into()));
 }
 
@@ -78,10 +75,10 @@ fn an_invalid_configuration_exits_with_code_two_and_a_solution() {
     for (name, file, variables, arguments, expected) in [
         (
             "file",
-            Some("admn = \"off\""),
+            Some("htp = \"off\""),
             &[][..],
             &[][..],
-            "unknown key `admn` (orana.toml:1); did you mean `admin`?",
+            "unknown key `htp` (orana.toml:1); did you mean `http`?",
         ),
         ("flag", None, &[][..], &["--zokeeper", "off"][..], "--zookeeper"),
         (
@@ -150,10 +147,8 @@ fn help_lists_each_setting_with_its_variable() {
     let (code, out, _) = server("help", None, &[], &["--help"]);
     assert_eq!(code, Some(0));
     for key in orana_server::config::KEYS {
-        assert!(
-            out.contains(&format!("--{}", key.name)) && out.contains(&key.variable()),
-            "{}",
-            key.name
-        );
+        let is_listed = out.contains(&format!("--{}", key.name)) && out.contains(&key.variable());
+        assert_eq!(is_listed, !key.is_for_tests(), "{}", key.name);
     }
+    assert!(!out.contains("test-upgrade-format"), "{out}");
 }

@@ -68,13 +68,13 @@ fn check_services(scenario: &TestScenario) -> Result<()> {
     )?;
     let admin = server.admin().to_string();
 
-    let (code, out) = orana(&["services", "--json", "--admin", &admin])?;
+    let (code, out) = orana(&["services", "--json", "--http", &admin])?;
     let list: Value = serde_json::from_str(&out)?;
     ensure!(code == Some(0) && list["total"] == 1, "{out}");
     let cart = json!({"interface": "com.shop.Cart", "group": null, "version": "1.0.0", "providers": 2, "consumers": 1});
     ensure!(list["services"] == json!([cart]), "{out}");
 
-    let (code, out) = orana(&["status", "--json", "--admin", &admin])?;
+    let (code, out) = orana(&["status", "--json", "--http", &admin])?;
     let status: Value = serde_json::from_str(&out)?;
     ensure!(
         code == Some(0) && status["role"].is_string() && status["version"].is_string(),

@@ -360,7 +360,7 @@ fn remote_access_needs_a_setting_and_logs_a_warning() {
                 String::from_utf8_lossy(&output.stderr).into_owned(),
             ))
         };
-        for (key, other) in [("--zookeeper", "--admin"), ("--admin", "--zookeeper")] {
+        for (key, other) in [("--zookeeper", "--http"), ("--http", "--zookeeper")] {
             for address in ["192.0.2.1:9", "[::ffff:192.0.2.1]:9"] {
                 let (_, printed) = run(&[key, address, other, "off"])?;
                 ensure!(printed.contains("clients need a user"), "{key} {address}: {printed}");
@@ -368,7 +368,14 @@ fn remote_access_needs_a_setting_and_logs_a_warning() {
         }
         // No machine has this address: the server fails to bind it, and no other host can connect to
         // this test.
-        let (code, printed) = run(&["--zookeeper", "192.0.2.1:9", "--admin", "off", "--allow-remote"])?;
+        let (code, printed) = run(&[
+            "--zookeeper",
+            "192.0.2.1:9",
+            "--http",
+            "off",
+            "--anonymous",
+            "zookeeper",
+        ])?;
         ensure!(
             code == Some(1) && printed.contains("cannot listen on `192.0.2.1:9`"),
             "{code:?}, {printed}"
@@ -389,7 +396,7 @@ fn the_ready_line_is_printed_at_every_log_level_and_in_every_format() {
             let log = scenario.dir().join(format!("{level}-{format}.stderr"));
             let mut command = Command::new(paths::orana_binary()?);
             command.env_clear().current_dir(scenario.dir());
-            command.args(["server", "--data", &format!("data-{level}-{format}"), "--admin", "off"]);
+            command.args(["server", "--data", &format!("data-{level}-{format}"), "--http", "off"]);
             command.args(["--nacos", "off", "--eureka", "off"]);
             command.args([
                 "--zookeeper",
@@ -405,7 +412,7 @@ fn the_ready_line_is_printed_at_every_log_level_and_in_every_format() {
             let line = health::wait_for_line(&log, 0, &["ready "], SHUTDOWN_TIMEOUT)?;
             TcpStream::connect(("127.0.0.1", port)).context("the server was not ready")?;
             let took = line
-                .strip_prefix(&format!("ready zookeeper=127.0.0.1:{port} admin=off in "))
+                .strip_prefix(&format!("ready zookeeper=127.0.0.1:{port} http=off in "))
                 .and_then(|rest| rest.strip_suffix("ms"))
                 .and_then(|number| number.parse::<u64>().ok());
             ensure!(took.is_some(), "`{line}`");

@@ -145,7 +145,7 @@ impl Args for ServerCommand {
             };
             let flag = Arg::new(key.name)
                 .long(key.name)
-                .aliases(key.aliases())
+                .hide(key.is_for_tests())
                 .value_name(key.placeholder())
                 .help(format!("{} [{default}{}]", key.doc, key.variable()));
             match key.is_flag() {

@@ -281,7 +281,7 @@ async fn serve(config: ServerConfig, mut shutdown: LocalBoxFuture<'_, ()>) -> Re
         let ms = started.elapsed().as_millis();
         let _ = writeln!(
             io::stderr(),
-            "ready zookeeper={zookeeper} admin={http}{others} in {ms}ms"
+            "ready zookeeper={zookeeper} http={http}{others} in {ms}ms"
         );
     }
 

@@ -76,8 +76,6 @@ pub struct ServerConfig {
     pub log_level: LevelFilter,
     /// Format of log lines.
     pub log_format: LogFormat,
-    /// Whether the server may listen on addresses other than loopback.
-    pub allow_remote: bool,
     /// The front-ends that serve clients without an account. `None` for those that listen on loopback.
     pub anonymous: Option<Vec<Frontend>>,
     /// Address of Dubbo's `MonitorService`.
@@ -217,9 +215,7 @@ impl ServerConfig {
         }
         // A required certificate authenticates a client, too.
         let is_open = |frontend: &Frontend| {
-            (self.allow_remote && *frontend != Frontend::Http)
-                || (self.client_certificates == ClientAuthentication::Required
-                    && self.port_of(*frontend).1 != TlsMode::Off)
+            self.client_certificates == ClientAuthentication::Required && self.port_of(*frontend).1 != TlsMode::Off
         };
         AnonymousPolicy {
             on_loopback: Frontend::ALL.into(),
@@ -273,12 +269,7 @@ impl ServerConfig {
             };
             Some(format!("`{key}` is `{address}`: {problem}"))
         };
-        let old = self
-            .allow_remote
-            .then(|| "`allow-remote` is outdated; write `anonymous = \"zookeeper,nacos,eureka,dubbo\"`".to_owned());
-        old.into_iter()
-            .chain(Frontend::ALL.into_iter().filter_map(describe))
-            .collect()
+        Frontend::ALL.into_iter().filter_map(describe).collect()
     }
 
     /// The listening addresses for clients, with the key and the use of TLS of each.
@@ -319,7 +310,6 @@ impl Default for ServerConfig {
             data: "./orana-data".into(),
             log_level: LevelFilter::INFO,
             log_format: LogFormat::Text,
-            allow_remote: false,
             anonymous: None,
             monitor: None,
             prometheus: None,

@@ -55,10 +55,9 @@ impl SettingKey {
         variable(self.name)
     }
 
-    /// Earlier names of this setting, which remain valid.
-    pub fn aliases(&self) -> impl Iterator<Item = &'static str> {
-        let aliases = ALIASES.iter().filter(|(_, name)| *name == self.name);
-        aliases.map(|(alias, _)| *alias)
+    /// Whether the setting exists only for Orana's own tests. `--help` and `--print-config` do not offer it.
+    pub fn is_for_tests(&self) -> bool {
+        self.name.starts_with("test-")
     }
 
     /// The default, in the notation of the configuration file.
@@ -162,9 +161,6 @@ impl SettingKey {
         }
     }
 }
-
-/// Earlier names of settings, each with the present one.
-const ALIASES: &[(&str, &str)] = &[("admin", "http")];
 
 /// Name of the environment variable for the setting `name`.
 pub(super) fn variable(name: &str) -> String {
@@ -312,11 +308,6 @@ pub const KEYS: &[SettingKey] = &[
         name: "journal-bytes",
         doc: "Disk space for the journal of instances, about 90 bytes for each entry",
         field: SettingField::Size(|c| &mut c.journal_bytes, 0..=1 << 30),
-    },
-    SettingKey {
-        name: "allow-remote",
-        doc: "Outdated: serve anonymous clients of other machines, except those of the HTTP API",
-        field: SettingField::Flag(|c| &mut c.allow_remote),
     },
     SettingKey {
         name: "tick-time",

@@ -12,6 +12,7 @@ impl fmt::Display for LoadedConfig {
         let mut config = self.config.clone();
         let lines: Vec<(String, &SettingOrigin)> = self
             .rows()
+            .filter(|(key, origin)| !key.is_for_tests() || **origin != SettingOrigin::Default)
             .map(|(key, origin)| {
                 let text = key.format(&mut config);
                 let is_number = text.bytes().all(|byte| byte.is_ascii_digit());

@@ -74,10 +74,7 @@ impl ConfigSources {
         if let Some(file) = &self.file {
             read_file(file, &mut settings)?;
         }
-        // The present name of a setting wins over earlier ones.
-        let mut variables: Vec<_> = self.variables.iter().collect();
-        variables.sort_by_key(|(name, _)| KEYS.iter().any(|key| key.variable() == *name));
-        for (name, text) in variables {
+        for (name, text) in &self.variables {
             if !name.starts_with("ORANA_")
                 || OTHER_VARIABLES.contains(&name.as_str())
                 || is_kubernetes_service_link(name, text)
@@ -185,11 +182,10 @@ fn find_key(
     origin: &SettingOrigin,
     spell: impl Fn(&str) -> String,
 ) -> Result<&'static SettingKey, ServerConfigError> {
-    let names = |key: &'static SettingKey| std::iter::once(key.name).chain(key.aliases()).map(&spell);
-    if let Some(key) = KEYS.iter().find(|&key| names(key).any(|known| known == name)) {
+    if let Some(key) = KEYS.iter().find(|key| spell(key.name) == name) {
         return Ok(key);
     }
-    let known: Vec<String> = KEYS.iter().flat_map(names).collect();
+    let known: Vec<String> = KEYS.iter().map(|key| spell(key.name)).collect();
     let nearest = nearest_name(name, known.iter().map(String::as_str));
     Err(ServerConfigError::UnknownKey {
         given: name.to_owned(),

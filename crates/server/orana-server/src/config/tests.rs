@@ -74,21 +74,6 @@ fn each_layer_overrides_the_previous_ones_and_is_recorded_as_origin() {
 }
 
 #[test]
-fn the_earlier_name_of_a_setting_remains_valid_everywhere() {
-    let port = |sources: &ConfigSources| {
-        let http = ServerConfig::load(sources).expect("valid").config.http;
-        http.map(|address| address.port())
-    };
-    assert_eq!(port(&file("admin = \"127.0.0.1:1\"")), Some(1));
-    assert_eq!(port(&flag("admin", "127.0.0.1:2")), Some(2));
-    let mut sources = variable("ORANA_HTTP", "127.0.0.1:3");
-    sources.variables.push(("ORANA_ADMIN".into(), "127.0.0.1:4".into()));
-    assert_eq!(port(&sources), Some(3), "the present name wins");
-    sources.variables.remove(0);
-    assert_eq!(port(&sources), Some(4));
-}
-
-#[test]
 fn an_overridden_value_is_not_validated() {
     let mut sources = file("tick-time = \"nonsense\"");
     sources.flags = vec![("tick-time".into(), "1s".into())];
@@ -173,7 +158,7 @@ fn an_invalid_value_is_rejected_with_the_accepted_values() {
         ("tick-time", "99999999999999999999h", "with a unit"),
         ("zookeeper", "2181", "`IP:PORT`"),
         ("zookeeper", "example.org:2181", "`IP:PORT`"),
-        ("allow-remote", "yes", "`true` or `false`"),
+        ("reconfig", "yes", "`true` or `false`"),
         ("max-request-bytes", "3GiB", "at most"),
         ("max-request-bytes", "12", "at least"),
         ("max-request-bytes", "1MX", "`64MiB`"),
@@ -205,11 +190,11 @@ fn a_secret_appears_neither_in_output_nor_in_errors() {
 #[test]
 fn numbers_booleans_and_arrays_in_the_file_need_no_quotes() {
     let loaded = ServerConfig::load(&file(
-        "max-connections = 1_000\nallow-remote = true\nfour-letter-words = [\"ruok\", \"srst\"]\ndisk-reserve = 0\n",
+        "max-connections = 1_000\nreconfig = true\nfour-letter-words = [\"ruok\", \"srst\"]\ndisk-reserve = 0\n",
     ));
     let config = loaded.expect("valid").config;
     assert_eq!(config.max_connections, 1_000);
-    assert!(config.allow_remote);
+    assert!(config.reconfig);
     assert_eq!(
         config.four_letter_words.into_iter().collect::<Vec<_>>(),
         ["ruok", "srst"]
@@ -238,9 +223,8 @@ fn an_address_other_than_loopback_is_closed_to_anonymous_clients() {
                     .concat()
             };
             assert!(warnings(&sources).contains(&format!("add `{key}` to `anonymous`")));
-            sources.flags.push(("allow-remote".into(), "true".into()));
-            assert!(warnings(&sources).contains("outdated"));
-            assert_eq!(warnings(&sources).contains("not authenticated"), key != "http");
+            sources.flags.push(("anonymous".into(), key.into()));
+            assert!(warnings(&sources).contains("not authenticated"));
         }
     }
     for address in [
