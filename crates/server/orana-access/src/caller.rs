@@ -235,11 +235,6 @@ impl Caller {
         CURRENT.scope(self, request)
     }
 
-    /// Makes this client [`Caller::current`] while `step` runs.
-    pub fn enter<R>(self, step: impl FnOnce() -> R) -> R {
-        CURRENT.sync_scope(self, step)
-    }
-
     /// The client whose request this task serves; `None` in a task of the server itself.
     pub fn current() -> Option<Caller> {
         CURRENT.try_with(Caller::clone).ok()

@@ -42,7 +42,7 @@ pub use error::{MemberError, StartError};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use local_member::{MemberConfig, MemberStatus};
 pub use mass_expiry::{ClientDescription, MassExpiryConfig};
-pub use member_handle::{MemberHandle, PendingOutcome};
+pub use member_handle::MemberHandle;
 pub use replica::Completion;
 pub use resident_memory::release_startup_code;
 pub use restore::StartProgress;

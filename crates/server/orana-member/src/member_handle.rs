@@ -1,8 +1,6 @@
 //! The public interface of a member: submit commands, read the state, watch paths, renew leases.
 
-use std::pin::Pin;
 use std::sync::{Arc, Weak};
-use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
@@ -57,22 +55,17 @@ impl MemberHandle {
         MemberHandle { local }
     }
 
-    /// Submits a command and waits for its outcome.
+    /// Submits a command and waits for its outcome. A submitted command takes effect even if the future is dropped.
     ///
     /// # Errors
     /// [`MemberError`] if the member could not process the command. A refusal by the state machine is part of
     /// the outcome.
     pub async fn propose(&self, command: Command) -> Result<CommandOutcome, MemberError> {
-        self.start_proposal(command).await
-    }
-
-    /// Like [`MemberHandle::propose`], but submits the command at once, so that the future does not contain it.
-    pub fn start_proposal(&self, command: Command) -> PendingOutcome {
         let (sender, outcome) = oneshot::channel();
         let completion = Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender))));
         let bytes = 256 + command.data_len();
         self.submit(command, bytes, completion, 0);
-        PendingOutcome(outcome)
+        outcome.await.unwrap_or(Err(MemberError::Stopping))
     }
 
     /// Submits a command without waiting. `completion` is called with `tag` when the outcome is known.
@@ -219,7 +212,7 @@ impl MemberHandle {
     pub async fn catch_up(&self) -> Result<(), MemberError> {
         let (sender, outcome) = oneshot::channel();
         self.synchronize(Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender)))), 0);
-        PendingOutcome(outcome).await.map(drop)
+        outcome.await.unwrap_or(Err(MemberError::Stopping)).map(drop)
     }
 
     /// Whether the cluster has more than one member.
@@ -309,18 +302,6 @@ impl MemberHandle {
     /// Refuses new commands, waits up to `timeout` for the submitted commands, and closes the store.
     pub async fn stop(&self, timeout: Duration) {
         self.local.stop(timeout).await;
-    }
-}
-
-/// The outcome of a submitted command. The command takes effect even if this future is dropped.
-pub struct PendingOutcome(oneshot::Receiver<Result<CommandOutcome, MemberError>>);
-
-impl Future for PendingOutcome {
-    type Output = Result<CommandOutcome, MemberError>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let received = Pin::new(&mut self.0).poll(context);
-        received.map(|outcome| outcome.unwrap_or(Err(MemberError::Stopping)))
     }
 }
 

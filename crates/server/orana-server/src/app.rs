@@ -155,7 +155,6 @@ async fn serve(config: ServerConfig, mut shutdown: LocalBoxFuture<'_, ()>) -> Re
         tasks.spawn(http::serve(
             listener,
             routes,
-            key != "eureka",
             lifecycle.clone(),
             guard,
             SHUTDOWN_TIMEOUT,

@@ -2,9 +2,8 @@
 //! file does not know needs a role, so a new route is closed by default. The handlers check the patterns,
 //! because only they know the service.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use axum::extract::Request;
 use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
@@ -13,13 +12,6 @@ use orana_access::{AccessControl, AccessDenied, Caller, ClientOrigin, Credential
 use orana_operations::{AdminApi, ApiError, session_cookie};
 
 use crate::frontend::nacos;
-
-/// The client of one connection.
-pub(super) struct HttpClientAccess {
-    origin: ClientOrigin,
-    /// By front-end.
-    anonymous: [OnceLock<Caller>; Frontend::ALL.len()],
-}
 
 pub(crate) fn current_caller() -> Result<Caller, AccessDenied> {
     Caller::current().ok_or(AccessDenied::Anonymous(Role::Viewer))
@@ -37,12 +29,6 @@ fn is_read(method: &Method) -> bool {
     method == Method::GET || method == Method::HEAD
 }
 
-/// `str::contains` takes several times as long for a path.
-fn is_console(path: &str) -> bool {
-    const DIRECTORY: &[u8] = b"/console/";
-    path.as_bytes().windows(DIRECTORY.len()).any(|part| part == DIRECTORY)
-}
-
 /// The role that a request needs, and whether it concerns all services.
 fn requirement(frontend: Frontend, method: &Method, path: &str) -> Option<(Role, bool)> {
     let by_method = if is_read(method) { Role::Viewer } else { Role::Client };
@@ -53,7 +39,7 @@ fn requirement(frontend: Frontend, method: &Method, path: &str) -> Option<(Role,
         ) {
             (Frontend::Nacos, _) if nacos::is_public(path) => return None,
             (Frontend::Nacos, _) if path == "/nacos/v1/cs/configs/listener" => (Role::Viewer, false),
-            (Frontend::Nacos, _) if !is_read(method) && is_console(path) => (Role::Operator, true),
+            (Frontend::Nacos, _) if !is_read(method) && path.contains("/console/") => (Role::Operator, true),
             (Frontend::Nacos | Frontend::Eureka, _) | (_, Some("instances" | "leases" | "documents")) => {
                 (by_method, false)
             }
@@ -101,80 +87,46 @@ fn is_from_own_page(headers: &HeaderMap) -> bool {
         })
 }
 
-impl HttpClientAccess {
-    pub(super) fn new(origin: ClientOrigin) -> HttpClientAccess {
-        HttpClientAccess {
-            origin,
-            anonymous: Default::default(),
-        }
-    }
-
-    fn anonymous(&self, access: &Arc<AccessControl>, frontend: Frontend) -> &Caller {
-        self.anonymous[frontend as usize].get_or_init(|| {
-            access.anonymous(ClientOrigin {
-                frontend,
-                ..self.origin
-            })
-        })
-    }
-
-    /// The client of a Nacos request that has no credentials and needs none. `None` if
-    /// [`HttpClientAccess::admit`] has to decide.
-    pub(super) fn admit_anonymous(&self, access: &Arc<AccessControl>, request: &Request) -> Option<&Caller> {
-        let path = request.uri().path();
-        let frontend = Some(frontend_of(path)).filter(|frontend| *frontend == Frontend::Nacos)?;
-        let (role, concerns_all) = requirement(frontend, request.method(), path)?;
-        if concerns_all || credentials(frontend, request.uri(), request.headers()).is_some() {
-            return None;
-        }
-        Some(self.anonymous(access, frontend)).filter(|caller| caller.role() >= Some(role))
-    }
-
-    pub(super) async fn admit(
-        &self,
-        access: &Arc<AccessControl>,
-        method: &Method,
-        uri: &Uri,
-        headers: &HeaderMap,
-    ) -> Result<Caller, AccessDenied> {
-        let (frontend, path) = (frontend_of(uri.path()), uri.path());
-        let (origin, required) = (
-            ClientOrigin {
-                frontend,
-                ..self.origin
-            },
-            requirement(frontend, method, path),
-        );
-        // On the heap, because most requests do not need its state.
-        let authenticate = |credentials| Box::pin(access.authenticate(origin, credentials));
-        let mut caller = None;
-        if let Some(credentials) = credentials(frontend, uri, headers) {
+/// Identifies the client of a request, and checks that it has the role that the path needs.
+pub(super) async fn admit(
+    access: &Arc<AccessControl>,
+    connection: ClientOrigin,
+    method: &Method,
+    uri: &Uri,
+    headers: &HeaderMap,
+) -> Result<Caller, AccessDenied> {
+    let path = uri.path();
+    let frontend = frontend_of(path);
+    let origin = ClientOrigin { frontend, ..connection };
+    let required = requirement(frontend, method, path);
+    let mut caller = None;
+    if let Some(credentials) = credentials(frontend, uri, headers) {
+        match access.authenticate(origin, credentials).await {
+            Ok(known) => caller = Some(known),
+            Err(denial) if required.is_some() => return Err(denial),
             // An old token must not prevent a new login.
-            caller = authenticate(credentials)
-                .await
-                .map(Some)
-                .or_else(|denial| if required.is_some() { Err(denial) } else { Ok(None) })?;
-        } else if frontend == Frontend::Http
-            && let Some(ticket) = session_cookie(headers, origin.is_encrypted)
-        {
-            caller = authenticate(Credentials::Bearer(ticket.to_owned())).await.ok();
-            if let Some(caller) = caller
-                .as_ref()
-                .filter(|_| !is_read(method) && !is_from_own_page(headers))
-            {
-                let reason = "a change with a session cookie must come from a page of this server; scripts use a token";
-                return Err(caller.refuse(method.as_str(), path, AccessDenied::Forbidden(reason.into())));
-            }
+            Err(_) => {}
         }
-        let caller = caller.unwrap_or_else(|| self.anonymous(access, frontend).clone());
-        if let Some((role, concerns_all)) = required {
-            caller.require(role, method.as_str(), path)?;
-            if concerns_all {
-                caller.check_path("*", "/")?;
-            }
+    } else if frontend == Frontend::Http
+        && let Some(ticket) = session_cookie(headers, origin.is_encrypted)
+        && let Ok(known) = access
+            .authenticate(origin, Credentials::Bearer(ticket.to_owned()))
+            .await
+    {
+        if !is_read(method) && !is_from_own_page(headers) {
+            let reason = "a change with a session cookie must come from a page of this server; scripts use a token";
+            return Err(known.refuse(method.as_str(), path, AccessDenied::Forbidden(reason.into())));
         }
-        Ok(caller)
+        caller = Some(known);
     }
+    let caller = caller.unwrap_or_else(|| access.anonymous(origin));
+    if let Some((role, concerns_all)) = required {
+        caller.require(role, method.as_str(), path)?;
+        if concerns_all {
+            caller.check_path("*", "/")?;
+        }
+    }
+    Ok(caller)
 }
 
 /// The refusal in the form that the client understands.

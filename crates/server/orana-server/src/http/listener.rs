@@ -6,10 +6,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use orana_core::LogThrottle;
 use orana_tls::{AcceptedStream, HandshakeError, TlsPolicy};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
@@ -26,10 +25,6 @@ const MAX_CONNECTIONS: usize = 20_000;
 /// Time after which a connection without traffic is closed. Longer than each request takes, and than the
 /// minute between two requests of Prometheus.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(150);
-
-/// Maximum size of an answer whose parts are copied together. `send` costs less than `writev`, which passes
-/// the layer of the file systems.
-const MAX_JOINED_BYTES: usize = 1536;
 
 /// Delay after a failed `accept`, for example when no file descriptors are left.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -67,12 +62,8 @@ pub(crate) struct HttpConnection {
 pub(crate) struct HttpStream {
     stream: AcceptedStream,
     pub(super) ends: HttpConnection,
-    /// Received bytes that the next read returns first.
-    unread: Bytes,
     /// Moved only when it expires, because most connections send far more often.
     idle: Pin<Box<Sleep>>,
-    /// The task that `idle` wakes, and when. Asking `idle` would miss the processor's cache.
-    idle_wakeup: Option<(Waker, tokio::time::Instant)>,
     last_write: tokio::time::Instant,
     _permit: OwnedSemaphorePermit,
 }
@@ -103,10 +94,8 @@ impl HttpListener {
         let accepted = move |stream| HttpStream {
             stream,
             ends: HttpConnection { client, server },
-            unread: Bytes::new(),
             last_write: tokio::time::Instant::now(),
             idle: Box::pin(tokio::time::sleep(IDLE_TIMEOUT)),
-            idle_wakeup: None,
             _permit: permit,
         };
         let Some(tls) = self.tls.clone() else {
@@ -171,15 +160,8 @@ impl HttpStream {
         matches!(self.stream, AcceptedStream::Encrypted(_))
     }
 
-    /// Puts back the bytes of the last read.
-    pub(super) fn unread(&mut self, bytes: Bytes) {
-        self.unread = bytes;
-    }
-
     fn or_timeout<T>(&mut self, context: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        let is_registered =
-            |(waker, time): &(Waker, _)| waker.will_wake(context.waker()) && tokio::time::Instant::now() < *time;
-        if polled.is_ready() || self.idle_wakeup.as_ref().is_some_and(is_registered) {
+        if polled.is_ready() {
             return polled;
         }
         // Without a budget, the timer would not register the waker.
@@ -190,7 +172,6 @@ impl HttpStream {
             }
             self.idle.as_mut().reset(deadline);
         }
-        self.idle_wakeup = Some((context.waker().clone(), self.idle.deadline()));
         Poll::Pending
     }
 }
@@ -201,11 +182,6 @@ impl AsyncRead for HttpStream {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if !self.unread.is_empty() {
-            let length = self.unread.len().min(buffer.remaining());
-            buffer.put_slice(&self.unread.split_to(length));
-            return Poll::Ready(Ok(()));
-        }
         let read = Pin::new(&mut self.stream).poll_read(context, buffer);
         self.or_timeout(context, read)
     }
@@ -226,15 +202,7 @@ impl AsyncWrite for HttpStream {
         context: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let stream = Pin::new(&mut self.stream);
-        let written = match slices.iter().map(|slice| slice.len()).sum() {
-            length @ ..=MAX_JOINED_BYTES => {
-                let mut joined = [0; MAX_JOINED_BYTES];
-                io::Write::write_vectored(&mut &mut joined[..], slices)?;
-                stream.poll_write(context, &joined[..length])
-            }
-            _ => stream.poll_write_vectored(context, slices),
-        };
+        let written = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
         if written.is_ready() {
             self.last_write = tokio::time::Instant::now();
         }

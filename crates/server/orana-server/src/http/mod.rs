@@ -5,7 +5,6 @@ mod listener;
 mod request_body;
 mod request_guard;
 mod server;
-mod simple_requests;
 
 use std::sync::{Arc, OnceLock};
 
@@ -39,8 +38,7 @@ pub(crate) struct ServerLifecycle {
 impl ServerLifecycle {
     /// The server while it runs, otherwise the reason why it does not.
     pub(crate) fn running_server(&self) -> Result<RunningServer, String> {
-        // `borrow` takes a lock that all requests share.
-        if self.stopping.has_changed().unwrap_or(true) && *self.stopping.borrow() {
+        if *self.stopping.borrow() {
             return Err("stopping".to_owned());
         }
         let running = self.running.get().cloned();

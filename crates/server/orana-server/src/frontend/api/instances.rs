@@ -62,8 +62,8 @@ pub(super) struct InstanceServer {
 impl FromRequestParts<HttpState> for InstanceServer {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, admin: &HttpState) -> Result<InstanceServer, ApiError> {
-        let running = admin.running_server().map_err(ApiError::unavailable)?;
+    async fn from_request_parts(parts: &mut Parts, state: &HttpState) -> Result<InstanceServer, ApiError> {
+        let running = state.running_server().map_err(ApiError::unavailable)?;
         let connection = parts
             .extensions
             .get::<axum::extract::ConnectInfo<crate::http::HttpConnection>>();
@@ -77,7 +77,7 @@ impl FromRequestParts<HttpState> for InstanceServer {
                     .ok_or_else(|| ApiError::unavailable("the connection has ended"))?
                     .client,
                 catalog: running.instances.clone(),
-                stopping: admin.stopping.clone(),
+                stopping: state.stopping.clone(),
             }),
         }
     }

@@ -115,14 +115,7 @@ mod tests {
         });
         let guard = RequestGuard::new(address, Vec::new());
         let listener = HttpListener::new(listener, None);
-        let serving = tokio::spawn(serve(
-            listener,
-            routes(&guard),
-            false,
-            state,
-            guard,
-            Duration::from_millis(50),
-        ));
+        let serving = tokio::spawn(serve(listener, routes(&guard), state, guard, Duration::from_millis(50)));
         let get = async |path: &str, host: &str| {
             let mut stream = TcpStream::connect(address).await.expect("the server listens");
             let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");

@@ -12,7 +12,7 @@ pub(crate) mod naming;
 
 use axum::Router;
 
-pub(crate) use http::{FrequentRoute, UdpPushes, is_public, server_down};
+pub(crate) use http::{UdpPushes, is_public, server_down};
 
 use crate::http::HttpState;
 

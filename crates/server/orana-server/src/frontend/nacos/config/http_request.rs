@@ -80,10 +80,10 @@ impl ConfigRequest {
 impl FromRequest<HttpState> for ConfigRequest {
     type Rejection = Response;
 
-    async fn from_request(request: Request, admin: &HttpState) -> Result<ConfigRequest, Response> {
-        let server = running_server(admin).map_err(IntoResponse::into_response)?;
+    async fn from_request(request: Request, state: &HttpState) -> Result<ConfigRequest, Response> {
+        let server = running_server(state).map_err(IntoResponse::into_response)?;
         let (mut parts, body) = request.into_parts();
-        let connection = ConnectInfo::<HttpConnection>::from_request_parts(&mut parts, admin).await;
+        let connection = ConnectInfo::<HttpConnection>::from_request_parts(&mut parts, state).await;
         let ConnectInfo(connection) = connection.map_err(IntoResponse::into_response)?;
         let length = parts.headers.get(header::CONTENT_LENGTH);
         let length = length.and_then(|length| length.to_str().ok()?.parse::<u64>().ok());

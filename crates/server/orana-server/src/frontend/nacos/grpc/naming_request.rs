@@ -124,7 +124,7 @@ async fn change_instances(
             };
             match operation {
                 RegisterOp::DeregisterInstance => naming.deregister(&service, &persistent).await?,
-                _ => naming.register(&service, persistent)?.await?,
+                _ => naming.register(&service, persistent).await?,
             }
         }
         return Ok(());

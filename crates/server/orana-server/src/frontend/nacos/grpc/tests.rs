@@ -217,7 +217,7 @@ async fn a_registration_gets_the_weight_that_was_set_before_or_after_the_start()
     let restarted = NamingService::new(member.clone(), InstanceCatalog::new(member.clone()));
     for (port, naming) in [(1, &frontend.naming), (2, &restarted)] {
         let registration = naming.register(&service, Instance::new("h", port, BTreeMap::new()));
-        registration.expect("a valid instance").await.expect("registered");
+        registration.await.expect("registered");
     }
     let weights: Vec<_> = member.read(|state| {
         let registrations = state.registrations("public", "/services/shop");
@@ -233,12 +233,12 @@ async fn fuzzy_watches_have_limits_and_a_cancelled_one_is_silent() {
     let dir = tempfile::tempdir().expect("a directory");
     let frontend = frontend(dir.path()).await;
     let mut client = TestClient::connect(&frontend, 1).await;
-    let register = |name: String| {
+    let register = async |name: String| {
         let service = ServiceId::new("", "", &name).expect("a service");
         frontend
             .naming
             .register(&service, Instance::new("h", 1, BTreeMap::new()))
-            .expect("an instance")
+            .await
     };
     let peer = client.peer;
     let watch = async |pattern: &str, watch_type: &str| {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::parameters::RequestParameters;
 use crate::app::RunningServer;
-use crate::frontend::nacos::naming::{NamingError, NamingService, PendingRegistration, ServiceId};
+use crate::frontend::nacos::naming::{NamingError, NamingService, ServiceId};
 use crate::http::{HttpConnection, HttpState, shorten};
 
 /// Maximum size of a body. Metadata are small.
@@ -36,57 +36,27 @@ pub(super) enum Answer {
     Code(u32, &'static str),
 }
 
-/// An answer that the client gets once its registration is written.
-pub(super) struct PendingAnswer {
-    pub(super) answer: Answer,
-    pub(super) registration: Option<PendingRegistration>,
-}
-
 /// The result of a handler.
 pub(super) type Answered = Result<Answer, NamingError>;
 
 impl FromRequest<HttpState> for NamingRequest {
     type Rejection = Response;
 
-    async fn from_request(request: Request, admin: &HttpState) -> Result<NamingRequest, Response> {
+    async fn from_request(request: Request, state: &HttpState) -> Result<NamingRequest, Response> {
         let connection = request.extensions().get::<ConnectInfo<HttpConnection>>();
         let client = connection.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |ConnectInfo(ends)| ends.client.ip());
-        NamingRequest::read(request, client, admin).await
-    }
-}
-
-impl NamingRequest {
-    pub(super) async fn read(request: Request, client: IpAddr, admin: &HttpState) -> Result<NamingRequest, Response> {
         let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
-        NamingRequest::new(parameters, client, admin).map_err(|refusal| *refusal)
-    }
-
-    /// Returns the refusal if the server does not run, or if the parameters are invalid.
-    pub(super) fn new(
-        parameters: Result<RequestParameters, NamingError>,
-        client: IpAddr,
-        admin: &HttpState,
-    ) -> Result<NamingRequest, Box<Response>> {
         Ok(NamingRequest {
-            server: running_server(admin).map_err(IntoResponse::into_response)?,
+            server: running_server(state).map_err(IntoResponse::into_response)?,
             client,
             parameters: parameters.map_err(|error| plain(Err(error)))?,
         })
     }
 }
 
-impl PendingAnswer {
-    pub(super) async fn wait(self) -> Answered {
-        if let Some(registration) = self.registration {
-            registration.await?;
-        }
-        Ok(self.answer)
-    }
-}
-
 /// The server, if it can answer clients.
-pub(crate) fn running_server(admin: &HttpState) -> Result<RunningServer, (StatusCode, String)> {
-    let running = admin.running_server();
+pub(crate) fn running_server(state: &HttpState) -> Result<RunningServer, (StatusCode, String)> {
+    let running = state.running_server();
     let running = running.and_then(|server| match server.member.removal() {
         Some(removal) => Err(removal),
         None => Ok(server),

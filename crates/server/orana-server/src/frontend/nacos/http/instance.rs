@@ -9,7 +9,7 @@ use axum::response::Response;
 use orana_wire::nacos::Instance;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest, PendingAnswer, compressed, plain};
+use super::answer::{Answer, Answered, NamingRequest, compressed, plain};
 use super::parameters::RequestParameters;
 use crate::frontend::gzip;
 use crate::frontend::nacos::naming::{
@@ -27,15 +27,10 @@ const INSTANCE_NOT_FOUND: u32 = 21003;
 const OVERRIDE_MS: i64 = 60_000;
 
 pub(super) async fn register(request: NamingRequest) -> Answered {
-    start_registration(&request)?.wait().await
-}
-
-pub(super) fn start_registration(request: &NamingRequest) -> Result<PendingAnswer, NamingError> {
-    let (service, instance) = (request.service()?, instance(&request.parameters)?);
-    Ok(PendingAnswer {
-        answer: Answer::Done,
-        registration: Some(request.naming().register(&service, instance)?),
-    })
+    let service = request.service()?;
+    let instance = instance(&request.parameters)?;
+    request.naming().register(&service, instance).await?;
+    Ok(Answer::Done)
 }
 
 pub(super) async fn deregister(request: NamingRequest) -> Answered {
@@ -56,12 +51,8 @@ pub(super) async fn register_or_renew(request: NamingRequest) -> Answered {
     })
 }
 
-pub(super) async fn beat(request: NamingRequest) -> Answered {
-    start_beat(&request)?.wait().await
-}
-
 /// `PUT …/instance/beat`. The first beats contain all data of the instance, and register it if it is unknown.
-pub(super) fn start_beat(request: &NamingRequest) -> Result<PendingAnswer, NamingError> {
+pub(super) async fn beat(request: NamingRequest) -> Answered {
     let parameters = &request.parameters;
     let complete = match parameters.text("beat") {
         "" => None,
@@ -89,23 +80,18 @@ pub(super) fn start_beat(request: &NamingRequest) -> Result<PendingAnswer, Namin
         return Err(NamingError::MissingParameter("serviceName"));
     }
     let service = request.service_named(&name)?;
-    let (code, interval_ms, registration) = match request.naming().renew(&service, &instance) {
-        Some(interval_ms) => (BEAT_ACCEPTED, interval_ms, None),
+    let (code, interval_ms) = match request.naming().renew(&service, &instance) {
+        Some(interval_ms) => (BEAT_ACCEPTED, interval_ms),
         None if complete.is_some() => {
             let interval_ms = BeatSchedule::of_metadata(&instance.metadata)?.interval_ms;
-            (
-                BEAT_ACCEPTED,
-                interval_ms,
-                Some(request.naming().register(&service, instance)?),
-            )
+            request.naming().register(&service, instance).await?;
+            (BEAT_ACCEPTED, interval_ms)
         }
-        None => (BEAT_UNKNOWN, 5000, None),
+        None => (BEAT_UNKNOWN, 5000),
     };
-    let answer = Answer::Encoded(match (interval_ms, code) {
-        (5000, BEAT_ACCEPTED) => r#"{"clientBeatInterval":5000,"code":10200,"lightBeatEnabled":true}"#.into(),
-        _ => format!(r#"{{"clientBeatInterval":{interval_ms},"code":{code},"lightBeatEnabled":true}}"#).into(),
-    });
-    Ok(PendingAnswer { answer, registration })
+    Ok(Answer::Json(
+        json!({"clientBeatInterval": interval_ms, "code": code, "lightBeatEnabled": true}),
+    ))
 }
 
 /// The object `ServiceInfo`, compressed if the client accepts that. The Java client does, and a list shrinks

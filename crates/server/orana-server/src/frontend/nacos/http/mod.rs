@@ -14,16 +14,8 @@ mod parameters;
 mod service;
 mod udp_push;
 
-use std::future::ready;
-use std::net::IpAddr;
-
 use axum::Router;
-use axum::extract::Request;
-use axum::http::Method;
-use axum::response::Response;
 use axum::routing::{any, get, post, put};
-use futures_util::FutureExt;
-use futures_util::future::Either;
 
 use crate::http::HttpState;
 use answer::{NamingRequest, enveloped, plain};
@@ -43,55 +35,6 @@ pub(crate) fn is_public(path: &str) -> bool {
         .strip_suffix("/liveness")
         .or_else(|| path.strip_suffix("/readiness"));
     LOGIN_PATHS.contains(&path) || probe.is_some_and(|parent| PROBE_PATHS.contains(&parent))
-}
-
-/// The requests that make up nearly all traffic. They do not pass the router, which costs as much as they do.
-pub(crate) enum FrequentRoute {
-    Register,
-    List,
-    Beat,
-}
-
-impl FrequentRoute {
-    pub(crate) fn of(method: &Method, path: &str) -> Option<FrequentRoute> {
-        match (method, path.strip_prefix("/nacos/v1/ns/instance")?) {
-            (&Method::POST, "") => Some(FrequentRoute::Register),
-            (&Method::GET, "/list") => Some(FrequentRoute::List),
-            (&Method::PUT, "/beat") => Some(FrequentRoute::Beat),
-            _ => None,
-        }
-    }
-
-    pub(crate) async fn answer(self, request: Request, client: IpAddr, admin: &HttpState) -> Response {
-        match NamingRequest::read(request, client, admin).await {
-            Ok(request) => self.start(Ok(request)).await,
-            Err(refusal) => refusal,
-        }
-    }
-
-    /// For a request without a body. The returned future only waits for the log.
-    pub(crate) fn answer_without_body(
-        self,
-        request: Request,
-        client: IpAddr,
-        admin: &HttpState,
-    ) -> impl Future<Output = Response> + use<> {
-        let parameters = RequestParameters::of_query(request.into_parts().0);
-        self.start(NamingRequest::new(parameters, client, admin))
-    }
-
-    fn start(self, request: Result<NamingRequest, Box<Response>>) -> impl Future<Output = Response> + use<> {
-        let pending = match (self, request) {
-            (FrequentRoute::Register, Ok(request)) => instance::start_registration(&request),
-            (FrequentRoute::Beat, Ok(request)) => instance::start_beat(&request),
-            (FrequentRoute::List, Ok(request)) => return Either::Left(ready(instance::list_v1(&request))),
-            (_, Err(refusal)) => return Either::Left(ready(*refusal)),
-        };
-        match pending {
-            Ok(pending) => Either::Right(pending.wait().map(plain)),
-            Err(error) => Either::Left(ready(plain(Err(error)))),
-        }
-    }
 }
 
 /// A handler with the answers of version 1.

@@ -33,7 +33,7 @@ impl RequestParameters {
     }
 
     /// The parameters of a request without a body.
-    pub(super) fn of_query(head: Parts) -> Result<RequestParameters, NamingError> {
+    fn of_query(head: Parts) -> Result<RequestParameters, NamingError> {
         let mut parameters = RequestParameters {
             fields: FormFields::default(),
             headers: head.headers,

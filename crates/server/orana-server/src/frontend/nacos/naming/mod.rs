@@ -35,7 +35,7 @@ use crate::instances::{InstanceCatalog, ServiceInstances, ServiceSubscription};
 pub(crate) use beat::{BeatSchedule, beat_interval};
 pub(crate) use error::NamingError;
 pub(crate) use publication::PublishedInstance;
-pub(crate) use registration::{DEFAULT_CLUSTER, PendingRegistration, propose};
+pub(crate) use registration::{DEFAULT_CLUSTER, propose};
 pub(crate) use service_id::{ServiceId, check_group, check_namespace};
 pub(crate) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
 pub(crate) use service_names::ServicePage;
@@ -107,9 +107,7 @@ impl NamingService {
 
     /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client
     /// sends beats. For instances without a connection: those of HTTP clients, and persistent ones.
-    ///
-    /// Checks the instance at once. The returned future completes when the registration is written.
-    pub(crate) fn register(&self, service: &ServiceId, instance: Instance) -> Result<PendingRegistration, NamingError> {
+    pub(crate) async fn register(&self, service: &ServiceId, instance: Instance) -> Result<(), NamingError> {
         let lifetime = match instance.ephemeral {
             true => InstanceLifetime::Beats,
             false => InstanceLifetime::Persistent,
@@ -118,8 +116,12 @@ impl NamingService {
         let previous = service.provider().and_then(|_| self.find(service, &instance));
         let registration = registration::registration(service, instance, lifetime)?;
         let previous = previous.filter(|previous| *previous != registration.key);
-        let action = self.register_action(service, registration);
-        Ok(PendingRegistration::start(&self.member, action, previous))
+        propose(&self.member, self.register_action(service, registration)).await?;
+        if let Some(key) = previous {
+            let removal = CommandAction::Deregister { key, ends_lease: true };
+            registration::remove(&self.member, orana_access::Caller::current_command(removal)).await?;
+        }
+        Ok(())
     }
 
     /// The registration of an instance in another registry, as a copy that its own one replaces.

@@ -1,16 +1,14 @@
 //! Translates between instances of Nacos clients and registrations, and writes them.
 
 use std::borrow::Cow;
-use std::pin::Pin;
-use std::task::{Context, Poll, ready};
 
 use orana_access::Caller;
-use orana_core::{BoxFuture, ServiceUrl, UrlPool};
-use orana_member::{MemberHandle, PendingOutcome};
+use orana_core::{ServiceUrl, UrlPool};
+use orana_member::MemberHandle;
 use orana_state::registration::Registration;
 use orana_state::{
-    ClientProtocol, Command, CommandAction, CommandEffect, InstanceKind, LeaseId, RefusalReason, RegistrationKey,
-    RegistrationOwner, RegistrationRef, State, path,
+    ClientProtocol, Command, CommandAction, CommandEffect, InstanceKind, LeaseId, RefusalReason, RegistrationOwner,
+    RegistrationRef, State, path,
 };
 use orana_wire::nacos::Instance;
 use serde::{Deserialize, Serialize};
@@ -213,11 +211,7 @@ pub(crate) async fn propose(member: &MemberHandle, action: CommandAction) -> Res
 
 async fn execute(member: &MemberHandle, command: Command) -> Result<CommandEffect, NamingError> {
     member.wait_for_capacity().await;
-    member
-        .start_proposal(command)
-        .await?
-        .result
-        .map_err(NamingError::Refused)
+    member.propose(command).await?.result.map_err(NamingError::Refused)
 }
 
 /// Executes a command that removes a registration.
@@ -226,46 +220,6 @@ pub(super) async fn remove(member: &MemberHandle, removal: Command) -> Result<()
         // Another request or the end of the lease was faster.
         Err(NamingError::Refused(RefusalReason::NoNode)) => Ok(()),
         result => result.map(drop),
-    }
-}
-
-/// Completes when a registration is written. It is small, because thousands wait for the log together.
-pub(crate) enum PendingRegistration {
-    Submitted(PendingOutcome),
-    /// The registration waits for room in the queue of the log, or it replaces another one.
-    Deferred(BoxFuture<'static, Result<(), NamingError>>),
-}
-
-impl PendingRegistration {
-    /// Registers in the name of the current client, and then removes `previous`.
-    pub(super) fn start(member: &MemberHandle, action: CommandAction, previous: Option<RegistrationKey>) -> Self {
-        let command = Caller::current_command(action);
-        if previous.is_none() && member.has_capacity() {
-            return PendingRegistration::Submitted(member.start_proposal(command));
-        }
-        let removal = previous.map(|key| Caller::current_command(CommandAction::Deregister { key, ends_lease: true }));
-        let member = member.clone();
-        PendingRegistration::Deferred(Box::pin(async move {
-            execute(&member, command).await?;
-            match removal {
-                Some(removal) => remove(&member, removal).await,
-                None => Ok(()),
-            }
-        }))
-    }
-}
-
-impl Future for PendingRegistration {
-    type Output = Result<(), NamingError>;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        match self.get_mut() {
-            PendingRegistration::Submitted(outcome) => {
-                let outcome = ready!(Pin::new(outcome).poll(context))?;
-                Poll::Ready(outcome.result.map(drop).map_err(NamingError::Refused))
-            }
-            PendingRegistration::Deferred(steps) => steps.as_mut().poll(context),
-        }
     }
 }
 

@@ -32,7 +32,7 @@ struct PolledConfig {
     subscription: ConfigSubscription,
 }
 
-pub(super) async fn listen(State(admin): State<HttpState>, request: ConfigRequest) -> Response {
+pub(super) async fn listen(State(state): State<HttpState>, request: ConfigRequest) -> Response {
     let changed = Arc::new(Notify::new());
     let polled = match subscribe(&request, &changed) {
         Ok(polled) => polled,
@@ -53,7 +53,7 @@ pub(super) async fn listen(State(admin): State<HttpState>, request: ConfigReques
             changed.notified().await;
         }
     };
-    let mut stopping = admin.stopping.clone();
+    let mut stopping = state.stopping.clone();
     let keys = match request.header("Long-Pulling-Timeout-No-Hangup") {
         Some("true") => find_changed(&polled, &client),
         _ => tokio::select! {
