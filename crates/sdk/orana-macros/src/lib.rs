@@ -32,9 +32,10 @@ use quote::ToTokens;
 /// | `one_way` | callers do not wait for a response. The call returns null once the request is queued |
 /// | `once` | a call is sent to one provider and never again, whatever `retries` and `cluster` say |
 /// | `blocking` | the method blocks its thread (long computation, file, lock, synchronous driver) |
+/// | `inline` | the method is so short that a task would cost more than the call |
 ///
-/// Calls of a `blocking` method always start on the blocking thread pool. Without the setting, blocking
-/// methods are detected by measuring their first calls, which delay other work on the same thread.
+/// Each call runs on a task of its own. A call of a `blocking` method starts on the blocking thread pool. A
+/// `dubbo://` call of an `inline` method starts on the task of its connection, which waits in the meantime.
 ///
 /// A parameter can have `#[java("java.lang.Integer")]`, its declared Java type.
 #[proc_macro_attribute]

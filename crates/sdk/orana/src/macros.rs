@@ -5,7 +5,8 @@ use std::borrow::Cow;
 pub use orana_core::{BoxFuture, EncodedArguments, MethodKind, RpcReply, ValueEncoding};
 use orana_core::{RpcError, RpcErrorCode};
 pub use orana_rpc::{
-    MethodDefinition, ServiceDefinition, decode_arguments, decode_reply, encode_arguments, encode_reply, messages,
+    CallPlacement, MethodDefinition, ServiceDefinition, decode_arguments, decode_reply, encode_arguments, encode_reply,
+    messages,
 };
 pub use orana_wire::hessian::java::JavaType;
 

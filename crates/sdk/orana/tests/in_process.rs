@@ -154,7 +154,10 @@ async fn the_trait_defines_the_java_signatures() {
         methods.map(|method| &*method.name).collect::<Vec<_>>()
     };
     assert_eq!(methods_where(|method| method.one_way), ["note"]);
-    assert_eq!(methods_where(|method| method.blocking), ["thread"]);
+    assert_eq!(
+        methods_where(|method| method.placement == orana::macros::CallPlacement::BlockingPool),
+        ["thread"]
+    );
 }
 
 #[tokio::test]

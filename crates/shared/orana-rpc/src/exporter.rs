@@ -9,7 +9,6 @@ use orana_core::{Invoker, RpcError, RpcErrorCode, ServiceKey, ServiceMethod, Ser
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
-use crate::blocking_detector::BlockingDetector;
 use crate::service::ServiceDefinition;
 
 /// The table of exported services (`org.apache.dubbo.rpc.Exporter` and the exporter map of `DubboProtocol`).
@@ -43,8 +42,6 @@ pub(crate) struct ExportEntry {
     pub(crate) invoker: Arc<dyn Invoker>,
     /// The methods in the order of the definition.
     pub(crate) methods: Arc<[Arc<ServiceMethod>]>,
-    /// One detector per method. They are kept when the invoker is replaced.
-    blocking_detectors: Arc<[BlockingDetector]>,
     /// The parameter `token`, which callers must send.
     pub(crate) token: Option<Box<str>>,
     /// Maximum number of callbacks of one interface per connection (parameter `callbacks`).
@@ -66,11 +63,6 @@ impl Exporter {
         let service = Arc::new(ServiceKey::new(&definition.interface, key.group(), key.version()));
         let export = Arc::new(ExportEntry {
             methods: definition.service_methods(&service).collect(),
-            blocking_detectors: definition
-                .methods
-                .iter()
-                .map(|method| BlockingDetector::new(method.blocking))
-                .collect(),
             token: token(&url),
             max_callbacks: max_callbacks(&url),
             definition: Arc::new(definition),
@@ -151,13 +143,6 @@ impl ExportTable {
     fn count_change(&self) {
         self.revision.fetch_add(1, Ordering::Release);
         self.changes.send_replace(());
-    }
-}
-
-impl ExportEntry {
-    /// The blocking detector of a method.
-    pub(crate) fn blocking_detector(&self, method: usize) -> Option<&BlockingDetector> {
-        self.blocking_detectors.get(method)
     }
 }
 
@@ -264,9 +249,7 @@ mod tests {
         assert_eq!(new.invoker.url().parameter("weight"), Some("2"));
         assert_eq!(new.token, None);
         assert_ne!(exporter.revision(), before);
-        assert!(
-            Arc::ptr_eq(&old.blocking_detectors, &new.blocking_detectors) && Arc::ptr_eq(&old.methods, &new.methods)
-        );
+        assert!(Arc::ptr_eq(&old.methods, &new.methods));
         assert_eq!(
             (old.invoker.url().parameter("weight"), old.token.as_deref()),
             (Some("1"), Some("old"))

@@ -12,7 +12,6 @@
 
 mod argument_text;
 mod arguments;
-mod blocking_detector;
 mod context;
 pub mod dubbo;
 mod encode_buffer;
@@ -43,4 +42,4 @@ pub use local::LocalInvoker;
 pub use orana_tls as tls;
 pub use protocol_connector::ProtocolConnector;
 pub use reply::{decode_reply, encode_reply, reply_attachments};
-pub use service::{MethodDefinition, Service, ServiceDefinition};
+pub use service::{CallPlacement, MethodDefinition, Service, ServiceDefinition};

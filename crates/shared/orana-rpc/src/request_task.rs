@@ -5,18 +5,15 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll, Waker, ready};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use orana_core::{Attachments, BoxFuture, Invocation, RpcError, RpcErrorCode, RpcReply};
 
-use crate::blocking_detector::{BlockingDetector, CallPlacement};
 use crate::context::Context;
 use crate::exception;
 use crate::exporter::ExportEntry;
 use crate::generic::{self, GenericMode};
-
-/// A call that runs longer than this before its first `await` blocks the connection task.
-pub(crate) const BLOCKING_THRESHOLD: Duration = Duration::from_micros(200);
+use crate::service::CallPlacement;
 
 /// A received call of a service method.
 #[derive(Debug)]
@@ -38,8 +35,7 @@ pub(crate) type RequestOutcome = (Result<RpcReply, RpcError>, Attachments);
 pub(crate) struct RequestTask {
     call: BoxFuture<'static, Result<RpcReply, RpcError>>,
     context: Context,
-    export: Arc<ExportEntry>,
-    method: usize,
+    placement: CallPlacement,
     generic: Option<GenericMode>,
     /// Maximum size of a response body in bytes.
     max_payload: usize,
@@ -53,27 +49,28 @@ impl RequestTask {
         context: impl FnOnce(Invocation, &Arc<ExportEntry>) -> Context,
     ) -> RequestTask {
         let context = context(call.invocation, &call.export);
+        let definition = call.export.definition.methods.get(call.method);
         RequestTask {
-            call: Box::pin(invoke_export(Arc::clone(&call.export), context.clone())),
+            placement: definition.map(|method| method.placement).unwrap_or_default(),
+            call: Box::pin(invoke_export(call.export, context.clone())),
             context,
-            export: call.export,
-            method: call.method,
             generic: call.generic,
             max_payload: limit,
         }
     }
 
-    /// Where to start the call. Report its duration to [`RequestTask::record_duration`].
     pub(crate) fn placement(&self) -> CallPlacement {
-        self.export
-            .blocking_detector(self.method)
-            .map_or(CallPlacement::BlockingPool, BlockingDetector::placement)
+        self.placement
     }
 
-    /// Records the time from the start to the first `await`.
-    pub(crate) fn record_duration(&self, placement: CallPlacement, time: Duration) {
-        if let Some(detector) = self.export.blocking_detector(self.method) {
-            detector.record(placement, time >= BLOCKING_THRESHOLD);
+    /// Runs the call, unless its deadline has passed.
+    pub(crate) async fn run(self) -> RequestOutcome {
+        if self.placement == CallPlacement::BlockingPool {
+            return self.run_on_blocking_pool().await;
+        }
+        match self.expired(Instant::now()) {
+            Some(expired) => expired,
+            None => self.await,
         }
     }
 
@@ -91,16 +88,14 @@ impl RequestTask {
 
     /// Runs a call that is likely to block its thread. The part up to the first `await` runs on the blocking
     /// thread pool, because a blocked worker thread of the runtime can delay all sockets.
-    pub(crate) async fn run_on_blocking_pool(mut self) -> RequestOutcome {
+    async fn run_on_blocking_pool(mut self) -> RequestOutcome {
         let first_poll = tokio::task::spawn_blocking(move || {
-            let now = Instant::now();
-            if let Some(expired) = self.expired(now) {
+            if let Some(expired) = self.expired(Instant::now()) {
                 return (Poll::Ready(expired), self);
             }
             // The waker is not needed: a pending call is polled again at once and then registers its real
             // waker.
             let polled = Pin::new(&mut self).poll(&mut TaskContext::from_waker(Waker::noop()));
-            self.record_duration(CallPlacement::BlockingPool, now.elapsed());
             (polled, self)
         });
         match first_poll.await {

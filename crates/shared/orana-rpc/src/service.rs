@@ -46,6 +46,20 @@ pub struct ServiceDefinition {
     pub file_descriptors: Cow<'static, [u8]>,
 }
 
+/// Where a provider starts a call. After its first pending `await`, each call is a task of its own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CallPlacement {
+    /// On a task of its own, so that the calls of one connection use all threads of the runtime.
+    #[default]
+    OwnTask,
+    /// On the blocking thread pool. For a method that computes for a long time, or that waits without yielding:
+    /// for a file, a lock or a synchronous driver.
+    BlockingPool,
+    /// On the task of its `dubbo://` connection, in the order of the requests. This saves a task, but the
+    /// connection reads and writes nothing in the meantime. Triple calls always have a task of their own.
+    ConnectionTask,
+}
+
 /// The Java declaration of a method.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -64,8 +78,8 @@ pub struct MethodDefinition {
     pub one_way: bool,
     /// Whether a call is never sent twice.
     pub once: bool,
-    /// Whether the method is known to block its thread.
-    pub blocking: bool,
+    /// Where a provider starts the calls of the method.
+    pub placement: CallPlacement,
     /// Which sides send a stream of messages.
     pub kind: MethodKind,
     /// The encoding of arguments, results and messages.
@@ -132,7 +146,7 @@ impl MethodDefinition {
             returns: returns.into(),
             one_way: false,
             once: false,
-            blocking: false,
+            placement: CallPlacement::default(),
             kind: MethodKind::Unary,
             encoding: ValueEncoding::Hessian,
         }
@@ -185,12 +199,10 @@ impl MethodDefinition {
         self
     }
 
-    /// Marks the method as blocking: it computes for a long time or waits without yielding (file, lock,
-    /// synchronous driver). Its calls always start on the blocking thread pool. Other blocking methods are
-    /// detected by their first calls, which delay other work on the same thread.
+    /// Sets where a provider starts the calls of the method.
     #[must_use]
-    pub fn blocking(mut self) -> MethodDefinition {
-        self.blocking = true;
+    pub fn with_placement(mut self, placement: CallPlacement) -> MethodDefinition {
+        self.placement = placement;
         self
     }
 }

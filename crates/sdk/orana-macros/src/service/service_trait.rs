@@ -278,9 +278,15 @@ impl TraitMethod {
             (true, true) => quote!(BidirectionalStream),
         };
         let one_way = self.attributes.one_way.then(|| quote!(.one_way()));
-        let blocking = self.attributes.blocking.then(|| quote!(.blocking()));
+        let placement = if self.attributes.blocking {
+            quote!(.with_placement(#root::macros::CallPlacement::BlockingPool))
+        } else if self.attributes.inline {
+            quote!(.with_placement(#root::macros::CallPlacement::ConnectionTask))
+        } else {
+            quote!()
+        };
         let once = self.attributes.once.then(|| quote!(.once()));
-        quote!(#root::macros::MethodDefinition::#create.with_kind(#root::macros::MethodKind::#kind) #one_way #blocking #once)
+        quote!(#root::macros::MethodDefinition::#create.with_kind(#root::macros::MethodKind::#kind) #one_way #placement #once)
     }
 }
 
@@ -319,6 +325,7 @@ struct MethodAttributes {
     returns: Option<LitStr>,
     one_way: bool,
     blocking: bool,
+    inline: bool,
     once: bool,
 }
 
@@ -326,7 +333,7 @@ impl MethodAttributes {
     /// Parses `#[method(…)]` and removes it from the attributes, because the compiler does not know it.
     fn extract(attributes: &mut Vec<Attribute>) -> syn::Result<MethodAttributes> {
         let mut settings = MethodAttributes::default();
-        let unknown = "unknown setting; supported: `name`, `returns`, `one_way`, `blocking`, `once`";
+        let unknown = "unknown setting; supported: `name`, `returns`, `one_way`, `blocking`, `inline`, `once`";
         for attribute in attributes
             .iter_mut()
             .filter(|attribute| attribute.path().is_ident("orana"))
@@ -340,8 +347,12 @@ impl MethodAttributes {
                 "returns" => settings.returns = Some(meta.value()?.parse()?),
                 "one_way" => settings.one_way = flag(meta)?,
                 "blocking" => settings.blocking = flag(meta)?,
+                "inline" => settings.inline = flag(meta)?,
                 "once" => settings.once = flag(meta)?,
                 _ => return Ok(false),
+            }
+            if settings.blocking && settings.inline {
+                return Err(meta.error("a method is either `blocking` or `inline`"));
             }
             Ok(true)
         })?;

@@ -29,13 +29,18 @@ fn an_unknown_setting_is_an_error_that_lists_the_supported_ones() {
     );
     assert_eq!(
         error(unknown),
-        "unknown setting; supported: `name`, `returns`, `one_way`, `blocking`, `once`"
+        "unknown setting; supported: `name`, `returns`, `one_way`, `blocking`, `inline`, `once`"
     );
     let no_flag = quote!(
         #[method(blocking = "yes")]
         async fn buy(&self) -> orana::Result<()>;
     );
     assert_eq!(error(no_flag), "expected boolean literal");
+    let contradiction = quote!(
+        #[method(blocking, inline)]
+        async fn buy(&self) -> orana::Result<()>;
+    );
+    assert_eq!(error(contradiction), "a method is either `blocking` or `inline`");
     let whole = expand(
         quote!(interfaces = "org.example.Shop"),
         quote!(
@@ -66,12 +71,13 @@ fn method_settings_are_part_of_the_method_definition() {
     ] {
         let code = method(setting.clone());
         assert_eq!(
-            (code.contains(".one_way()"), code.contains(".blocking()")),
+            (code.contains(".one_way()"), code.contains("BlockingPool")),
             (one_way, blocking),
             "{setting}"
         );
         assert!(!code.contains("#[method"), "{setting} must be removed");
     }
+    assert!(method(quote!(#[method(inline)])).contains("ConnectionTask"));
 }
 
 #[test]

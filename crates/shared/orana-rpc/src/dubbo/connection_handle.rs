@@ -29,6 +29,8 @@ pub(super) struct ConnectionHandle {
     pub(super) caller: CallerConnection,
     /// Number of running calls.
     active_calls: AtomicUsize,
+    /// The running calls whose task was not polled yet.
+    pub(super) starting_calls: AtomicUsize,
     /// The connection closes as soon as it is idle.
     closing: AtomicBool,
     /// Too many responses are unsent. The connection closes at once.
@@ -50,6 +52,7 @@ impl ConnectionHandle {
             max_payload: payload,
             caller: CallerConnection::new(peer, handle.clone()),
             active_calls: AtomicUsize::new(0),
+            starting_calls: AtomicUsize::new(0),
             closing: AtomicBool::new(false),
             overflowed: AtomicBool::new(false),
         })

@@ -1,10 +1,10 @@
 //! One connection of a server: reads requests, runs calls, and writes responses as soon as they are ready.
 //!
-//! A call starts on the connection task and becomes a separate task at its first pending `await`. Calls of
-//! methods that are known to block start on the blocking thread pool.
+//! Each call runs on a task of its own, unless its method asks for another [`CallPlacement`].
 
+use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker, ready};
@@ -27,19 +27,19 @@ use super::pending_requests::{ResponseFailure, ResponseFrame};
 use super::request_decoder::{self, RequestHeadCache, RequestRejection, RequestTarget};
 use super::response_encoder::ResponseOptions;
 use super::server::ServerState;
-use crate::blocking_detector::CallPlacement;
 use crate::context::Context as CallContext;
 use crate::request_task::{MethodCall, RequestTask};
+use crate::service::CallPlacement;
 
 /// While more response bytes are unsent, no requests of this consumer are read or started.
 const MAX_UNREAD_RESPONSES: usize = 8 << 20;
 
+/// While this many calls wait for their first poll, no further request is started. Otherwise one read could start
+/// thousands of calls before the first response shows that the consumer does not read.
+const MAX_STARTING_CALLS: usize = 16;
+
 /// Maximum number of reads per poll, so that other tasks can run.
 const MAX_READS_PER_POLL: usize = 8;
-
-/// Copying a response of this size takes a noticeable part of
-/// [`BLOCKING_THRESHOLD`](crate::request_task::BLOCKING_THRESHOLD).
-const LARGE_RESPONSE: usize = 32 << 10;
 
 /// How long a closing connection waits for the peer to close.
 pub(super) const LINGER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -59,13 +59,11 @@ pub(super) struct ServerConnection {
     last_activity: Instant,
     /// When data was last read. Also the arrival time of the requests in the buffer.
     last_read: Instant,
-    /// When the last measured step ended. The clock is not read for each request.
-    measured_at: Instant,
     /// Number of heartbeats sent since `last_read`.
     heartbeats_sent: u32,
     /// Total number of written bytes at the last check.
     last_sent: u64,
-    /// Buffered requests wait until the consumer has read responses.
+    /// Buffered requests wait while the connection is congested.
     paused: bool,
     /// Whether this connection is counted in `ServerState::partial_requests`.
     receiving: bool,
@@ -99,7 +97,6 @@ impl ServerConnection {
             state: ConnectionPhase::Open(handle),
             last_activity: now,
             last_read: now,
-            measured_at: now,
             heartbeats_sent: 0,
             last_sent: 0,
             paused: false,
@@ -114,8 +111,7 @@ impl ServerConnection {
     /// Reads and handles requests as long as the consumer reads its responses.
     fn read(&mut self, handle: &Arc<ConnectionHandle>, cx: &mut Context<'_>) -> ReadOutcome {
         for _ in 0..MAX_READS_PER_POLL {
-            if self.paused || handle.writer.len() > MAX_UNREAD_RESPONSES {
-                self.measured_at = Instant::now();
+            if self.paused || is_congested(handle) {
                 match self.handle_buffered_frames(handle, cx) {
                     ReadOutcome::Drained => {}
                     step => return step,
@@ -129,7 +125,6 @@ impl ServerConnection {
             }
             self.last_read = Instant::now();
             self.last_activity = self.last_read;
-            self.measured_at = self.last_read;
             self.heartbeats_sent = 0;
             handle.caller.mark_heard();
             match self.handle_buffered_frames(handle, cx) {
@@ -144,20 +139,19 @@ impl ServerConnection {
         ReadOutcome::Drained
     }
 
-    /// Handles the buffered frames. Stops if too many response bytes are unsent.
+    /// Handles the buffered frames. Stops if the connection is congested.
     fn handle_buffered_frames(&mut self, handle: &Arc<ConnectionHandle>, cx: &mut Context<'_>) -> ReadOutcome {
         loop {
-            self.paused = handle.writer.len() > MAX_UNREAD_RESPONSES;
+            self.paused = is_congested(handle);
             if self.paused {
                 // Try to flush first: a consumer that reads need not wait.
                 match handle.writer.poll_flush(cx) {
                     Poll::Ready(Err(error)) => return ReadOutcome::Closed(format!("broken: {error}")),
-                    _ if handle.writer.len() > MAX_UNREAD_RESPONSES => return ReadOutcome::Backpressure,
+                    _ if is_congested(handle) => return ReadOutcome::Backpressure,
                     _ => {}
                 }
             }
-            let now = self.measured_at;
-            match self.reader.next_frame(|| now) {
+            match self.reader.next_frame(Instant::now) {
                 Ok(Some(incoming)) => self.handle_frame(handle, incoming, cx),
                 Ok(None) => {
                     self.paused = false;
@@ -236,7 +230,7 @@ impl ServerConnection {
         self.start_call(handle, call, response_options, cx);
     }
 
-    /// Starts a call, on this task unless the method is known to block.
+    /// Starts a call where its method asks for.
     fn start_call(
         &mut self,
         handle: &Arc<ConnectionHandle>,
@@ -247,39 +241,18 @@ impl ServerConnection {
         let mut task = RequestTask::new(call, response_options.max_payload, |invocation, export| {
             CallContext::for_export(invocation, handle.caller.clone(), Arc::clone(export))
         });
-        if let Some(expired) = task.expired(self.measured_at.into_std()) {
-            return handle.respond(response_options, expired, FlushMode::Deferred);
-        }
         let placement = task.placement();
-        if placement != CallPlacement::BlockingPool {
-            let polled = Pin::new(&mut task).poll(cx);
-            let started = std::mem::replace(&mut self.measured_at, Instant::now());
-            task.record_duration(placement, self.measured_at.saturating_duration_since(started));
-            if let Poll::Ready(outcome) = polled {
-                let reply = outcome.0.as_ref();
-                let large = reply.is_ok_and(|reply| reply.bytes().len() > LARGE_RESPONSE);
-                handle.respond(response_options, outcome, FlushMode::Deferred);
-                if large {
-                    // Copying a large response takes time, which must not count for the next call.
-                    self.measured_at = Instant::now();
-                }
-                return;
+        if placement == CallPlacement::ConnectionTask {
+            if let Some(expired) = task.expired(Instant::now().into_std()) {
+                return handle.respond(response_options, expired, FlushMode::Deferred);
+            }
+            if let Poll::Ready(outcome) = Pin::new(&mut task).poll(cx) {
+                return handle.respond(response_options, outcome, FlushMode::Deferred);
             }
         }
-        let busy = ActiveCallGuard::new(&self.shared, handle);
-        self.calls.spawn(async move {
-            let outcome = match placement {
-                CallPlacement::BlockingPool => task.run_on_blocking_pool().await,
-                CallPlacement::ConnectionTask | CallPlacement::Probe => task.await,
-            };
-            // The last running call need not wait for other responses.
-            let flush_mode = match busy.handle.active_calls() {
-                1 => FlushMode::Now,
-                _ => FlushMode::Batched,
-            };
-            busy.handle.respond(response_options, outcome, flush_mode);
-            drop(busy);
-        });
+        let active = ActiveCallGuard::new(&self.shared, handle);
+        handle.starting_calls.fetch_add(1, Ordering::AcqRel);
+        self.calls.spawn(run_call(task, response_options, active));
     }
 
     /// Closes the connection and drops all unsent data.
@@ -329,6 +302,36 @@ impl ServerConnection {
     }
 }
 
+/// Whether further requests of the connection must wait.
+fn is_congested(handle: &ConnectionHandle) -> bool {
+    handle.starting_calls.load(Ordering::Acquire) >= MAX_STARTING_CALLS || handle.writer.len() > MAX_UNREAD_RESPONSES
+}
+
+/// The task of a call. The call counts as starting until it has answered or waits for the first time.
+async fn run_call(task: RequestTask, response_options: ResponseOptions, active: ActiveCallGuard) {
+    let handle = &active.handle;
+    let mut call = pin!(async {
+        let outcome = match task.placement() {
+            // The call has begun already, so its deadline must not end it.
+            CallPlacement::ConnectionTask => task.await,
+            CallPlacement::OwnTask | CallPlacement::BlockingPool => task.run().await,
+        };
+        // The last running call need not wait for other responses.
+        let flush_mode = match handle.active_calls() {
+            1 => FlushMode::Now,
+            _ => FlushMode::Batched,
+        };
+        handle.respond(response_options, outcome, flush_mode);
+    });
+    let first_poll = poll_fn(|cx| Poll::Ready(call.as_mut().poll(cx))).await;
+    if handle.starting_calls.fetch_sub(1, Ordering::AcqRel) == MAX_STARTING_CALLS {
+        handle.writer.task_waker().wake();
+    }
+    if first_poll.is_pending() {
+        call.await;
+    }
+}
+
 /// Assigns the response to a callback request.
 fn complete_callback(handle: &ConnectionHandle, id: i64, response: Result<ResponseFrame, ResponseFailure>) {
     let mut wake = Vec::new();
@@ -342,7 +345,7 @@ fn complete_callback(handle: &ConnectionHandle, id: i64, response: Result<Respon
 enum ReadOutcome {
     /// All available requests are handled.
     Drained,
-    /// The consumer must read responses first.
+    /// The consumer must read responses first, or calls must start.
     Backpressure,
     Closed(String),
 }
@@ -398,7 +401,7 @@ impl Future for ServerConnection {
             drop(handle);
             return this.linger(cx);
         }
-        if full && handle.writer.len() <= MAX_UNREAD_RESPONSES {
+        if full && !is_congested(&handle) {
             // The consumer has read responses. No other event continues the reading.
             cx.waker().wake_by_ref();
         }

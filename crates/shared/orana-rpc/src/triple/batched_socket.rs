@@ -6,18 +6,13 @@
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
-use std::mem::MaybeUninit;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
 use parking_lot::Mutex;
-use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
-
-use super::busy_poll::BusyPoller;
 
 /// A write waits for the socket if this many bytes are collected. The peer can then start with them.
 const BATCH_BYTES: usize = 16 << 10;
@@ -34,18 +29,13 @@ pub(super) struct BatchedSocket<S>(Arc<Mutex<SocketBatch<S>>>);
 struct SocketBatch<S> {
     socket: S,
     unsent: BytesMut,
-    as_plain: fn(&S) -> Option<&TcpStream>,
-    poller: BusyPoller,
 }
 
 impl<S: AsyncWrite + Unpin> BatchedSocket<S> {
-    /// `as_plain` returns the TCP socket if the connection has no TLS. Only such a socket is polled.
-    pub(super) fn new(socket: S, as_plain: fn(&S) -> Option<&TcpStream>) -> BatchedSocket<S> {
+    pub(super) fn new(socket: S) -> BatchedSocket<S> {
         BatchedSocket(Arc::new(Mutex::new(SocketBatch {
             socket,
             unsent: BytesMut::new(),
-            as_plain,
-            poller: BusyPoller::new(),
         })))
     }
 
@@ -55,7 +45,8 @@ impl<S: AsyncWrite + Unpin> BatchedSocket<S> {
         poll_fn(|cx| {
             let polled = future.as_mut().poll(cx);
             if polled.is_pending() {
-                self.0.lock().send_and_wait(cx);
+                // The next read reports a broken socket to `h2`.
+                let _ = self.0.lock().poll_send(cx);
             }
             polled
         })
@@ -70,21 +61,6 @@ impl<S> Clone for BatchedSocket<S> {
 }
 
 impl<S: AsyncWrite + Unpin> SocketBatch<S> {
-    fn send_and_wait(&mut self, cx: &mut Context<'_>) {
-        let has_unsent = !self.unsent.is_empty();
-        // The next read reports a broken socket to `h2`.
-        if self.poll_send(cx).is_ready()
-            && has_unsent
-            && let Some(socket) = (self.as_plain)(&self.socket)
-        {
-            // tokio learns of the bytes when this task has returned.
-            self.poller.wait_for_answer(|| {
-                let peeked = SockRef::from(socket).peek(&mut [MaybeUninit::uninit()]);
-                !peeked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
-            });
-        }
-    }
-
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.unsent.is_empty() {
             match ready!(Pin::new(&mut self.socket).poll_write(cx, &self.unsent))? {
@@ -144,7 +120,7 @@ mod tests {
     #[tokio::test]
     async fn bytes_leave_when_the_task_waits_and_a_slow_peer_stops_the_writer() {
         let (near, mut far) = tokio::io::duplex(64);
-        let mut socket = BatchedSocket::new(near, |_| None);
+        let mut socket = BatchedSocket::new(near);
         socket.write_u8(7).await.unwrap();
         socket.flush().await.unwrap();
         assert!(far.read_u8().now_or_never().is_none());

@@ -199,10 +199,7 @@ async fn connect(
             Some(tls) => Either::Right(Box::new(Box::pin(tls.connect(host, socket)).await?)),
             None => Either::Left(socket),
         };
-        let socket = BatchedSocket::new(socket, |socket| match socket {
-            Either::Left(plain) => Some(plain),
-            Either::Right(_) => None,
-        });
+        let socket = BatchedSocket::new(socket);
         let handshake = h2::client::Builder::new()
             .initial_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)

@@ -17,7 +17,6 @@ use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::arguments::split_arguments;
-use super::busy_poll::CountedCall;
 use super::channel::TripleChannel;
 use super::client::DEFAULT_PORT;
 use super::compression::MessageEncoding;
@@ -90,7 +89,6 @@ impl TripleInvoker {
     /// The configured timeout does not limit streams, which may last for ever; a timeout or deadline of the
     /// call does.
     async fn call(&self, invocation: &Invocation) -> Result<RpcReply, RpcError> {
-        let _counted = CountedCall::new();
         let called = invocation.effective_method_name();
         let prepared = self.methods.get_or_prepare(invocation.method(), &called);
         let kind = invocation.method().kind;

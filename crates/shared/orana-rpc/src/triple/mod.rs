@@ -30,7 +30,6 @@
 mod arguments;
 mod batched_socket;
 mod builtin;
-mod busy_poll;
 mod channel;
 mod client;
 mod compression;
@@ -47,7 +46,6 @@ mod request;
 mod request_handler;
 mod response;
 mod response_reader;
-mod self_wake;
 mod send_budget;
 mod served_messages;
 mod server_connection;

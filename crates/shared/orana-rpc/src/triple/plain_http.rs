@@ -23,7 +23,6 @@ use serde_json::Value as Json;
 use tokio::time::timeout_at;
 
 use super::request::{RequestHead, TripleTarget, decapitalized};
-use super::request_handler::run;
 use super::response::{insert, status_text};
 use super::served_messages::{ServedMessages, time_is_over};
 use crate::context::Context;
@@ -141,10 +140,10 @@ async fn call(
     let task = RequestTask::new(*call, limit, |_, _| context.clone());
     let (result, attachments) = match deadline.filter(|_| has_stream) {
         // As with gRPC, only a call with a stream is dropped when its time is over.
-        Some(deadline) => timeout_at(deadline.into(), run(task))
+        Some(deadline) => timeout_at(deadline.into(), task.run())
             .await
             .map_err(|_| time_is_over())?,
-        None => run(task).await,
+        None => task.run().await,
     };
     // A gRPC client watches its deadline itself.
     if deadline.is_some_and(|deadline| deadline < Instant::now()) {

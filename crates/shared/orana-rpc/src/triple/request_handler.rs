@@ -2,9 +2,7 @@
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -18,7 +16,6 @@ use orana_core::{
 use orana_wire::triple;
 use tokio::time::{sleep_until, timeout};
 
-use super::busy_poll::CountedCall;
 use super::compression::MessageEncoding;
 use super::incoming_messages::{IncomingMessages, ReceiveBudget, read_body};
 use super::message_format::{MessageFormat, WrapperKind};
@@ -29,10 +26,9 @@ use super::response::{ResponseSender, send_status};
 use super::send_budget::SendBudget;
 use super::served_messages::{ServedMessages, time_is_over};
 use super::server_connection::ArrivingRequest;
-use crate::blocking_detector::CallPlacement;
 use crate::context::Context;
 use crate::dubbo::server::ServerState;
-use crate::request_task::{MethodCall, RequestOutcome, RequestTask};
+use crate::request_task::{MethodCall, RequestTask};
 
 /// Serves a request: gRPC, or JSON.
 pub(super) async fn handle_request(
@@ -43,7 +39,7 @@ pub(super) async fn handle_request(
     budget: ReceiveBudget,
     send_budget: Arc<SendBudget>,
 ) {
-    let (shared, _counted) = (Arc::clone(arriving.shared()), CountedCall::new());
+    let shared = Arc::clone(arriving.shared());
     let (parts, body) = request.into_parts();
     let content_type = parts.headers.get(http::header::CONTENT_TYPE);
     if !content_type.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
@@ -184,7 +180,7 @@ async fn serve_call(call: MethodCall, peer: SocketAddr, mut sender: ResponseSend
     let context = Context::new(call.invocation.clone(), Some(peer));
     let task = RequestTask::new(call, sender.format.limit, |_, _| context.clone());
     if kind == MethodKind::Unary {
-        let (result, attachments) = run(task).await;
+        let (result, attachments) = task.run().await;
         return sender.send_result(result, &attachments).await;
     }
     // A stream can compute for a long time, so it leaves the task of the connection.
@@ -196,7 +192,7 @@ async fn serve_call(call: MethodCall, peer: SocketAddr, mut sender: ResponseSend
         }
     };
     let (result, mut attachments) = tokio::select! {
-        outcome = run(task) => outcome,
+        outcome = task.run() => outcome,
         () = expired => (Err(time_is_over()), Attachments::new()),
         cancelled = poll_fn(|cx| sender.respond.poll_reset(cx)) => {
             return Err(cancelled.map_or_else(|error| error, h2::Error::from));
@@ -230,22 +226,4 @@ fn check_reply(reply: RpcReply, kind: MethodKind) -> Result<(RpcReply, Option<Me
         false => "the service returned a stream in place of a value",
     };
     Err(RpcError::new(RpcErrorCode::Unknown, message))
-}
-
-/// Runs a call. It starts on this task unless the method is known to block.
-pub(super) async fn run(mut task: RequestTask) -> RequestOutcome {
-    let started = Instant::now();
-    if let Some(expired) = task.expired(started) {
-        return expired;
-    }
-    let placement = task.placement();
-    if placement == CallPlacement::BlockingPool {
-        return task.run_on_blocking_pool().await;
-    }
-    let first = poll_fn(|cx| Poll::Ready(Pin::new(&mut task).poll(cx))).await;
-    task.record_duration(placement, started.elapsed());
-    match first {
-        Poll::Ready(outcome) => outcome,
-        Poll::Pending => task.await,
-    }
 }

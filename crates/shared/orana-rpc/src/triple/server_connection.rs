@@ -17,7 +17,6 @@ use tokio::time::{sleep, timeout};
 use super::batched_socket::BatchedSocket;
 use super::incoming_messages::ReceiveBudget;
 use super::request_handler::handle_request;
-use super::self_wake::absorb_self_wakes;
 use super::send_budget::SendBudget;
 use crate::dubbo::next_connection_id;
 use crate::dubbo::server::{ServerConnectionControl, ServerState};
@@ -95,15 +94,7 @@ impl Drop for ActiveRequest {
 
 /// Serves a connection until the caller or the server closes it. Running calls are completed.
 pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
-    // On the heap, because the wrapper would hold a second copy of the future.
-    absorb_self_wakes(Box::pin(serve_requests(shared, socket, peer))).await;
-}
-
-async fn serve_requests(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
-    let socket = BatchedSocket::new(socket, |socket| match socket {
-        AcceptedStream::Plain(plain) => Some(plain),
-        AcceptedStream::Encrypted(_) => None,
-    });
+    let socket = BatchedSocket::new(socket);
     let handshake = h2::server::Builder::new()
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
@@ -144,12 +135,8 @@ async fn serve_requests(shared: Arc<ServerState>, socket: AcceptedStream, peer: 
                 }
                 Some(Ok((request, respond))) => {
                     let arriving = ArrivingRequest::new(&shared);
-                    // A quick call needs no task. A task polls the call again, with its own waker.
-                    let (budget, send_budget) = (budget.clone(), Arc::clone(&send_budget));
-                    let mut call = Box::pin(handle_request(arriving, peer, request, respond, budget, send_budget));
-                    if call.as_mut().now_or_never().is_none() {
-                        calls.spawn(call);
-                    }
+                    let send_budget = Arc::clone(&send_budget);
+                    calls.spawn(handle_request(arriving, peer, request, respond, budget.clone(), send_budget));
                 }
                 Some(Err(error)) => {
                     tracing::debug!(%peer, %error, "HTTP/2 connection ended");

@@ -156,22 +156,17 @@ async fn connections_over_the_limit_are_closed_at_once() {
 }
 
 #[tokio::test]
-async fn a_blocking_method_is_detected_and_then_delays_no_other_calls() {
+async fn a_call_runs_on_the_task_of_its_connection_only_if_its_method_asks_for_it() {
     let served = shop::serve().await;
     let invoker = served.invoker("timeout=10000").await;
-    // The first two calls reveal that the method blocks.
-    for _ in 0..2 {
-        invoker.invoke(&call("block", "J", &[&20_i64])).await.unwrap();
+    for (method, expected_tasks) in [("task", 3), ("task_inline", 1)] {
+        let mut tasks = std::collections::HashSet::new();
+        for _ in 0..3 {
+            let reply = invoker.invoke(&call(method, "", &[])).await.unwrap();
+            tasks.insert(reply.bytes().to_vec());
+        }
+        assert_eq!(tasks.len(), expected_tasks, "{method}");
     }
-    let blocked = tokio::spawn({
-        let invoker = Arc::clone(&invoker);
-        let block = call("block", "J", &[&3000_i64]);
-        async move { invoker.invoke(&block).await }
-    });
-    shop::until("it blocks", || served.server.calls() == 1).await;
-    assert_eq!(shop::echo(&*invoker, "x").await.unwrap(), "x");
-    assert!(!blocked.is_finished());
-    blocked.await.unwrap().unwrap();
 }
 
 #[tokio::test]
@@ -193,9 +188,8 @@ async fn a_method_declared_as_blocking_never_delays_other_calls() {
 async fn a_call_whose_deadline_has_passed_is_not_started() {
     let served = shop::serve().await;
     let mut wire = Wire::connect(served.port()).await;
-    // At this time the first method is not known to block.
     let requests = [
-        request_with_budget(1, "block", "J", |out| out.long(300), 10_000),
+        request_with_budget(1, "block_inline", "J", |out| out.long(300), 10_000),
         request_with_budget(2, "note", TEXT, |out| out.text("late"), 50),
         request_with_budget(3, "note", TEXT, |out| out.text("in time"), 10_000),
     ];

@@ -10,7 +10,7 @@ use orana_core::{
 };
 use orana_rpc::dubbo::{ClientOptions, DubboConnector, RpcServer, ServerOptions};
 use orana_rpc::{
-    Context, ExportGuard, MethodDefinition, Service, ServiceDefinition, decode_arguments, decode_reply,
+    CallPlacement, Context, ExportGuard, MethodDefinition, Service, ServiceDefinition, decode_arguments, decode_reply,
     encode_arguments, encode_reply,
 };
 use orana_wire::hessian::{ToHessian, Value};
@@ -52,8 +52,10 @@ impl Shop {
                     method("large", &["int", "long"], text),
                     method("megabyte", &[text], text),
                     method("value", &["java.lang.Object"], "java.lang.Object"),
-                    method("block", &["long"], "void"),
-                    method("block_declared", &["long"], "void").blocking(),
+                    method("block_inline", &["long"], "void").with_placement(CallPlacement::ConnectionTask),
+                    method("task", &[], text),
+                    method("task_inline", &[], text).with_placement(CallPlacement::ConnectionTask),
+                    method("block_declared", &["long"], "void").with_placement(CallPlacement::BlockingPool),
                 ],
             ),
             notes: Arc::default(),
@@ -124,7 +126,8 @@ impl Service for Shop {
                     }
                     value => encode_reply(&value),
                 },
-                "block" | "block_declared" => {
+                "task" | "task_inline" => encode_reply(&tokio::task::id().to_string()),
+                "block_inline" | "block_declared" => {
                     std::thread::sleep(Duration::from_millis(arguments.next()?));
                     encode_reply(&())
                 }

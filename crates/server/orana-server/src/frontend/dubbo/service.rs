@@ -5,7 +5,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use orana_core::{BoxFuture, EncodedArguments, RpcError, RpcErrorCode, RpcReply, ServiceUrl};
 use orana_rpc::{
-    ArgumentDecoder, Context, MethodDefinition, Service, ServiceDefinition, decode_arguments, encode_reply,
+    ArgumentDecoder, CallPlacement, Context, MethodDefinition, Service, ServiceDefinition, decode_arguments,
+    encode_reply,
 };
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage, UrlList};
 use orana_wire::hessian::Value;
@@ -32,11 +33,17 @@ impl RegistryService {
     pub(super) fn new(frontend: Arc<DubboFrontend>, package: JavaPackage) -> RegistryService {
         let url = package.url_class();
         let listener = package.notify_listener();
+        // The changes of one connection take effect in the order of its requests.
+        let in_order = CallPlacement::ConnectionTask;
         let method = |name: &'static str| match name {
-            "subscribe" | "unsubscribe" => MethodDefinition::new(name, [url, listener], "void"),
+            "subscribe" | "unsubscribe" => {
+                MethodDefinition::new(name, [url, listener], "void").with_placement(in_order)
+            }
             // A wildcard query reads all interfaces.
-            "lookup" => MethodDefinition::new(name, [url], "java.util.List").blocking(),
-            _ => MethodDefinition::new(name, [url], "void"),
+            "lookup" => {
+                MethodDefinition::new(name, [url], "java.util.List").with_placement(CallPlacement::BlockingPool)
+            }
+            _ => MethodDefinition::new(name, [url], "void").with_placement(in_order),
         };
         let methods = METHODS.map(method).into();
         RegistryService {
