@@ -44,7 +44,6 @@ pub use local_member::{MemberConfig, MemberStatus};
 pub use mass_expiry::{ClientDescription, MassExpiryConfig};
 pub use member_handle::MemberHandle;
 pub use replica::Completion;
-pub use resident_memory::release_startup_code;
 pub use restore::StartProgress;
 pub use store::{DiskUsage, StoreError};
 pub use surviving_member::{FormerMember, RecoveryError, SurvivingMember, SurvivorReport};

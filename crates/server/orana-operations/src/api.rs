@@ -22,8 +22,9 @@ use crate::{ApiError, ApiRequest, ConfigListener, ListReads, ServiceSubscriber, 
 
 /// The shortest time between two rounds of the index and the journal.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(50);
-/// Above this number of commands per millisecond, only requests update the index, so that writes do not wait.
-const BUSY_RATE: u128 = 5;
+/// After a round, the index rests this many times as long as the round took. So it has a tenth of one thread,
+/// however many writes arrive. A request updates it at once.
+const INDEX_REST_FACTOR: u32 = 9;
 
 /// The settings of the API.
 pub struct AdminConfig {
@@ -155,11 +156,11 @@ impl AdminApi {
     }
 
     async fn update_views(self: &Arc<Self>) {
+        let mut index_due = Instant::now();
         loop {
-            let (before, started) = (self.revision(), Instant::now());
             tokio::time::sleep(UPDATE_INTERVAL).await;
-            let is_busy = u128::from(self.revision().abs_diff(before)) > BUSY_RATE * started.elapsed().as_millis();
-            let updates_index = !is_busy && self.views.index.is_stale();
+            let started = Instant::now();
+            let updates_index = started >= index_due && self.views.index.is_stale();
             if !updates_index && !self.views.journal.is_due(unix_ms()) {
                 continue;
             }
@@ -173,6 +174,9 @@ impl AdminApi {
             });
             if let Err(error) = round.await {
                 tracing::warn!(?error, "cannot update the index of services and the journal");
+            }
+            if updates_index {
+                index_due = Instant::now() + started.elapsed() * INDEX_REST_FACTOR;
             }
         }
     }

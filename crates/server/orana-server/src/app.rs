@@ -284,7 +284,6 @@ async fn serve(config: ServerConfig, mut shutdown: LocalBoxFuture<'_, ()>) -> Re
         );
     }
 
-    orana_member::release_startup_code();
     let failed = tokio::select! {
         () = shutdown => None,
         reason = member.wait_for_failure() => Some(reason),

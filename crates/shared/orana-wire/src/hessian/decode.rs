@@ -9,13 +9,13 @@ use std::borrow::Cow;
 
 use smallvec::SmallVec;
 
-use super::ascii::ascii_str;
 use super::definitions::DefinitionTable;
 use super::error::DecodeError;
 use super::kind::HessianKind;
 use super::limits::DecodeLimits;
 use super::node::ValueNode;
 use super::text::TextReader;
+use super::text::ascii_str;
 
 /// A position in the stream with the sizes of the tables at that point.
 #[derive(Debug, Clone, Copy)]

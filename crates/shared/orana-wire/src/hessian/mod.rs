@@ -6,7 +6,6 @@
 //! [`Value`] holds any value, and [`java`] contains the Java types that are neither numbers, strings
 //! nor collections. Class names are only data: nothing is instantiated because a stream names a class.
 
-mod ascii;
 mod class_layout;
 mod class_table;
 mod containers;

@@ -8,7 +8,6 @@ use std::borrow::Cow;
 
 use bytes::{BufMut, BytesMut};
 
-use super::ascii::{ascii_str, is_ascii};
 use super::error::DecodeError;
 
 /// Maximum number of units in a chunk, the same as in Java.
@@ -138,7 +137,7 @@ fn utf8_length(unit: u16) -> usize {
 /// Appends a string with the same chunks as Java.
 #[inline]
 pub(super) fn put_text(out: &mut BytesMut, text: &str) {
-    if text.len() > MAX_SHORT_UNITS || !is_ascii(text.as_bytes()) {
+    if text.len() > MAX_SHORT_UNITS || !text.is_ascii() {
         return put_chunks(out, text);
     }
     match text.len() {
@@ -229,6 +228,15 @@ pub(super) fn put_u16(out: &mut BytesMut, value: usize) {
 pub(super) fn low_byte(value: usize) -> u8 {
     let [byte, ..] = value.to_le_bytes();
     byte
+}
+
+/// The bytes as text if they are ASCII, in which each byte is one of Java's characters.
+pub(super) fn ascii_str(bytes: &[u8]) -> Option<&str> {
+    if bytes.is_ascii() {
+        str::from_utf8(bytes).ok()
+    } else {
+        None
+    }
 }
 
 #[cfg(test)]
