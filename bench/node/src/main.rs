@@ -25,7 +25,6 @@ async fn main() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let config = MemberConfig {
         tick: Duration::from_secs(2),
-        event_window: Duration::from_millis(50),
         max_outstanding_bytes: 64 << 20,
         // The benchmark triggers snapshots itself.
         snapshot_log_bytes: u64::MAX,

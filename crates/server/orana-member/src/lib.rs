@@ -48,4 +48,4 @@ pub use restore::StartProgress;
 pub use store::{DiskUsage, StoreError};
 pub use surviving_member::{FormerMember, RecoveryError, SurvivingMember, SurvivorReport};
 pub use wakeup::{PendingWakeups, TaskNotify, WakeTarget};
-pub use watches::{WatchEvent, WatchEventKind, WatchHandle, WatchKind, WatchObserver, WatchStats};
+pub use watches::{EventWindows, WatchEvent, WatchEventKind, WatchHandle, WatchKind, WatchObserver, WatchStats};

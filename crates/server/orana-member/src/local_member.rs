@@ -34,7 +34,7 @@ use crate::replica::Replica;
 use crate::restore::{self, StartProgress};
 use crate::store::{DiskUsage, MemberIdentity, MemberStore, StoreOptions};
 use crate::synchronizer::Synchronizer;
-use crate::watches::WatchRegistry;
+use crate::watches::{EventWindows, WatchRegistry};
 
 /// Configuration of a member.
 #[derive(Clone, Debug)]
@@ -43,8 +43,8 @@ pub struct MemberConfig {
     pub dir: PathBuf,
     /// Resolution of lease deadlines.
     pub tick: Duration,
-    /// How long child events of a busy directory may be delayed to coalesce them. Zero disables this.
-    pub event_window: Duration,
+    /// How long child events of a busy directory may be delayed to coalesce them.
+    pub event_windows: EventWindows,
     /// Maximum bytes of commands that are submitted but not applied. Above it, front-ends stop reading
     /// from clients.
     pub max_outstanding_bytes: usize,
@@ -74,7 +74,7 @@ impl MemberConfig {
         MemberConfig {
             dir: dir.into(),
             tick: Duration::from_millis(200),
-            event_window: Duration::ZERO,
+            event_windows: EventWindows::default(),
             max_outstanding_bytes: 1 << 20,
             disk_reserve: 0,
             snapshot_log_bytes: 1 << 30,
@@ -374,7 +374,7 @@ fn open_state(
         }
     };
     let state = restore::restore_state(&store, progress)?;
-    let watches = Arc::new(WatchRegistry::new(config.event_window));
+    let watches = Arc::new(WatchRegistry::new(config.event_windows));
     let lease_deadlines = LeaseDeadlines::default();
     let fan_out = FanOutPool::start().map_err(StartError::Threads)?;
     let replica = Replica::new(state, watches, lease_deadlines, fan_out, identity.member, random()?);

@@ -447,7 +447,10 @@ mod tests {
     #[test]
     fn a_snapshot_ends_a_lease_that_was_granted_and_revoked_in_the_missing_entries() {
         let (now, lease) = (Instant::now(), LeaseId::drawn(3));
-        let (watches, deadlines) = (WatchRegistry::new(Duration::ZERO), LeaseDeadlines::default());
+        let (watches, deadlines) = (
+            WatchRegistry::new(crate::EventWindows::default()),
+            LeaseDeadlines::default(),
+        );
         let fan_out = FanOutPool::start().expect("threads");
         let replica = Replica::new(State::new(), Arc::new(watches), deadlines, fan_out, 1, 7);
         assert!(replica.lease_deadlines.insert_unwritten(lease, 4000, [0; 16], now));

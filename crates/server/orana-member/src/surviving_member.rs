@@ -4,7 +4,6 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use orana_state::StateStats;
 use tokio::sync::watch;
@@ -93,7 +92,7 @@ impl SurvivingMember {
         }
         let (store, _) = MemberStore::open(directory, StoreOptions::default())?;
         let state = restore_state(&store, &watch::Sender::default())?;
-        let watches = Arc::new(WatchRegistry::new(Duration::ZERO));
+        let watches = Arc::new(WatchRegistry::new(crate::EventWindows::default()));
         let replica = Replica::new(state, watches, LeaseDeadlines::default(), FanOutPool::start()?, 0, 0);
         let log = LogEnd::replay(&store, &replica)?;
         let members = log.members();

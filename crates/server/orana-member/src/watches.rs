@@ -15,6 +15,7 @@ use orana_state::{SharedAcl, TreeChange, Zxid};
 use parking_lot::Mutex;
 
 use self::coalescer::EventCoalescer;
+pub use self::coalescer::EventWindows;
 use self::table::{KINDS, WatchTable};
 use crate::wakeup::PendingWakeups;
 
@@ -93,11 +94,10 @@ pub struct WatchHandle {
 }
 
 impl WatchRegistry {
-    /// `window` is the maximum delay of child events of a busy directory.
-    pub(crate) fn new(window: Duration) -> WatchRegistry {
+    pub(crate) fn new(windows: EventWindows) -> WatchRegistry {
         WatchRegistry {
             table: Mutex::default(),
-            windows: Mutex::new(EventCoalescer::new(window)),
+            windows: Mutex::new(EventCoalescer::new(windows)),
         }
     }
 

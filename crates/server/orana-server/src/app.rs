@@ -17,7 +17,9 @@ use std::time::{Duration, Instant};
 use futures_util::future::LocalBoxFuture;
 use orana_access::{AccessControl, Frontend};
 use orana_member::peer::{PeerTransport, TcpTransport};
-use orana_member::{ClusterConfig, MassExpiryConfig, MemberConfig, MemberHandle, StartError, StartProgress};
+use orana_member::{
+    ClusterConfig, EventWindows, MassExpiryConfig, MemberConfig, MemberHandle, StartError, StartProgress,
+};
 use orana_operations::{AdminApi, AdminConfig, ClientPort};
 use orana_tls::{TlsError, TlsIdentity, TlsPolicy};
 use tokio::sync::watch;
@@ -453,7 +455,10 @@ fn member_config(config: &ServerConfig) -> MemberConfig {
         dir: config.data.clone(),
         // The shortest session must get several confirmations from the leader within its time-out.
         tick: config.tick_time.min(config.min_session_timeout() / 2),
-        event_window: config.event_window,
+        event_windows: EventWindows {
+            normal: config.event_window,
+            storm: config.event_storm_window,
+        },
         max_outstanding_bytes: config.max_outstanding_bytes,
         disk_reserve: config.disk_reserve as u64,
         snapshot_log_bytes: config.snapshot_log_bytes as u64,

@@ -135,6 +135,8 @@ pub struct ServerConfig {
     pub dubbo_directories: bool,
     /// How long child events of a busy directory may be delayed to merge them; zero disables this.
     pub event_window: Duration,
+    /// The same during a storm of events.
+    pub event_storm_window: Duration,
     /// Interval at which empty container nodes and expired TTL nodes are deleted.
     pub reap_interval: Duration,
     /// Enabled four-letter words.
@@ -350,6 +352,7 @@ impl Default for ServerConfig {
             dubbo_max_callbacks: 10_000,
             dubbo_directories: true,
             event_window: Duration::from_millis(50),
+            event_storm_window: Duration::from_secs(1),
             reap_interval: Duration::from_secs(60),
             four_letter_words: value::read_only_words(),
             disk_reserve: 256 << 20,

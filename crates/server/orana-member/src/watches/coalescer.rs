@@ -13,14 +13,23 @@ use ahash::RandomState;
 
 /// The share of the time of the server that each event may cost, with the read that follows it.
 const TIME_PER_EVENT: Duration = Duration::from_micros(100);
-/// The window in a storm. A storm begins when the events are this far ahead of their time.
-const STORM_WINDOW: Duration = Duration::from_secs(1);
+/// A storm begins when the events are this far ahead of their time.
+const STORM_BACKLOG: Duration = Duration::from_secs(1);
 /// In a storm, a directory is busy for this time after a change.
 const STORM_MEMORY: Duration = Duration::from_secs(4);
 
+/// How long child events of a busy directory may be delayed to coalesce them. The default delays nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct EventWindows {
+    /// The usual limit. Zero disables all delays.
+    pub normal: Duration,
+    /// The limit in a storm: more than 10,000 events per second. It has no effect unless it exceeds `normal`.
+    pub storm: Duration,
+}
+
 pub(super) struct EventCoalescer {
-    /// Length of a window. Zero disables coalescing.
     window: Duration,
+    storm_window: Duration,
     /// Time of the last change of each recently changed directory.
     last_changes: HashMap<Arc<str>, Instant, RandomState>,
     /// Start of the first window. All later windows are aligned to it.
@@ -31,9 +40,10 @@ pub(super) struct EventCoalescer {
 }
 
 impl EventCoalescer {
-    pub(super) fn new(length: Duration) -> EventCoalescer {
+    pub(super) fn new(windows: EventWindows) -> EventCoalescer {
         EventCoalescer {
-            window: length,
+            window: windows.normal,
+            storm_window: windows.storm,
             last_changes: HashMap::default(),
             windows_start: None,
             used_until: None,
@@ -47,14 +57,14 @@ impl EventCoalescer {
         if self.window.is_zero() || (watched.is_none() && !self.last_changes.contains_key(directory)) {
             return None;
         }
-        let is_storm = self.used_until > Some(now + STORM_WINDOW);
+        let is_storm = self.storm_window > self.window && self.used_until > Some(now + STORM_BACKLOG);
         let end = self.window_end(now);
         match self.last_changes.get_mut(directory) {
             Some(changed) => {
                 let pause = now.saturating_duration_since(std::mem::replace(changed, now));
                 if is_storm && pause <= STORM_MEMORY {
                     self.storm_window_end.take_if(|end| *end <= now);
-                    return Some(*self.storm_window_end.get_or_insert(now + STORM_WINDOW));
+                    return Some(*self.storm_window_end.get_or_insert(now + self.storm_window));
                 }
                 (pause <= self.window).then_some(end)
             }
@@ -97,9 +107,30 @@ impl EventCoalescer {
 mod tests {
     use super::*;
 
+    fn coalescer(storm_ms: u64) -> EventCoalescer {
+        EventCoalescer::new(EventWindows {
+            normal: Duration::from_millis(50),
+            storm: Duration::from_millis(storm_ms),
+        })
+    }
+
+    #[test]
+    fn the_delay_in_a_storm_is_the_configured_one() {
+        for (storm_ms, delay_ms) in [(0, None), (50, None), (200, Some(200)), (3_000, Some(3_000))] {
+            let mut coalescer = coalescer(storm_ms);
+            let start = Instant::now();
+            let later = start + Duration::from_millis(500);
+            coalescer.count_events(20_000, start);
+            coalescer.hold_until("/busy", Some(&"/busy".into()), start);
+            let expected = delay_ms.map(|ms| later + Duration::from_millis(ms));
+            assert_eq!(coalescer.hold_until("/busy", None, later), expected, "{storm_ms} ms");
+        }
+    }
+
     #[test]
     fn a_storm_delays_only_busy_directories_and_ends() {
-        let (mut coalescer, start) = (EventCoalescer::new(Duration::from_millis(50)), Instant::now());
+        let mut coalescer = coalescer(1_000);
+        let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
         coalescer.count_events(20_000, start);
         let mut change = |path: &str, millis| coalescer.hold_until(path, Some(&path.into()), at(millis));

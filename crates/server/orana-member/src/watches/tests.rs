@@ -32,7 +32,10 @@ struct Fixture {
 impl Fixture {
     fn new(window_ms: u64) -> Fixture {
         Fixture {
-            watches: Arc::new(WatchRegistry::new(Duration::from_millis(window_ms))),
+            watches: Arc::new(WatchRegistry::new(EventWindows {
+                normal: Duration::from_millis(window_ms),
+                storm: Duration::from_secs(1),
+            })),
             now: Instant::now(),
         }
     }

@@ -169,6 +169,7 @@ pub(super) fn variable(name: &str) -> String {
 
 const ANY_DURATION: RangeInclusive<Duration> = Duration::ZERO..=Duration::MAX;
 const POSITIVE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::MAX;
+const EVENT_DELAY: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(60);
 
 /// An application that pauses briefly must not lose its registrations.
 const MIN_DUBBO_SESSION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -427,8 +428,15 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "event-window",
-        doc: "How long child events of a busy directory may be delayed to merge them; 0 disables this",
-        field: SettingField::Duration(|c| &mut c.event_window, ANY_DURATION),
+        doc: "How long child events of a busy directory may be delayed to merge them, except during a storm \
+         (see `event-storm-window`); 0 disables both delays",
+        field: SettingField::Duration(|c| &mut c.event_window, EVENT_DELAY),
+    },
+    SettingKey {
+        name: "event-storm-window",
+        doc: "How long these events may be delayed while a member sends more than 10,000 of them per second; \
+         with 0, `event-window` also applies then",
+        field: SettingField::Duration(|c| &mut c.event_storm_window, EVENT_DELAY),
     },
     SettingKey {
         name: "reap-interval",
