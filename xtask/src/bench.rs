@@ -1,4 +1,4 @@
-//! Runs a benchmark program of `bench/`: the package `bench-NAME`, built with the profile `dist`.
+//! Runs a benchmark program of `bench/`: the package `bench-NAME`, built with the profile `release`.
 
 use std::io;
 use std::process::ExitCode;
@@ -23,8 +23,8 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<ExitCode> {
     }
     // The benchmark starts the server's binary, which must be built from the same source.
     for step in [
-        &["build", "--profile", "dist", "-p", "orana-cli"][..],
-        &["build", "--profile", "dist", "-p", &format!("bench-{name}")],
+        &["build", "--release", "-p", "orana-cli"][..],
+        &["build", "--release", "-p", &format!("bench-{name}")],
     ] {
         let status = cargo_command::command()
             .args(step)
@@ -35,7 +35,7 @@ pub(crate) fn run(name: &str, arguments: &[&str]) -> Result<ExitCode> {
     let package = format!("bench-{name}");
     let mut command = cargo_command::command();
     command
-        .args(["run", "--profile", "dist", "--quiet", "-p", &package, "--"])
+        .args(["run", "--release", "--quiet", "-p", &package, "--"])
         .args(arguments);
     // The other parts measure Orana alone, and the optimised r-nacos takes a quarter of an hour to build.
     if name == "clients"

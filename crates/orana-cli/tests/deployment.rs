@@ -253,3 +253,41 @@ fn the_commands_of_the_container_work() {
     }
     assert!(file.contains(concat!("/rust:", env!("CARGO_PKG_RUST_VERSION"), "-")));
 }
+
+#[test]
+fn the_files_that_the_container_copies_are_a_complete_workspace() {
+    let context = tempfile::tempdir().expect("a directory");
+    let file = read("Containerfile");
+    let copies = file.lines().filter_map(|line| line.strip_prefix("COPY "));
+    for copy in copies.filter(|copy| !copy.starts_with("--from=")) {
+        let (sources, destination) = copy.rsplit_once(' ').expect("sources and a destination");
+        for source in sources.split(' ') {
+            let name = if destination == "./" { source } else { destination };
+            copy_sources(&repository().join(source), &context.path().join(name));
+        }
+    }
+    // Reads every member and every patch, and fails if the lock file does not match them.
+    let resolved = Command::new(env!("CARGO"))
+        .args(["tree", "--locked", "--offline", "-p", "orana-cli"])
+        .current_dir(context.path())
+        .output()
+        .expect("cargo starts");
+    assert!(
+        resolved.status.success(),
+        "{}",
+        String::from_utf8_lossy(&resolved.stderr)
+    );
+}
+
+/// Copies a file or a directory, without the build output that `Containerfile.dockerignore` excludes.
+fn copy_sources(from: &std::path::Path, to: &std::path::Path) {
+    if from.is_file() {
+        fs::copy(from, to).expect("a copy");
+    } else if !from.ends_with("target") {
+        fs::create_dir_all(to).expect("a directory");
+        for entry in fs::read_dir(from).expect("a directory") {
+            let name = entry.expect("an entry").file_name();
+            copy_sources(&from.join(&name), &to.join(&name));
+        }
+    }
+}

@@ -66,7 +66,7 @@ impl ServerCommand {
                     format_args!("cannot install signal handlers: {error}"),
                 )
             })?;
-            orana_server::run(config, Box::pin(ending))
+            orana_server::run(config, ending)
                 .await
                 .map_err(|error| CommandError::new(FailureKind::Failed, error))
         })

@@ -11,10 +11,10 @@ mod ports;
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use futures_util::future::LocalBoxFuture;
 use orana_access::{AccessControl, Frontend};
 use orana_member::peer::{PeerTransport, TcpTransport};
 use orana_member::{
@@ -97,15 +97,10 @@ pub(crate) struct ServerParts {
 
 /// Runs the server until `shutdown` completes or the member fails. Writes the line `ready …` to standard
 /// error once the server accepts connections.
-///
-/// The futures are boxed so that the server is compiled in this crate, with its level of optimisation.
-#[inline(never)]
-pub fn run(config: ServerConfig, shutdown: LocalBoxFuture<'_, ()>) -> LocalBoxFuture<'_, Result<(), ServerError>> {
-    Box::pin(serve(config, shutdown))
-}
-
-async fn serve(config: ServerConfig, mut shutdown: LocalBoxFuture<'_, ()>) -> Result<(), ServerError> {
-    let (started, config) = (Instant::now(), Arc::new(config));
+pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()>) -> Result<(), ServerError> {
+    let started = Instant::now();
+    let config = Arc::new(config);
+    let mut shutdown = pin!(shutdown);
     raise_descriptor_limit();
     let mut member_runtime = MemberRuntime::default();
     let (stop, stopping) = watch::channel(false);
