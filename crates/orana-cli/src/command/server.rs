@@ -50,7 +50,7 @@ impl ServerCommand {
             tracing::warn!("{warning}");
         }
         let config = loaded.config;
-        abort_on_panic();
+        orana_server::end_process_on_panic();
         super::keep_new_files_private();
         for warning in config.access_warnings() {
             tracing::warn!("{warning}");
@@ -71,16 +71,6 @@ impl ServerCommand {
                 .map_err(|error| CommandError::new(FailureKind::Failed, error))
         })
     }
-}
-
-/// Aborts the process after the first panic, so that the server never runs partially. Acknowledged writes
-/// are on disk, and a new process continues from there.
-fn abort_on_panic() {
-    let tell = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |fault| {
-        tell(fault);
-        process::abort();
-    }));
 }
 
 /// Reads the given file, or `orana.toml` if it exists.

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_core::LogThrottle;
+use orana_member::panic_policy::Mutex;
 use orana_member::{MemberHandle, unix_ms};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction};
-use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::account::{Account, AccountKind, Role, TOKEN_PREFIX, is_same_secret, sha256};

@@ -15,7 +15,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use orana_state::LeaseId;
-use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
@@ -25,6 +24,7 @@ use self::contact::MajorityContact;
 use self::formation::FormationStatus;
 use crate::error::StartError;
 use crate::membership::MemberRole;
+use crate::panic_policy::Mutex;
 use crate::peer::{
     CallResult, ConnectionPurpose, HandshakeRefusal, MemberId, PeerError, PeerHello, PeerLinks, PeerListener,
     PeerService, PeerTransport,

@@ -14,9 +14,9 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::{LeaseId, LeaseSilence, State};
-use parking_lot::Mutex;
 
 use crate::mass_expiry::OverdueLease;
+use crate::panic_policy::Mutex;
 use crate::wakeup::PendingWakeups;
 
 /// The current user of a lease, for example a connection that is attached to a session.

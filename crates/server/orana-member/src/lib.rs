@@ -21,6 +21,7 @@ mod maintenance;
 mod mass_expiry;
 mod member_handle;
 pub mod membership;
+pub mod panic_policy;
 pub mod peer;
 mod proposer;
 mod raft;

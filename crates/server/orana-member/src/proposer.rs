@@ -20,13 +20,13 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use orana_state::{Command, CommandAction};
-use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 use crate::clock::unix_ms;
 use crate::disk_reserve::DiskReserve;
 use crate::error::MemberError;
+use crate::panic_policy::Mutex;
 use crate::raft::{CommandBatch, CommandEntry, Leadership, RaftEngine};
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
 

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use orana_state::{CommandEffect, CommandOutcome};
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::cluster::ClusterMember;
 use crate::error::MemberError;
+use crate::panic_policy::Mutex;
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
 use crate::wakeup::PendingWakeups;
 

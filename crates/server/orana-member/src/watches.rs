@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_state::{SharedAcl, TreeChange, Zxid};
-use parking_lot::Mutex;
 
 use self::coalescer::EventCoalescer;
 pub use self::coalescer::EventWindows;
 use self::table::{KINDS, WatchTable};
+use crate::panic_policy::Mutex;
 use crate::wakeup::PendingWakeups;
 
 /// What a watch reports, and whether it fires once.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Frontend, Role, SetupSecret};
+use orana_member::panic_policy::spawn_blocking;
 use orana_member::{MemberHandle, MemberQueryHandler, unix_ms};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{
@@ -214,9 +215,7 @@ impl AdminApi {
         work: impl FnOnce(&AdminApi) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
         let api = self.clone();
-        tokio::task::spawn_blocking(move || work(&api))
-            .await
-            .map_err(ApiError::internal)
+        spawn_blocking(move || work(&api)).await.map_err(ApiError::internal)
     }
 
     /// All services, sorted by name. They include all changes up to this call.

@@ -8,11 +8,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
 use orana_state::audit::{AuditedChange, describe_client};
 use orana_state::system::RecordRef;
 use orana_state::{InstanceAddress, RecordWrite, RefusalReason, ServiceDirectory, Zxid, drain};
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -54,7 +54,8 @@ impl ApiError {
         ApiError::new(StatusCode::CONFLICT, detail)
     }
 
-    pub(crate) fn internal(error: impl ToString) -> ApiError {
+    /// Status 500: a fault of the server.
+    pub fn internal(error: impl ToString) -> ApiError {
         ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
     }
 

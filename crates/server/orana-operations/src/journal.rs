@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use orana_core::{LogThrottle, percent};
+use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
 use orana_state::{InstanceAddress, InstanceChange, InstanceEvent};
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use ahash::RandomState;
 use orana_access::Frontend;
 use orana_core::registry::tree;
+use orana_member::panic_policy::Mutex;
 use orana_state::{LeaseId, ServiceDirectory};
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 const MAX_READS: usize = 500_000;

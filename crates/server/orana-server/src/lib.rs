@@ -15,6 +15,7 @@ mod peer_transport;
 
 pub use app::{ServerError, run};
 pub use orana_access::SetupSecret;
+pub use orana_member::panic_policy::end_process_on_panic;
 // For the commands that work with the data of a server that does not run.
 pub use orana_member::{
     BackupChecker, BackupError, BackupHeader, RecoveryError, SurvivingMember, SurvivorReport, restore_backup,

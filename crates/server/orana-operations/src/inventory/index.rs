@@ -10,9 +10,9 @@ use std::time::Instant;
 use ahash::RandomState;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
+use orana_member::panic_policy::Mutex;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ServiceDirectory, State};
-use parking_lot::Mutex;
 
 use super::mapping::MappedInstance;
 use super::registration::{name_of_directory, sibling};

@@ -6,9 +6,9 @@ use std::fs;
 use std::path::PathBuf;
 
 use orana_core::ServiceUrl;
+use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
 use orana_state::InstanceAddress;
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::query::{CallTotals, GroupBy, SeriesPoint, SeriesQuery, minute_of};

@@ -13,6 +13,9 @@ use orana_operations::{AdminApi, ApiError, session_cookie};
 
 use crate::frontend::nacos;
 
+/// A `POST` that only waits for changes.
+const NACOS_LONG_POLL: &str = "/nacos/v1/cs/configs/listener";
+
 pub(crate) fn current_caller() -> Result<Caller, AccessDenied> {
     Caller::current().ok_or(AccessDenied::Anonymous(Role::Viewer))
 }
@@ -29,6 +32,11 @@ fn is_read(method: &Method) -> bool {
     method == Method::GET || method == Method::HEAD
 }
 
+/// Whether a request changes no data.
+pub(super) fn only_reads(method: &Method, path: &str) -> bool {
+    is_read(method) || path == NACOS_LONG_POLL
+}
+
 /// The role that a request needs, and whether it concerns all services.
 fn requirement(frontend: Frontend, method: &Method, path: &str) -> Option<(Role, bool)> {
     let by_method = if is_read(method) { Role::Viewer } else { Role::Client };
@@ -38,7 +46,7 @@ fn requirement(frontend: Frontend, method: &Method, path: &str) -> Option<(Role,
             path.strip_prefix("/v1/").and_then(|rest| rest.split('/').next()),
         ) {
             (Frontend::Nacos, _) if nacos::is_public(path) => return None,
-            (Frontend::Nacos, _) if path == "/nacos/v1/cs/configs/listener" => (Role::Viewer, false),
+            (Frontend::Nacos, _) if path == NACOS_LONG_POLL => (Role::Viewer, false),
             (Frontend::Nacos, _) if !is_read(method) && path.contains("/console/") => (Role::Operator, true),
             (Frontend::Nacos | Frontend::Eureka, _) | (_, Some("instances" | "leases" | "documents")) => {
                 (by_method, false)

@@ -16,6 +16,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use orana_access::{ClientOrigin, Frontend};
+use orana_member::panic_policy::isolate_future;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -89,6 +90,22 @@ async fn serve_connection(stream: HttpStream, handler: Arc<ConnectionHandler>) {
     }
 }
 
+/// Passes a request to its handler. If the handler of a reading request panics, the answer has status 500.
+async fn route(router: &TowerToHyperService<Router>, request: Request) -> Response {
+    let uri = request.uri().clone();
+    let only_reads = access::only_reads(request.method(), uri.path());
+    let handler = router.call(request);
+    let outcome = if only_reads {
+        isolate_future(uri.path(), handler).await
+    } else {
+        Ok(handler.await)
+    };
+    match outcome {
+        Ok(Ok(response)) => response,
+        Err(panicked) => ApiError::internal(panicked).into_response(),
+    }
+}
+
 async fn stopped(mut stopping: watch::Receiver<bool>) {
     // An error means that the server has stopped, too.
     let _ = stopping.wait_for(|stopping| *stopping).await;
@@ -130,8 +147,7 @@ impl ConnectionHandler {
             Err(denial) => return access::refusal(denial, request.uri()),
         };
         request.extensions_mut().insert(ConnectInfo(self.ends));
-        let Ok(response) = caller.scope(self.router.call(request)).await;
-        response
+        caller.scope(route(&self.router, request)).await
     }
 
     async fn answer_during_start(&self, path: &str) -> Response {
@@ -141,6 +157,41 @@ impl ConnectionHandler {
             Frontend::Nacos => nacos::server_down(&reason).into_response(),
             _ if path.starts_with("/v1/instances") => ApiError::unavailable(reason).into_response(),
             _ => super::unavailable(reason),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::StatusCode;
+    use axum::routing::any;
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_panic_becomes_an_answer_only_if_the_request_reads() {
+        async fn faulty() {
+            panic!("on purpose");
+        }
+        let router = TowerToHyperService::new(Router::new().fallback(any(faulty)));
+        for (method, path, is_answered) in [
+            ("GET", "/v1/services", true),
+            ("HEAD", "/eureka/apps", true),
+            ("POST", "/nacos/v1/cs/configs/listener", true),
+            ("POST", "/nacos/v1/cs/configs", false),
+            ("DELETE", "/v1/instances/shop", false),
+        ] {
+            let request = Request::builder().method(method).uri(path).body(Body::empty()).unwrap();
+            let outcome = std::panic::AssertUnwindSafe(route(&router, request))
+                .catch_unwind()
+                .await;
+            let status = outcome.ok().map(|response| response.status());
+            assert_eq!(
+                status,
+                is_answered.then_some(StatusCode::INTERNAL_SERVER_ERROR),
+                "{method} {path}"
+            );
         }
     }
 }

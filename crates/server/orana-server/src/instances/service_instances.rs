@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use ahash::RandomState;
 use bytes::Bytes;
+use orana_member::panic_policy::Mutex;
 use orana_state::registration::{KindSet, PUBLIC_NAMESPACE};
 use orana_state::{ClientProtocol, InstanceKind, LeaseId, Permission, State};
-use parking_lot::Mutex;
 
 use super::InstanceRecord;
 use super::ServicePath;

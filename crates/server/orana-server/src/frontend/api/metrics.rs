@@ -3,6 +3,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use orana_member::panic_policy::PANICKED_REQUESTS;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
@@ -27,6 +28,8 @@ pub(super) fn render(server: &RunningServer) -> String {
         .gauge("lag_entries", status.lag);
     page.about("Seconds since the server started")
         .gauge("uptime_seconds", status.uptime.as_secs());
+    page.about("Reading requests that failed because of a panic in the server")
+        .counter("request_panics", &PANICKED_REQUESTS);
     page.about("Current Raft term").gauge("raft_term", status.term);
     page.about("Index of the last entry in the Raft log")
         .gauge("raft_log_index", status.last_log);

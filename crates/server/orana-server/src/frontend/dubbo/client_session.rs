@@ -19,9 +19,9 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_core::{RpcError, ServiceUrl};
+use orana_member::panic_policy::Mutex;
 use orana_member::{LeaseDeadline, LeaseHolder, PendingWakeups};
 use orana_state::{LeaseId, NodeLifetime};
-use parking_lot::Mutex;
 use tokio::sync::{Notify, RwLock, Semaphore};
 
 use super::exception;

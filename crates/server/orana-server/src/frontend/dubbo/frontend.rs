@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use orana_access::{AccessControl, Frontend};
 use orana_core::LogThrottle;
 use orana_member::MemberHandle;
+use orana_member::panic_policy::Mutex;
 use orana_operations::ServiceSubscriber;
 use orana_rpc::dubbo::CallerConnection;
-use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 

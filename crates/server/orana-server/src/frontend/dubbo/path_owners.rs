@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use orana_member::panic_policy::Mutex;
 
 /// Ids of the sessions that registered a path, latest last.
 #[derive(Default)]

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use orana_core::registry::tree;
 use orana_core::{UrlPool, percent};
+use orana_member::panic_policy::Mutex;
 use orana_member::{MemberHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::directory::CategoryDirectory;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use orana_core::{BoxFuture, EncodedArguments, RpcError, RpcErrorCode, RpcReply, ServiceUrl};
+use orana_member::panic_policy::isolate;
 use orana_rpc::{
     ArgumentDecoder, CallPlacement, Context, MethodDefinition, Service, ServiceDefinition, decode_arguments,
     encode_reply,
@@ -121,7 +122,10 @@ impl RegistryService {
                     session().unsubscribe(&url, id).await?;
                 }
             }
-            _ => return self.lookup(&url),
+            _ => {
+                let answer = isolate("a lookup of a dubbo:// client", || self.lookup(&url));
+                return answer.map_err(|panicked| RpcError::new(RpcErrorCode::Unknown, panicked.to_string()))?;
+            }
         }
         Ok(RpcReply::null())
     }

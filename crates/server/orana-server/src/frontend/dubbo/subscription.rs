@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use orana_core::{BoxFuture, RpcError};
-use parking_lot::Mutex;
+use orana_member::panic_policy::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::notify_list::NotifyList;

@@ -5,9 +5,9 @@ use std::sync::{Arc, Barrier};
 use std::time::{Duration, Instant};
 
 use orana_core::{BoxFuture, RpcError, RpcErrorCode, ServiceUrl};
+use orana_member::panic_policy::Mutex;
 use orana_member::{MemberConfig, MemberHandle};
 use orana_state::{AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, WriteOp, path};
-use parking_lot::Mutex;
 
 use super::client_session::ClientSession;
 use super::frontend::DubboFrontend;

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use ahash::RandomState;
 use bytes::Bytes;
 use orana_member::MemberHandle;
+use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_wire::eureka::{DocumentFormat, InstanceDetail};
-use parking_lot::Mutex;
 use tokio::sync::{OwnedMutexGuard, watch};
 
 use super::application_list::ApplicationList;
@@ -150,7 +150,7 @@ impl ListKey {
 
 /// Runs a function that takes longer than a task may block its thread.
 async fn blocking<T: Send + 'static>(run: impl FnOnce() -> T + Send + 'static) -> Result<T, EurekaError> {
-    let result = tokio::task::spawn_blocking(run).await;
+    let result = spawn_blocking(run).await;
     result.map_err(|error| EurekaError::Failed(error.to_string()))
 }
 

@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Once};
 
 use ahash::RandomState;
+use orana_member::panic_policy::Mutex;
 use orana_member::{MemberHandle, PendingWakeups, WatchEvent, WatchEventKind, WatchHandle, WatchKind, WatchObserver};
 use orana_state::State;
 use orana_state::registration::{PUBLIC_NAMESPACE, change_directory};
-use parking_lot::Mutex;
 
 use crate::instances::{SERVICES_ROOT, ServicePath};
 

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::time::Duration;
 
 use orana_access::{AccessDenied, Account, Caller, Credentials, DigestChallenge, Frontend, Role};
+use orana_member::panic_policy::Mutex;
 use orana_state::acl::limits;
 use orana_state::audit::USER_SCHEME;
 use orana_state::ensemble::CONFIG_PATH;
@@ -17,7 +18,6 @@ use orana_wire::zookeeper::request::{AuthRequest, SetWatchesRequest};
 use orana_wire::zookeeper::response::token_body;
 use orana_wire::zookeeper::{Acl, request::CreateRequest};
 use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp};
-use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::auth;
@@ -62,7 +62,7 @@ impl ConnectionRights {
             .anonymous(frontend.config.origin(Frontend::ZooKeeper, peer, is_encrypted));
         ConnectionRights {
             is_unrestricted: is_unrestricted(&caller).into(),
-            caller: caller.into(),
+            caller: Mutex::new(caller),
             is_checking: false.into(),
             challenge: Mutex::default(),
         }

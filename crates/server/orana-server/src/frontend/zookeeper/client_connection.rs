@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering::R
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 
+use orana_member::panic_policy::{Mutex, isolate};
 use orana_member::{
     Completion, LeaseHolder, MemberError, PendingWakeups, TaskNotify, WakeTarget, WatchEvent, WatchHandle,
     WatchObserver,
@@ -16,7 +17,6 @@ use orana_state::{ClientIdentities, CommandEffect, CommandOutcome, Permission, R
 use orana_wire::zookeeper::request::decode_request;
 use orana_wire::zookeeper::response::data_body;
 use orana_wire::zookeeper::{ClientRequest, ErrorCode};
-use parking_lot::Mutex;
 
 use super::auth;
 use super::command::{self, ReplyKind};
@@ -347,10 +347,16 @@ impl ClientConnection {
         };
         match request {
             Ok(request) => {
-                reader.answer(xid, request, queue);
-                self.record_list_read(state, request);
-                if self.frontend.config.dubbo_directories {
-                    self.track_missing_directory(state, watcher, request);
+                let answered = isolate("a read of a ZooKeeper client", || {
+                    reader.answer(xid, request, queue);
+                    self.record_list_read(state, request);
+                    if self.frontend.config.dubbo_directories {
+                        self.track_missing_directory(state, watcher, request);
+                    }
+                });
+                // The queue may end with a part of a reply. The client resumes its session on a new connection.
+                if answered.is_err() {
+                    queue.close(CloseState::Now);
                 }
             }
             Err(code) => reader.refuse(xid, code, queue),

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use ahash::RandomState;
 use bytes::{Bytes, BytesMut};
+use orana_member::panic_policy::Mutex;
 use orana_state::query::NodeRevision;
-use parking_lot::Mutex;
 
 use super::output_budget::{OutputBudget, SharedResponse};
 

@@ -8,8 +8,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use bytes::Buf;
+use orana_member::panic_policy::Mutex;
 use orana_tls::StreamWriteHalf;
-use parking_lot::Mutex;
 
 use super::response_queue::{OutputChunk, ResponseQueue};
 use super::stats::ZooKeeperCounters;

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use orana_member::panic_policy::Mutex;
 
 /// Time from the arrival of a request until its reply is queued.
 #[derive(Debug)]

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use ahash::RandomState;
+use orana_member::panic_policy::Mutex;
 use orana_member::{MemberHandle, PendingWakeups, WatchEvent, WatchEventKind, WatchHandle, WatchKind, WatchObserver};
 use orana_state::path;
 use orana_state::system::SYSTEM_PREFIX;
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::place::{CONFIG_ROOT, ConfigId, ConfigNodes, MAPPING_ROOT, METADATA_ROOT};

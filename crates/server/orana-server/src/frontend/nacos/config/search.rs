@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use orana_access::Caller;
+use orana_member::panic_policy::spawn_blocking;
 use orana_state::State;
 use orana_state::registration::PUBLIC_NAMESPACE;
 
@@ -43,7 +44,7 @@ impl ConfigService {
     /// Finds configurations. Works on an immutable copy of the state, because a search can take long.
     pub(crate) async fn search(&self, search: ConfigSearch) -> ConfigPage {
         let (state, caller) = (self.member.clone_state(), Caller::current());
-        let found = tokio::task::spawn_blocking(move || search.run(&state, caller.as_ref()));
+        let found = spawn_blocking(move || search.run(&state, caller.as_ref()));
         // Fails only if the search panics or the server stops.
         found.await.unwrap_or_default()
     }
@@ -51,7 +52,7 @@ impl ConfigService {
     /// The configurations of one namespace or of all that the current client may see, without their contents.
     pub(crate) async fn list(&self, tenant: Option<&str>) -> Vec<(ConfigId, ConfigText)> {
         let (state, caller, tenant) = (self.member.clone_state(), Caller::current(), tenant.map(str::to_owned));
-        let found = tokio::task::spawn_blocking(move || {
+        let found = spawn_blocking(move || {
             let tenants: BTreeSet<&str> = match &tenant {
                 Some(tenant) => [tenant.as_str()].into(),
                 None => state.record_names(&[CONFIGS]).chain([PUBLIC_NAMESPACE]).collect(),

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
+use orana_member::panic_policy::Mutex;
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
-use parking_lot::Mutex;
 
 use super::connection_lease::{ConnectionLease, LeaseError};
 use super::fuzzy_watch::FuzzyWatch;

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_member::panic_policy::Mutex;
 use orana_member::{Completion, LeaseDeadline, LeaseHolder, MemberError, MemberHandle, PendingWakeups};
 use orana_state::{Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, State};
-use parking_lot::Mutex;
 
 /// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and
 /// register again within a few seconds.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_member::MemberHandle;
-use parking_lot::Mutex;
+use orana_member::panic_policy::Mutex;
 
 use super::client_connection::ClientConnection;
 

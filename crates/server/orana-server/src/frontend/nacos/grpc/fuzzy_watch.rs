@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::Caller;
+use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{FuzzyNotice, FuzzyPattern, FuzzyTarget, FuzzyWatchRequest, MAX_FUZZY_MATCHES, Payload};
-use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::NacosGrpcFrontend;
@@ -268,7 +268,7 @@ async fn select(pattern: &FuzzyPattern, names: Arc<[ListedName]>) -> MatchingNam
             listed.access_path.clone(),
         ))
     };
-    let selected = tokio::task::spawn_blocking(move || names.iter().filter_map(matching).collect());
+    let selected = spawn_blocking(move || names.iter().filter_map(matching).collect());
     // Fails only if the server stops.
     selected.await.unwrap_or_default()
 }

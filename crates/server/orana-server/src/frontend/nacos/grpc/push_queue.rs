@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use bytes::Bytes;
+use orana_member::panic_policy::Mutex;
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::server_response::{NoFields, encode_push};
-use parking_lot::Mutex;
 use serde::Serialize;
 
 use super::fuzzy_watch::FuzzyWatch;

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller, Credentials, Frontend, Role};
+use orana_member::panic_policy::isolate_future;
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload};
 use serde::Serialize;
@@ -81,22 +82,37 @@ pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, 
         Ok(ClientRequest::HealthCheck) => encode_success("HealthCheckResponse", NoFields {}),
         Ok(request) => match admit(&context, payload, &request).await {
             Err(denial) => error(NO_RIGHT, &denial.to_string()),
-            Ok(caller) => {
-                caller
-                    .scope(async {
-                        if let ClientRequest::FuzzyWatch(request) = request {
-                            return Box::pin(fuzzy_watch::answer(&context, request)).await;
-                        }
-                        match config_request::answer(&context, request).await {
-                            Ok(answer) => answer,
-                            Err(request) => naming_request::answer(&context, *request).await,
-                        }
-                    })
-                    .await
+            Ok(caller) if only_reads(&request) => {
+                let handler = caller.scope(dispatch(&context, request));
+                let answer = isolate_future("a read of a Nacos client", handler).await;
+                answer.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))
             }
+            Ok(caller) => caller.scope(dispatch(&context, request)).await,
         },
         Err(invalid) => error(BAD_REQUEST, &invalid.to_string()),
     }
+}
+
+async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
+    if let ClientRequest::FuzzyWatch(request) = request {
+        return Box::pin(fuzzy_watch::answer(context, request)).await;
+    }
+    match config_request::answer(context, request).await {
+        Ok(answer) => answer,
+        Err(request) => naming_request::answer(context, *request).await,
+    }
+}
+
+fn only_reads(request: &ClientRequest) -> bool {
+    matches!(
+        request,
+        ClientRequest::QueryConfig { .. }
+            | ClientRequest::ListenToConfigs { .. }
+            | ClientRequest::QueryService { .. }
+            | ClientRequest::SubscribeService { .. }
+            | ClientRequest::ListServices { .. }
+            | ClientRequest::FuzzyWatch(_)
+    )
 }
 
 /// Authenticates a request and checks its role. The handlers check the patterns.
@@ -116,16 +132,11 @@ async fn admit(
         token if token.is_empty() => access.anonymous(origin),
         token => access.authenticate(origin, Credentials::Bearer(token)).await?,
     };
-    let (role, action) = match request {
-        ClientRequest::QueryConfig { .. }
-        | ClientRequest::ListenToConfigs { .. }
-        | ClientRequest::QueryService { .. }
-        | ClientRequest::SubscribeService { .. }
-        | ClientRequest::ListServices { .. }
-        | ClientRequest::FuzzyWatch(_) => (Role::Viewer, "read"),
-        _ => (Role::Client, "write"),
-    };
-    caller.require(role, action, "gRPC")?;
+    if only_reads(request) {
+        caller.require(Role::Viewer, "read", "gRPC")?;
+    } else {
+        caller.require(Role::Client, "write", "gRPC")?;
+    }
     if caller.account().is_some() {
         *context.connection.caller.lock() = Some(caller.clone());
     }

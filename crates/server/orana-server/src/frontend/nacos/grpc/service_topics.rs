@@ -8,8 +8,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ahash::RandomState;
+use orana_member::panic_policy::Mutex;
 use orana_wire::nacos::server_response::EncodedService;
-use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep_until};
 

@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use orana_access::{Caller, Frontend};
+use orana_member::panic_policy::spawn_blocking;
 use orana_operations::ServiceSubscriber;
 use orana_state::{LeaseId, ServiceDirectory};
 use serde_json::{Value, json};
@@ -44,7 +45,7 @@ async fn select_instances<T: Send + 'static>(
     Caller::check_current(|caller| caller.check_path("*", "/"))?;
     let (clients, state) = (request.server.nacos_grpc.clients(), request.server.member.clone_state());
     let ids = ConnectionIds::new(&clients);
-    let selected = tokio::task::spawn_blocking(move || {
+    let selected = spawn_blocking(move || {
         let instances = PublishedInstance::all(&state);
         instances
             .filter_map(|instance| select(ids.client_of(&instance), instance))

@@ -23,6 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_access::Caller;
+use orana_member::panic_policy::spawn_blocking;
 use orana_member::{MemberHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
 use orana_state::registration::Registration;
 use orana_state::{ClientProtocol, CommandAction, LeaseId, RefusalReason, RegistrationKey, RegistrationRef, State};
@@ -309,7 +310,7 @@ impl NamingService {
         let (names, state) = (self.names.clone(), self.member.clone_state());
         let (namespace, group) = (namespace.to_owned(), group.map(str::to_owned));
         // A large tree takes time to read.
-        let listing = tokio::task::spawn_blocking(move || names.list(&state, &namespace, group.as_deref()));
+        let listing = spawn_blocking(move || names.list(&state, &namespace, group.as_deref()));
         let mut services = listing.await.unwrap_or_else(|error| {
             tracing::error!(%error, "cannot list the services of a Nacos client");
             Vec::new()

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use ahash::RandomState;
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
+use orana_member::panic_policy::Mutex;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{NodeRef, State, Zxid};
-use parking_lot::Mutex;
 
 use super::ServiceId;
 use super::service_id::{DEFAULT_GROUP, is_provider_directory, places};

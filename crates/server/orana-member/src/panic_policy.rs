@@ -1,0 +1,224 @@
+//! What a panic does to the server.
+//!
+//! A panic ends the process, also in a background task: a server that runs in part misleads its clients.
+//! Acknowledged writes are on disk, and a new process continues from there.
+//!
+//! There is one exception. A front-end runs the handler of a reading request inside [`isolate`], and a panic then
+//! ends only this request. But a read can update a cache or a table of watches, and a panic could leave half of
+//! that update. So the exception does not apply while the handler holds a [`Mutex`].
+
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::ops::{Deref, DerefMut};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::pin::pin;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::Poll;
+
+use tokio::task::JoinHandle;
+
+/// The number of requests that a panic has ended in this process.
+pub static PANICKED_REQUESTS: AtomicU64 = AtomicU64::new(0);
+
+thread_local! {
+    /// The number of [`MutexGuard`]s of this thread.
+    static HELD_LOCKS: Cell<usize> = const { Cell::new(0) };
+    /// Inside [`isolate`]: the number of locks that the thread held when it entered.
+    static ISOLATED_WITH_LOCKS: Cell<Option<usize>> = const { Cell::new(None) };
+}
+
+/// The handler of a request has panicked. The text is meant for the client.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the request failed because of a fault in Orana; nothing was changed; the log of the server has the details")]
+pub struct RequestPanicked;
+
+/// A lock for data that requests share. A panic while it is held ends the process.
+#[derive(Debug, Default)]
+pub struct Mutex<T>(parking_lot::Mutex<T>);
+
+/// Holds a [`Mutex`]. It cannot move to another thread.
+pub struct MutexGuard<'m, T>(parking_lot::MutexGuard<'m, T>);
+
+/// Makes each panic end the process, unless it is isolated. A program calls this once, before it starts the server.
+pub fn end_process_on_panic() {
+    let report = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        report(panic);
+        if !is_isolated() {
+            std::process::abort();
+        }
+    }));
+}
+
+fn is_isolated() -> bool {
+    ISOLATED_WITH_LOCKS.get() == Some(HELD_LOCKS.get())
+}
+
+/// Runs the handler of a request that changes no shared data. `request` names it in the log.
+///
+/// # Errors
+/// [`RequestPanicked`]. The caller must discard what the handler may have left under a lock of the caller.
+pub fn isolate<T>(request: &str, handler: impl FnOnce() -> T) -> Result<T, RequestPanicked> {
+    let outer = ISOLATED_WITH_LOCKS.replace(Some(HELD_LOCKS.get()));
+    let outcome = catch_unwind(AssertUnwindSafe(handler));
+    ISOLATED_WITH_LOCKS.set(outer);
+    outcome.map_err(|_| {
+        PANICKED_REQUESTS.fetch_add(1, Ordering::Relaxed);
+        tracing::error!(
+            request,
+            "a request has panicked, and the server continues; please report this fault"
+        );
+        RequestPanicked
+    })
+}
+
+/// [`isolate`] for an asynchronous handler.
+///
+/// # Errors
+/// [`RequestPanicked`].
+pub async fn isolate_future<F: Future>(request: &str, handler: F) -> Result<F::Output, RequestPanicked> {
+    let mut handler = pin!(handler);
+    poll_fn(|context| match isolate(request, || handler.as_mut().poll(context)) {
+        Ok(polled) => polled.map(Ok),
+        Err(panicked) => Poll::Ready(Err(panicked)),
+    })
+    .await
+}
+
+/// [`tokio::task::spawn_blocking`] for a part of a request. The work is isolated if the caller is.
+pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    if !is_isolated() {
+        return tokio::task::spawn_blocking(work);
+    }
+    tokio::task::spawn_blocking(move || match isolate("the blocking part of a request", work) {
+        Ok(output) => output,
+        // This fails the task without a second panic.
+        Err(panicked) => resume_unwind(Box::new(panicked.to_string())),
+    })
+}
+
+impl<T> Mutex<T> {
+    /// Creates an unlocked mutex.
+    pub const fn new(value: T) -> Mutex<T> {
+        Mutex(parking_lot::Mutex::new(value))
+    }
+
+    /// Blocks the thread until it has the lock.
+    pub fn lock(&self) -> MutexGuard<'_, T> {
+        MutexGuard::new(self.0.lock())
+    }
+
+    /// Takes the lock if it is free.
+    pub fn try_lock(&self) -> Option<MutexGuard<'_, T>> {
+        self.0.try_lock().map(MutexGuard::new)
+    }
+
+    /// The value, for its only owner.
+    pub fn get_mut(&mut self) -> &mut T {
+        self.0.get_mut()
+    }
+}
+
+impl<'m, T> MutexGuard<'m, T> {
+    fn new(guard: parking_lot::MutexGuard<'m, T>) -> MutexGuard<'m, T> {
+        HELD_LOCKS.set(HELD_LOCKS.get() + 1);
+        MutexGuard(guard)
+    }
+}
+
+impl<T> Drop for MutexGuard<'_, T> {
+    fn drop(&mut self) {
+        HELD_LOCKS.set(HELD_LOCKS.get() - 1);
+    }
+}
+
+impl<T> Deref for MutexGuard<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T> DerefMut for MutexGuard<'_, T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::ExitStatusExt;
+    use std::process::Command;
+
+    use super::*;
+
+    /// Names the place of the panic for a child process.
+    const PLACE: &str = "PANIC_PLACE";
+
+    /// The hook belongs to the process, so each row runs this test again in a child.
+    #[tokio::test]
+    async fn a_panic_ends_the_process_unless_a_request_only_reads() {
+        if let Ok(place) = std::env::var(PLACE) {
+            end_process_on_panic();
+            panic_in(&place).await;
+            assert_eq!(PANICKED_REQUESTS.load(Ordering::Relaxed), 1);
+            return;
+        }
+        for (place, survives) in [
+            ("read", true),
+            ("read after an await", true),
+            ("read after a lock", true),
+            ("read under a lock of the front-end", true),
+            ("blocking part of a read", true),
+            ("read that holds a lock", false),
+            ("task of a read", false),
+            ("blocking part of a write", false),
+            ("background task", false),
+        ] {
+            let child = Command::new(std::env::current_exe().unwrap())
+                .arg("a_panic_ends_the_process_unless_a_request_only_reads")
+                .env(PLACE, place)
+                .output()
+                .unwrap();
+            let expected = if survives {
+                (Some(0), None)
+            } else {
+                (None, Some(libc::SIGABRT))
+            };
+            assert_eq!((child.status.code(), child.status.signal()), expected, "{place}");
+        }
+    }
+
+    async fn panic_in(place: &str) {
+        fn fault() {
+            panic!("on purpose");
+        }
+        let shared = Mutex::new(());
+        match place {
+            "background task" => drop(tokio::spawn(async { fault() }).await),
+            "blocking part of a write" => drop(spawn_blocking(fault).await),
+            "read under a lock of the front-end" => {
+                let _guard = shared.lock();
+                assert_eq!(isolate(place, fault), Err(RequestPanicked));
+            }
+            _ => {
+                let read = async {
+                    match place {
+                        "read after an await" => tokio::task::yield_now().await,
+                        "read after a lock" => drop(shared.lock()),
+                        "read that holds a lock" => {
+                            let _guard = shared.lock();
+                            fault();
+                        }
+                        "blocking part of a read" => return assert!(spawn_blocking(fault).await.is_err()),
+                        "task of a read" => drop(tokio::spawn(async { fault() }).await),
+                        _ => {}
+                    }
+                    fault();
+                };
+                let _ = isolate_future(place, read).await;
+            }
+        }
+    }
+}
