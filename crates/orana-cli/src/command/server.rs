@@ -2,7 +2,7 @@
 
 use std::env;
 use std::future::Future;
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process;
 
@@ -66,11 +66,16 @@ impl ServerCommand {
                     format_args!("cannot install signal handlers: {error}"),
                 )
             })?;
-            orana_server::run(config, ending)
+            orana_server::run(config, ending, print_ready_line)
                 .await
                 .map_err(|error| CommandError::new(FailureKind::Failed, error))
         })
     }
+}
+
+/// Scripts wait for this line. It is not a log line, so it appears at every log level and in every format.
+fn print_ready_line(line: &str) {
+    let _ = writeln!(io::stderr(), "{line}");
 }
 
 /// Reads the given file, or `orana.toml` if it exists.

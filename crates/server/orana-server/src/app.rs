@@ -9,7 +9,7 @@
 
 mod ports;
 
-use std::io::{self, Write};
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
@@ -95,9 +95,16 @@ pub(crate) struct ServerParts {
     pub(crate) configs: Arc<nacos::config::ConfigService>,
 }
 
-/// Runs the server until `shutdown` completes or the member fails. Writes the line `ready …` to standard
-/// error once the server accepts connections.
-pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()>) -> Result<(), ServerError> {
+/// Runs the server until `shutdown` completes or the member fails. Calls `on_ready` with the line `ready …`, which
+/// names the addresses, once the server accepts connections.
+///
+/// # Errors
+/// If the server cannot start, or if its member fails.
+pub async fn run(
+    config: ServerConfig,
+    shutdown: impl Future<Output = ()>,
+    on_ready: impl FnOnce(&str),
+) -> Result<(), ServerError> {
     let started = Instant::now();
     let config = Arc::new(config);
     let mut shutdown = pin!(shutdown);
@@ -271,14 +278,10 @@ pub async fn run(config: ServerConfig, shutdown: impl Future<Output = ()>) -> Re
     let member = server.member.clone();
     // Set once, because this is the only place.
     let _ = lifecycle.running.set(server);
-    // Scripts wait for this line. It is not a log line, so it appears at every log level and in every
-    // format. A member that was removed serves no clients; the log and `srvr` give the reason.
+    // A member that was removed serves no clients; the log and `srvr` give the reason.
     if member.removal().is_none() {
         let ms = started.elapsed().as_millis();
-        let _ = writeln!(
-            io::stderr(),
-            "ready zookeeper={zookeeper} http={http}{others} in {ms}ms"
-        );
+        on_ready(&format!("ready zookeeper={zookeeper} http={http}{others} in {ms}ms"));
     }
 
     let failed = tokio::select! {
