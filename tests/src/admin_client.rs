@@ -27,6 +27,11 @@ impl AdminClient {
         }
     }
 
+    /// The headers of each request, as lines that end with `\r\n`.
+    pub fn headers(&self) -> &str {
+        &self.headers
+    }
+
     /// The same client with a further header, `NAME: VALUE`.
     pub fn with(&self, header: &str) -> AdminClient {
         AdminClient {

@@ -1,13 +1,9 @@
 //! Drills with three members: sessions write while a scenario disturbs members, and afterwards every member
 //! must have exactly what was acknowledged.
 
-use std::{
-    env,
-    sync::{PoisonError, RwLock},
-    time::Duration,
-};
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use orana_wire::zookeeper::ClientRequest;
 
 use crate::{
@@ -29,18 +25,17 @@ pub const WRITE_TIME: Duration = Duration::from_millis(300);
 /// Maximum time until a new member has the log.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs a scenario with three members of `product`. Those that measure time do not run beside others.
+/// Runs a scenario with three members of `product`.
 ///
 /// # Panics
 /// If the scenario fails, like any test.
 pub fn run_cluster(
     name: &str,
     product: ServerProduct,
-    measures: bool,
     test: impl FnOnce(&TestScenario, &mut TestCluster) -> Result<()>,
 ) {
     let start = |scenario: &TestScenario| Ok((TestCluster::start(scenario, product, 3, TICK)?, ()));
-    run_cluster_with(name, measures, start, |scenario, cluster, ()| test(scenario, cluster));
+    run_cluster_with(name, start, |scenario, cluster, ()| test(scenario, cluster));
 }
 
 /// Like [`run_cluster`], with the cluster that `start` returns. The second result of `start` is passed to
@@ -50,13 +45,9 @@ pub fn run_cluster(
 /// If the scenario fails, like any test.
 pub fn run_cluster_with<T>(
     name: &str,
-    measures: bool,
     start: impl FnOnce(&TestScenario) -> Result<(TestCluster, T)>,
     test: impl FnOnce(&TestScenario, &mut TestCluster, &T) -> Result<()>,
 ) {
-    static MACHINE: RwLock<()> = RwLock::new(());
-    let _alone = measures.then(|| MACHINE.write().unwrap_or_else(PoisonError::into_inner));
-    let _shared = (!measures).then(|| MACHINE.read().unwrap_or_else(PoisonError::into_inner));
     run_scenario(name, 0, |scenario| {
         let (mut cluster, parts) = start(scenario)?;
         test(scenario, &mut cluster, &parts)?;
@@ -66,12 +57,6 @@ pub fn run_cluster_with<T>(
         Ok(())
     });
 }
-
-/// The number of kills that `KILLS` asks for (default 3).
-pub fn kills() -> Result<usize> {
-    env::var("KILLS").map_or(Ok(3), |text| text.parse().with_context(|| format!("KILLS is `{text}`")))
-}
-
 /// Opens `count` sessions, which are distributed over the members `at`.
 pub fn writers(cluster: &TestCluster, name: &str, at: &[usize], count: usize) -> Result<Vec<NodeWriter>> {
     let members = at.iter().cycle().take(count).enumerate();

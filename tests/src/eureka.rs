@@ -74,10 +74,9 @@ impl EurekaServer {
         })
     }
 
-    /// Starts the server that `SUBJECT` names: Orana, or with any other value the original, that of Spring
-    /// Cloud.
+    /// Starts the server that the tier tests: Orana, or the original, that of Spring Cloud.
     pub fn launch_subject(scenario: &TestScenario) -> Result<EurekaServer> {
-        match ServerProduct::from_environment()? {
+        match ServerProduct::under_test() {
             ServerProduct::Orana => EurekaServer::launch_orana(scenario),
             ServerProduct::Zookeeper => EurekaServer::launch(scenario, &[]),
         }

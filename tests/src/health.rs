@@ -13,11 +13,6 @@ pub fn resident_mib(process: u32) -> Result<u64> {
     status(process, "VmRSS:")
 }
 
-/// Current memory of a process in MiB without its program file, whose pages the system can drop and share.
-pub fn anonymous_mib(process: u32) -> Result<u64> {
-    status(process, "RssAnon:")
-}
-
 /// Peak resident memory of a process in MiB.
 pub fn peak_mib(process: u32) -> Result<u64> {
     status(process, "VmHWM:")
@@ -38,7 +33,7 @@ pub fn descriptors(process: u32) -> Result<usize> {
 
 /// Checks that the server is running and that its log has no panic.
 pub fn ensure_healthy(server: &mut TestServer) -> Result<()> {
-    if let Some(status) = server.process()?.exit_status()? {
+    if let Some(status) = server.exit_status()? {
         anyhow::bail!("the server has ended with {status}:\n{}", server.log().tail(20));
     }
     ensure_no_panic(server.log())

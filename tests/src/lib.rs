@@ -1,8 +1,9 @@
-//! Test infrastructure for scenarios with real peers. Starts the server under test (Orana, or the
-//! original Apache ZooKeeper), builds and runs peer programs in Java, Go, Python and JavaScript, and keeps
-//! their output for failure messages. The scenarios themselves are in `scenarios/`.
+//! The harness of the scenarios. Starts the server under test (Orana, or the original product), builds and runs
+//! peer programs in Java, Go, Python and JavaScript, and keeps their output for failure messages. The scenarios
+//! themselves are in `scenarios/`.
 
 pub mod admin_client;
+pub mod bystander;
 mod class_archive;
 pub mod cli_check;
 pub mod cluster_drill;
@@ -10,13 +11,13 @@ pub mod differential;
 pub mod disks;
 pub mod dubbo;
 pub mod durability;
+mod embedded_server;
 pub mod eureka;
 pub mod frontends;
 pub mod governance;
 pub mod health;
 pub mod http;
 pub mod jvm_permits;
-pub mod latency_probe;
 pub mod live_rules;
 pub mod malformed;
 pub mod nacos_config_peer;
@@ -53,5 +54,5 @@ pub use program::{GoProgram, JavaProgram, NodeProgram, PeerProgram, PythonProgra
 pub use scenario::{TestScenario, run_scenario};
 pub use test_cluster::TestCluster;
 pub use test_server::{ServerProduct, ServerSetup, TestServer};
-pub use test_tier::Tier;
+pub use test_tier::{Tier, scenario_size};
 pub use tree::TreeClient;

@@ -13,10 +13,13 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_core::percent;
+use orana_server::config::ConfigSources;
 use serde_json::Value;
 
 use crate::{
-    TestScenario, paths,
+    TestScenario, Tier,
+    embedded_server::EmbeddedServer,
+    paths,
     process::{ChildProcess, LogFile},
     shared_server::RestartableServer,
 };
@@ -46,12 +49,12 @@ pub enum NacosProduct {
 }
 
 impl NacosProduct {
-    /// The implementation that `NACOS_SUBJECT` names (default: r-nacos).
-    pub fn from_environment() -> Result<NacosProduct> {
-        match env::var("NACOS_SUBJECT").as_deref() {
-            Err(_) | Ok("" | "rnacos") => Ok(NacosProduct::Rnacos),
-            Ok("orana") => Ok(NacosProduct::Orana),
-            Ok(other) => bail!("NACOS_SUBJECT is `{other}`; it can be `rnacos` or `orana`"),
+    /// The implementation that the running tier tests.
+    pub fn under_test() -> NacosProduct {
+        if Tier::current() == Tier::Originals {
+            NacosProduct::Rnacos
+        } else {
+            NacosProduct::Orana
         }
     }
 
@@ -72,6 +75,8 @@ pub struct NacosServer {
     log: LogFile,
     user: Option<(String, String)>,
     process: Option<ChildProcess>,
+    /// In place of `process`, in tier 1.
+    embedded: Option<EmbeddedServer>,
 }
 
 /// An instance of a service in the responses of the server.
@@ -90,9 +95,9 @@ pub struct NacosInstance {
 }
 
 impl NacosServer {
-    /// Starts the server that `NACOS_SUBJECT` names, without authentication.
+    /// Starts the server that the tier tests, without authentication.
     pub fn start(scenario: &TestScenario) -> Result<NacosServer> {
-        NacosServer::start_product(scenario, NacosProduct::from_environment()?)
+        NacosServer::start_product(scenario, NacosProduct::under_test())
     }
 
     /// Starts a server without authentication and waits until it stores data.
@@ -116,6 +121,7 @@ impl NacosServer {
             log: LogFile::new(scenario.dir().join(format!("{name}.log"))),
             user,
             process: None,
+            embedded: None,
         };
         server.start_until_healthy(true)?;
         Ok(server)
@@ -201,6 +207,15 @@ impl NacosServer {
     /// Starts the process and waits until both ports respond.
     fn start_process(&mut self) -> Result<()> {
         fs::create_dir_all(&self.home)?;
+        if Tier::current() == Tier::Basic {
+            ensure!(self.product == NacosProduct::Orana, "tier 1 needs no other product");
+            let sources = ConfigSources {
+                flags: self.orana_flags(),
+                ..ConfigSources::default()
+            };
+            self.embedded = Some(EmbeddedServer::start(&sources, &self.log)?);
+            return Ok(());
+        }
         let start = Instant::now();
         let mut process = ChildProcess::start(&mut self.command()?, self.product.name())?;
         while let Err(refusal) = self.check_ports() {
@@ -237,14 +252,21 @@ impl NacosServer {
         Ok(command)
     }
 
+    fn orana_flags(&self) -> Vec<(String, String)> {
+        let mut flags = vec![
+            ("data".to_owned(), self.data().display().to_string()),
+            ("nacos".to_owned(), self.address()),
+        ];
+        flags.extend(["zookeeper", "http", "eureka"].map(|port| (port.to_owned(), "off".to_owned())));
+        flags
+    }
+
     fn orana(&self) -> Result<Command> {
         let mut command = Command::new(paths::orana_binary()?);
-        // This variable is for the tests. The server refuses unknown variables with its prefix.
-        command.env_remove("ORANA_BIN");
-        command.arg("server").arg("--data").arg(self.data());
-        command.args(["--nacos", &self.address()]);
-        for key in ["--zookeeper", "--http", "--eureka"] {
-            command.args([key, "off"]);
+        // This variable is for the tests. The server warns of unknown variables with its prefix.
+        command.env_remove("ORANA_BIN").arg("server");
+        for (name, value) in self.orana_flags() {
+            command.arg(format!("--{name}")).arg(value);
         }
         Ok(command)
     }
@@ -415,7 +437,7 @@ fn program() -> Result<PathBuf> {
         .find(|path| path.exists());
     found.with_context(|| {
         format!(
-            "no r-nacos at {}; `cargo xtask test interop nacos_peers` builds it, or RNACOS_BIN names one",
+            "no r-nacos at {}; `cargo xtask peers` builds it, or RNACOS_BIN names one",
             built.display()
         )
     })

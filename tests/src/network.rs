@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{process::ChildProcess, program::PeerProgram, scenario::eventually};
+use crate::{process::ChildProcess, program::PeerProgram, scenario::eventually, test_tier};
 
 /// Set for a test that runs inside the namespace.
 const INSIDE: &str = "INTEROP_INSIDE";
@@ -43,11 +43,11 @@ pub fn is_isolated() -> bool {
     env::var_os(INSIDE).is_some()
 }
 
-/// Runs the named test again in a private network. The loopback device is up. `setup` has further shell
+/// Runs the current test again in a private network. The loopback device is up. `setup` has further shell
 /// commands.
-pub fn run_test_inside(test: &str, setup: &str) -> Result<()> {
+pub fn run_test_inside(setup: &str) -> Result<()> {
     let status = command_inside(setup)?
-        .args([test, "--exact", "--nocapture"])
+        .args([test_tier::test_name()?, "--exact", "--include-ignored", "--nocapture"])
         .status()
         .context("cannot start `unshare`")?;
     ensure!(

@@ -35,7 +35,7 @@ impl TestScenario {
     pub fn start(name: &str, jvms: usize) -> Result<TestScenario> {
         let permits = jvm_permits::acquire(jvms)?;
         let parent = paths::output_directory("scenarios")?;
-        let stem = format!("{name}-{}-", ServerProduct::from_environment()?);
+        let stem = format!("{name}-{}-", ServerProduct::under_test());
         remove_old_directories(&parent, &stem)?;
         let dir = parent.join(format!("{stem}{}", process::id()));
         fs::create_dir_all(&dir)?;
@@ -68,9 +68,9 @@ impl TestScenario {
         Ok(number)
     }
 
-    /// Starts the server that `SUBJECT` names, with default settings.
+    /// Starts the server that the tier tests, with default settings.
     pub fn start_default_server(&self) -> Result<TestServer> {
-        self.start_server(ServerSetup::new(ServerProduct::from_environment()?))
+        self.start_server(ServerSetup::new(ServerProduct::under_test()))
     }
 
     /// Starts a server on a port of its own, or on the port in `setup`.

@@ -48,7 +48,7 @@ pub struct SharedServer<S>(Mutex<S>);
 /// The server under test, with short sessions.
 pub fn start_subject(scenario: &TestScenario) -> Result<TestServer> {
     scenario.start_server(
-        ServerSetup::new(ServerProduct::from_environment()?)
+        ServerSetup::new(ServerProduct::under_test())
             .tick(TICK)
             .without_mass_expiry_hold(),
     )

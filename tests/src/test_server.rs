@@ -1,8 +1,8 @@
-//! A server under test: the binary of Orana, or the original Apache ZooKeeper from the Debian package
-//! `zookeeper`. `SUBJECT` chooses the default, and a scenario can start either one.
+//! A server under test: Orana, or the original Apache ZooKeeper from the Debian package `zookeeper`. The tier
+//! chooses the default, and a scenario can start either one. In tier 1, Orana runs in the process of the test.
 
 use std::{
-    env, fmt, fs,
+    fmt, fs,
     io::{Read, Write},
     net::{Ipv4Addr, SocketAddr, TcpStream},
     path::{Path, PathBuf},
@@ -12,8 +12,11 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
+use orana_server::config::{ConfigFile, ConfigSources};
 
 use crate::{
+    Tier,
+    embedded_server::EmbeddedServer,
     paths,
     process::{ChildProcess, LogFile},
     program,
@@ -53,15 +56,17 @@ pub struct TestServer {
     home: PathBuf,
     log: LogFile,
     process: Option<ChildProcess>,
+    /// In place of `process`, in tier 1.
+    embedded: Option<EmbeddedServer>,
 }
 
 impl ServerProduct {
-    /// The implementation that `SUBJECT` names (default: Orana).
-    pub fn from_environment() -> Result<ServerProduct> {
-        match env::var("SUBJECT").as_deref() {
-            Err(_) | Ok("" | "orana") => Ok(ServerProduct::Orana),
-            Ok("zookeeper") => Ok(ServerProduct::Zookeeper),
-            Ok(other) => bail!("SUBJECT is `{other}`; it can be `orana` or `zookeeper`"),
+    /// The implementation that the running tier tests.
+    pub fn under_test() -> ServerProduct {
+        if Tier::current() == Tier::Originals {
+            ServerProduct::Zookeeper
+        } else {
+            ServerProduct::Orana
         }
     }
 }
@@ -151,6 +156,7 @@ impl TestServer {
             home,
             log,
             process: None,
+            embedded: None,
         };
         subject.restart()?;
         Ok(subject)
@@ -197,16 +203,33 @@ impl TestServer {
 
     /// The process. Fails while the server is stopped.
     pub fn process(&mut self) -> Result<&mut ChildProcess> {
+        ensure!(
+            self.embedded.is_none(),
+            "a scenario that needs the server's process belongs to tier 2"
+        );
         self.process.as_mut().context("the server is not running")
+    }
+
+    /// How the server has ended by itself; `None` while it runs. Fails while it is stopped.
+    pub fn exit_status(&mut self) -> Result<Option<ExitStatus>> {
+        if self.embedded.is_some() {
+            return Ok(None);
+        }
+        self.process()?.exit_status()
     }
 
     /// `kill -9`.
     pub fn kill(&mut self) -> Result<()> {
-        self.process.take().context("the server is not running")?.kill()
+        self.process()?.kill()?;
+        self.process = None;
+        Ok(())
     }
 
     /// Sends SIGTERM and waits for the end.
     pub fn terminate(&mut self) -> Result<ExitStatus> {
+        if let Some(mut embedded) = self.embedded.take() {
+            return embedded.stop().map(|()| ExitStatus::default());
+        }
         self.process
             .take()
             .context("the server is not running")?
@@ -254,6 +277,14 @@ impl TestServer {
         ensure!(self.process.is_none(), "the server is running already");
         let before = self.log.length();
         let start = Instant::now();
+        if Tier::current() == Tier::Basic {
+            ensure!(
+                self.setup.product == ServerProduct::Orana,
+                "tier 1 needs no other product"
+            );
+            self.embedded = Some(EmbeddedServer::start(&self.orana_config(), &self.log)?);
+            return Ok(start.elapsed());
+        }
         let mut process = self.spawn()?;
         while !self.is_ready(before) {
             if let Some(status) = process.exit_status()? {
@@ -303,7 +334,7 @@ impl TestServer {
     /// Sends a request with a JSON body to the HTTP API (Orana only). Returns the body of the response, which
     /// must have a status of 20x.
     pub fn http_request(&self, method: &str, path: &str, body: &str) -> Result<String> {
-        let timeout = Duration::from_secs(5);
+        let timeout = Duration::from_secs(30);
         let mut stream = TcpStream::connect_timeout(&self.admin(), timeout)?;
         stream.set_read_timeout(Some(timeout))?;
         write!(
@@ -346,8 +377,7 @@ impl TestServer {
         Ok(answer)
     }
 
-    fn orana(&self) -> Result<Command> {
-        let binary = paths::orana_binary()?;
+    fn orana_config(&self) -> ConfigSources {
         let mut text = String::new();
         if !self.setup.settings().any(|(key, _)| key == "reap-interval") {
             // Every second instead of every minute, as for ZooKeeper below.
@@ -364,25 +394,34 @@ impl TestServer {
             let value = if bare { value.to_owned() } else { format!("\"{value}\"") };
             text.push_str(&format!("{key} = {value}\n"));
         }
-        let config = self.home.join("orana.toml");
-        fs::write(&config, text)?;
-        let mut command = Command::new(binary);
-        // This variable is for the tests. The server refuses unknown variables with its prefix.
-        command.env_remove("ORANA_BIN");
-        command
-            .arg("server")
-            .arg("--config")
-            .arg(config)
-            .arg("--data")
-            .arg(self.data());
-        command.args([
-            "--zookeeper",
-            &self.address(),
-            "--http",
-            &self.admin().to_string(),
-            "--log-level",
-            "info",
-        ]);
+        let flags = [
+            ("data", self.data().display().to_string()),
+            ("zookeeper", self.address()),
+            ("http", self.admin().to_string()),
+            ("log-level", "info".to_owned()),
+        ];
+        ConfigSources {
+            file: Some(ConfigFile {
+                path: self.home.join("orana.toml"),
+                text,
+            }),
+            variables: Vec::new(),
+            flags: flags.map(|(name, value)| (name.to_owned(), value)).into(),
+        }
+    }
+
+    fn orana(&self) -> Result<Command> {
+        let config = self.orana_config();
+        let mut command = Command::new(paths::orana_binary()?);
+        // This variable is for the tests. The server warns of unknown variables with its prefix.
+        command.env_remove("ORANA_BIN").arg("server");
+        if let Some(file) = config.file {
+            fs::write(&file.path, file.text)?;
+            command.arg("--config").arg(file.path);
+        }
+        for (name, value) in config.flags {
+            command.arg(format!("--{name}")).arg(value);
+        }
         Ok(command)
     }
 

@@ -37,7 +37,7 @@ fn test_of(scenario: &ItemFn, tier: &Ident) -> proc_macro2::TokenStream {
         #[test]
         #ignore
         fn #tier() -> impl ::std::process::Termination {
-            ::orana_tests::Tier::#variant.enter();
+            ::orana_tests::Tier::#variant.enter(concat!(module_path!(), "::", #word));
             super::#name()
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use orana_tests::{JavaProgram, ServerProduct, ServerSetup, peer_suite::PeerSuite, run_scenario, tier};
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn every_curator_recipe_works_during_failures() {
     let program = JavaProgram {
         project: "curator5",
@@ -18,6 +18,6 @@ fn every_curator_recipe_works_during_failures() {
         timeout: Duration::from_secs(240),
     };
     run_scenario("curator", 1, |scenario| {
-        stage.run(scenario, ServerSetup::new(ServerProduct::from_environment()?))
+        stage.run(scenario, ServerSetup::new(ServerProduct::under_test()))
     });
 }

@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use orana::{Application, Reference};
 use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TreeClient, cli_check,
+    ServerProduct, ServerSetup, TestScenario, Tier, TreeClient, cli_check,
     dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports},
     nacos_server::NacosServer,
     run_scenario,
@@ -32,7 +32,7 @@ const VISIBLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The application of both providers.
 const SHOP: &str = "shop";
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn a_consumer_follows_the_instances_of_an_application() {
     run_scenario("dubbo33-instance", 3, |scenario| check_instances(scenario, "instance"));
 }
@@ -70,10 +70,10 @@ fn a_consumer_reads_remote_metadata_from_the_registry() {
 
 /// Both directions, with the services in the instances or in the registry. Each provider is called once,
 /// whatever its registrations are.
-#[tier(peers, originals)]
+#[tier(peers, originals, releases)]
 fn our_sdk_and_dubbo_find_each_other_through_their_instances() {
     run_scenario("dubbo33-instances-of-rust", 2, |scenario| {
-        let is_long = std::env::var("SUITE").is_ok_and(|suite| suite == "long");
+        let is_long = Tier::current() == Tier::Releases;
         let cases = [
             ("instance", "remote", "dubbo"),
             ("all", "local", "dubbo"),
@@ -81,7 +81,7 @@ fn our_sdk_and_dubbo_find_each_other_through_their_instances() {
             ("all", "remote", "tri"),
         ];
         for (number, product) in ["nacos", "zookeeper", "orana"].into_iter().enumerate() {
-            // The short form has one case for each product.
+            // Tier 2 has one case for each product.
             for case in cases.iter().filter(|case| is_long || **case == cases[number]) {
                 let server = match product {
                     "orana" => scenario.start_server(ServerSetup::new(ServerProduct::Orana))?,

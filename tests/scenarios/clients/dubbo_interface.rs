@@ -16,7 +16,7 @@ const SESSION: Duration = Duration::from_secs(6);
 /// busy.
 const EXPIRY_TOLERANCE: Duration = Duration::from_secs(5);
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn a_dubbo_33_consumer_follows_its_providers() {
     run_scenario("dubbo33-follows", 3, |scenario| {
         check_providers(scenario, DubboRelease::Java33)

@@ -20,7 +20,7 @@ fn dubbo_33_follows_rules() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(releases, originals)]
 fn dubbo_27_follows_rules() {
     run_scenario("dubbo27-rules", 4, |scenario| {
         check_rules(scenario, DubboRelease::Java27)

@@ -71,7 +71,7 @@ fn a_zookeeper_is_replaced_under_java_applications_with_default_settings() {
     });
 }
 
-#[tier(releases)]
+#[tier(peers)]
 fn a_zookeeper_is_replaced_by_an_empty_tree_under_java_applications() {
     run_scenario("dubbo-swap-java-empty", 5, |scenario| {
         let mut original = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;

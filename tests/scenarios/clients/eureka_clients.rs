@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::{
-    JavaProgram, NodeProgram, PeerProcess, PeerProgram, PythonProgram, TestScenario, eureka::EurekaServer,
+    JavaProgram, NodeProgram, PeerProcess, PeerProgram, PythonProgram, TestScenario, Tier, eureka::EurekaServer,
     run_scenario, scenario::eventually, shared_server::RestartableServer, tier,
 };
 
@@ -15,7 +15,7 @@ const REACTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// The applications renew their leases every second, and a lease lasts twice this time.
 const LEASE_SECONDS: u64 = 5;
 
-#[tier(peers, originals)]
+#[tier(quick, originals, releases)]
 fn clients_find_each_other_through_a_restart_and_follow_an_operator() {
     // The original server needs a permit, too.
     run_scenario("eureka-clients", 3, |scenario| {
@@ -140,15 +140,15 @@ impl EurekaApplication {
     }
 }
 
-/// Starts all applications at once, in this order: Spring Cloud 2025 and 2021, Python, JavaScript. The
-/// short form leaves out Spring Cloud 2021.
+/// Starts all applications at once, in this order: Spring Cloud 2025 and 2021, Python, JavaScript. Only
+/// the part `releases` has Spring Cloud 2021.
 fn start_applications(scenario: &TestScenario, server: &EurekaServer) -> Result<Vec<EurekaApplication>> {
     let node = NodeProgram {
         project: "eureka",
         script: "application.js",
     };
     let mut applications = vec![start_spring(scenario, server, "spring2025", "eurekaclient")?];
-    if std::env::var("SUITE").is_ok_and(|suite| suite == "long") {
+    if Tier::current() == Tier::Releases {
         applications.push(start_spring(scenario, server, "spring2021", "eurekaclient2021")?);
     }
     applications.extend([

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use orana_tests::{GoProgram, ServerProduct, ServerSetup, peer_suite::PeerSuite, run_scenario, tier};
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn the_go_client_works() {
     let stage = PeerSuite {
         program: &GoProgram { project: "zk" },
@@ -14,6 +14,6 @@ fn the_go_client_works() {
         timeout: Duration::from_secs(120),
     };
     run_scenario("go-zk", 0, |scenario| {
-        stage.run(scenario, ServerSetup::new(ServerProduct::from_environment()?))
+        stage.run(scenario, ServerSetup::new(ServerProduct::under_test()))
     });
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use orana_tests::{PythonProgram, ServerProduct, ServerSetup, peer_suite::PeerSuite, run_scenario, tier};
 
-#[tier(releases, originals)]
+#[tier(endurance, originals)]
 fn the_test_suite_of_kazoo_passes() {
     run_script("suite.py", "kazoo-suite", 238);
 }
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn kazoo_recipes_work_with_lost_connections_and_sessions() {
     run_script("recipes.py", "kazoo-recipes", 20);
 }
@@ -26,6 +26,6 @@ fn run_script(script: &'static str, name: &str, scenarios: usize) {
         timeout: Duration::from_secs(240),
     };
     run_scenario(name, 0, |scenario| {
-        stage.run(scenario, ServerSetup::new(ServerProduct::from_environment()?))
+        stage.run(scenario, ServerSetup::new(ServerProduct::under_test()))
     });
 }

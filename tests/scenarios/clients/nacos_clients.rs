@@ -23,7 +23,7 @@ const FAST_BEATS: [(&str, &str); 3] = [
     ("preserved.ip.delete.timeout", "6000"),
 ];
 
-#[tier(peers)]
+#[tier(quick)]
 fn clients_of_all_versions_see_each_other() {
     run_scenario("nacos-clients", 2, |scenario| {
         let (mut server, address) = start_server(scenario)?;

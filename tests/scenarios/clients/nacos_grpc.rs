@@ -21,7 +21,7 @@ const GROUP: &str = "dubbo";
 const RULE: &str = "shop.condition-router";
 const RULE_NODE: &str = "/dubbo/config/dubbo/shop.condition-router";
 
-#[tier(peers)]
+#[tier(quick)]
 fn clients_of_nacos_and_zookeeper_share_configurations() {
     run_scenario("nacos-configurations", 2, |scenario| {
         let address = format!("127.0.0.1:{}", scenario.reserve_port_pair(GRPC_PORT_OFFSET)?);

@@ -147,7 +147,7 @@ fn applications_of_27_and_26_find_each_other_through_our_server() {
     });
 }
 
-#[tier(peers)]
+#[tier(quick)]
 fn applications_on_the_zookeeper_port_and_on_the_dubbo_port_see_each_other() {
     run_scenario("simple-registry-mixed", 4, |scenario| {
         let registry = RegistryServer::start(scenario, &[])?;

@@ -16,10 +16,9 @@ use orana_discovery::{Registry, ServiceQuery};
 use orana_tests::{
     JavaProgram, PeerProcess, PeerProgram, PythonProgram, ServerProduct, ServerSetup, TestScenario, TestServer,
     TreeClient,
+    bystander::Bystanders,
     dubbo::{DubboApplication, DubboRelease, wait_registered},
-    health,
-    latency_probe::LatencyProbe,
-    paths,
+    health, paths,
     peer_suite::PeerSuite,
     program,
     raw_connection::{RawConnector, allow_many_descriptors},
@@ -282,7 +281,7 @@ fn incomplete_and_invalid_handshakes_cost_only_their_clients() {
         let process = server.process()?.id();
         let before = health::resident_mib(process)?;
         let connector = RawConnector::new(server.port())?;
-        let probe = LatencyProbe::start(&mut server)?;
+        let bystanders = Bystanders::start(&server)?;
         let hello = outdated_hello();
         // A record that announces more than follows, and the first half of a hello.
         let inputs: [&[u8]; 5] = [&[0x16], &[0x16, 3, 1, 0x40, 0], &hello[..25], &hello, &[0x16; 4000]];
@@ -303,7 +302,7 @@ fn incomplete_and_invalid_handshakes_cost_only_their_clients() {
             Ok(())
         })?;
         drop(clients);
-        eprintln!("{before} to {during} MiB; {}", probe.ensure_undisturbed()?);
+        eprintln!("{before} to {during} MiB; {}", bystanders.ensure_undisturbed()?);
         health::ensure_healthy(&mut server)
     });
 }

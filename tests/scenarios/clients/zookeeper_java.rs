@@ -14,7 +14,7 @@ fn every_method_of_the_3_8_client_works() {
     run_scenarios("zk38", "orana.zk38.Main", COMMON_SCENARIOS);
 }
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn every_method_of_the_3_9_client_works() {
     run_scenarios("zk39", "orana.zk39.Main", COMMON_SCENARIOS + SCENARIOS_SINCE_3_9);
 }
@@ -31,6 +31,6 @@ fn run_scenarios(project: &'static str, main: &'static str, scenarios: usize) {
         timeout: Duration::from_secs(240),
     };
     run_scenario(project, 1, |scenario| {
-        stage.run(scenario, ServerSetup::new(ServerProduct::from_environment()?))
+        stage.run(scenario, ServerSetup::new(ServerProduct::under_test()))
     });
 }

@@ -2,10 +2,9 @@
 //! registry are killed, frozen, restarted and wiped. No call fails, no registration vanishes, and consumers
 //! learn of providers that start and stop in the meantime.
 //!
-//! With `SUITE=long`, Dubbo 2.7.23 and dubbo-go take part beside 3.3.6, and all failures happen.
+//! In the part `releases`, Dubbo 2.7.23 and dubbo-go take part beside 3.3.6, and all failures happen.
 
 use std::{
-    env,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -16,7 +15,7 @@ use std::{
 
 use anyhow::{Result, anyhow, ensure};
 use orana_tests::{
-    ServerProduct, TestCluster, TestScenario, TreeClient,
+    ServerProduct, TestCluster, TestScenario, Tier, TreeClient,
     cluster_drill::wait_for_new_voters,
     dubbo::{ConsumerProcess, DubboApplication, DubboRelease, registered_ports, wait_registered},
     run_scenario, tier,
@@ -32,16 +31,16 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longer than a client waits for a silent server: two thirds of its session.
 const FREEZE: Duration = Duration::from_secs(10);
 
-#[tier(peers, originals)]
+#[tier(peers, originals, releases)]
 fn applications_notice_nothing_when_members_are_lost() {
-    let is_long = env::var("SUITE").is_ok_and(|suite| suite == "long");
+    let is_long = Tier::current() == Tier::Releases;
     let releases = match is_long {
         true => &[DubboRelease::Java33, DubboRelease::Java27, DubboRelease::Go][..],
         false => &[DubboRelease::Java33],
     };
     let jvms: usize = releases.iter().map(|release| release.jvm_count()).sum();
     run_scenario("cluster-applications", 2 * jvms + 1, |scenario| {
-        let product = ServerProduct::from_environment()?;
+        let product = ServerProduct::under_test();
         let mut cluster = TestCluster::start(scenario, product, 3, TICK)?;
         let mut applications = RunningApplications::start(scenario, &cluster, releases)?;
         let monitor = RegistrationMonitor::start(&cluster, applications.steady_ports(releases))?;

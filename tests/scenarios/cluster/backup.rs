@@ -50,7 +50,7 @@ fn synchronize(cluster: &TestCluster, number: usize) -> Result<RawClient> {
 
 #[tier(peers)]
 fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
-    run_cluster("cluster-backup", ServerProduct::Orana, false, |scenario, cluster| {
+    run_cluster("cluster-backup", ServerProduct::Orana, |scenario, cluster| {
         let writing = WriterGroup::start(writers(cluster, "backup", &[0, 1, 2], 8)?);
         thread::sleep(WRITE_TIME);
         let sessions = writing.stop()?;
@@ -107,7 +107,7 @@ fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
 
 #[tier(peers)]
 fn one_member_continues_after_the_others_are_lost_for_good() {
-    run_cluster("cluster-recover", ServerProduct::Orana, false, |_, cluster| {
+    run_cluster("cluster-recover", ServerProduct::Orana, |_, cluster| {
         let writing = WriterGroup::start(writers(cluster, "recover", &[0, 1, 2], 8)?);
         thread::sleep(WRITE_TIME);
         let sessions = writing.stop()?;

@@ -20,7 +20,7 @@ fn every_curator_recipe_works_with_three_members() {
     run_suite("cluster-curator", &program, 35, 1);
 }
 
-#[tier(peers, originals)]
+#[tier(endurance, originals)]
 fn the_test_suite_of_kazoo_passes_with_three_members() {
     run_suite("cluster-kazoo-suite", &kazoo("suite.py"), 239, 0);
 }
@@ -44,7 +44,7 @@ fn run_suite(name: &str, program: &dyn PeerProgram, scenarios: usize, jvms: usiz
         timeout: Duration::from_secs(480),
     };
     run_scenario(name, jvms, |scenario| {
-        let product = ServerProduct::from_environment()?;
+        let product = ServerProduct::under_test();
         suite.run_with(scenario, TestCluster::start(scenario, product, 3, TICK)?)
     });
 }

@@ -71,7 +71,7 @@ fn wait_until_expired(port: u16, session: SessionKey) -> Result<()> {
 }
 
 fn cut_off_the_holder(name: &str, member: CutMember, kind: CutKind) {
-    run_cluster_with(name, false, PeerNetwork::start, |_, cluster, network| {
+    run_cluster_with(name, PeerNetwork::start, |_, cluster, network| {
         let (followers, leader) = cluster.roles()?;
         let cut = match member {
             CutMember::Leader => leader,
@@ -126,7 +126,7 @@ fn a_leader_whose_packets_are_rejected_does_not_serve_the_holder() {
 
 #[tier(quick)]
 fn a_member_does_not_answer_the_holder_after_a_pause() {
-    run_cluster("lock-pause", ServerProduct::Orana, false, |_, cluster| {
+    run_cluster("lock-pause", ServerProduct::Orana, |_, cluster| {
         let (followers, leader) = cluster.roles()?;
         let port = cluster.server(followers[0]).port();
         let mut holder = owner_of(LOCK, port, HOLDER_SESSION_MS)?;
@@ -148,7 +148,7 @@ fn a_member_does_not_answer_the_holder_after_a_pause() {
 
 #[tier(quick)]
 fn a_member_that_starts_alone_resumes_the_holder_only_with_a_majority() {
-    run_cluster("lock-start", ServerProduct::Orana, false, |_, cluster| {
+    run_cluster("lock-start", ServerProduct::Orana, |_, cluster| {
         let port = cluster.server(0).port();
         let mut holder = owner_of(LOCK, port, SESSION_MS)?;
         restart_alone(cluster, 0)?;

@@ -16,12 +16,13 @@ use orana_tests::{
 };
 use orana_wire::dubbo::url::JavaPackage;
 
+/// The setting `write-timeout`. A reader that waits as long has waited for a majority.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum time until members have changed their roles.
 const REACTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 fn run_cluster(name: &str, test: impl FnOnce(&TestScenario, &mut TestCluster) -> Result<()>) {
-    cluster_drill::run_cluster(name, ServerProduct::Orana, false, test);
+    cluster_drill::run_cluster(name, ServerProduct::Orana, test);
 }
 
 /// Restarts all members with a setting of their own.
@@ -57,10 +58,7 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             let mut client = RawClient::connect(port, SESSION_MS)?;
             ensure!(client.call(&requests::exists("/known"))?.is_ok(), "the data is missing");
             let waited = started.elapsed();
-            ensure!(
-                waited <= Duration::from_secs(1),
-                "a new client could read after {waited:.1?}"
-            );
+            ensure!(waited < WRITE_TIMEOUT, "a new client could read after {waited:.1?}");
             let text = cluster.server(survivor).four_letter_word("srvr")?;
             ensure!(text.contains("Mode: read-only"), "{text}");
             ensure!(cluster.server(survivor).status()?["cluster"]["majority"] == false);
@@ -69,8 +67,7 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             let written = client.call(&requests::create("/refused", b"", NodeMode::Persistent));
             let waited = started.elapsed();
             ensure!(
-                matches!(written, Err(RawError::Closed))
-                    && (WRITE_TIMEOUT * 2 / 3..WRITE_TIMEOUT * 2).contains(&waited),
+                matches!(written, Err(RawError::Closed)) && waited >= WRITE_TIMEOUT * 2 / 3,
                 "a write without a majority was answered after {waited:.1?}: {written:?}"
             );
             let session = client.session();
@@ -80,7 +77,7 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             let started = Instant::now();
             RawClient::connect(port, SESSION_MS)?.close()?;
             let waited = started.elapsed();
-            ensure!(waited <= Duration::from_secs(1), "a reader took {waited:.1?}");
+            ensure!(waited < WRITE_TIMEOUT, "a reader took {waited:.1?}");
 
             cluster.restart(&lost)?;
             let path = format!("/owned-{survivor}");
@@ -126,10 +123,7 @@ fn new_clients_read_while_the_majority_is_frozen() {
             );
         }
         waits.sort();
-        ensure!(
-            waits[1] <= Duration::from_secs(1),
-            "new clients could read after {waits:.1?}"
-        );
+        ensure!(waits[1] < WRITE_TIMEOUT, "new clients could read after {waits:.1?}");
         Ok(())
     });
 }

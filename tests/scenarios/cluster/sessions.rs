@@ -1,7 +1,7 @@
 //! Three members: no loss of members ends a session or loses an acknowledged write. Apache ZooKeeper promises
 //! the same, so it must pass as well.
 //!
-//! `KILLS` is the number of killed members (default 3, 200 in the long form). `SEED` repeats a run.
+//! `KILLS` is the number of killed members (default 3, 200 in tier 3). `SEED` repeats a run.
 
 use std::{
     env, thread,
@@ -11,18 +11,18 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use orana_tests::{
     ServerProduct, TestCluster,
-    cluster_drill::{self, WRITE_TIME, finish, kills, writers},
+    cluster_drill::{self, WRITE_TIME, finish, writers},
     differential::rng::SeededRng,
     node_writer::WriterGroup,
-    tier,
+    scenario_size, tier,
 };
 
 /// Number of killed members after which the trees are compared. Reading them takes longer than a kill.
 const KILLS_PER_ROUND: usize = 20;
 
 fn run_cluster(name: &str, test: impl FnOnce(&mut TestCluster) -> Result<()>) {
-    let product = ServerProduct::from_environment().expect("SUBJECT names a product");
-    cluster_drill::run_cluster(name, product, false, |_, cluster| test(cluster));
+    let product = ServerProduct::under_test();
+    cluster_drill::run_cluster(name, product, |_, cluster| test(cluster));
 }
 
 #[tier(peers, originals)]
@@ -40,7 +40,7 @@ fn clients_of_a_killed_follower_keep_their_sessions() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn a_rolling_restart_loses_no_session_and_no_write() {
     run_cluster("cluster-rolling", |cluster| {
         let (followers, leader) = cluster.roles()?;
@@ -71,12 +71,12 @@ fn everything_acknowledged_survives_the_end_of_all_members() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(peers, originals, kills)]
 fn nothing_is_lost_when_random_members_are_killed() {
     run_cluster("cluster-random", |cluster| {
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.subsec_nanos();
         let seed = env::var("SEED").map_or(Ok(now.into()), |text| text.parse().context("SEED"))?;
-        let kills = kills()?;
+        let kills = scenario_size("KILLS", 3, 200)?;
         eprintln!("SEED={seed} KILLS={kills}");
         let mut rng = SeededRng::new(seed);
         let mut killed = 0;

@@ -17,7 +17,7 @@ const STOCK: &str = "org.example.Stock";
 const PROVIDERS: &str = "/dubbo/org.example.Stock/providers";
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-#[tier(peers)]
+#[tier(basic)]
 fn one_member_is_operated() {
     run_scenario("admin-api-1", 0, |scenario| operate(scenario, 1));
 }
@@ -54,7 +54,7 @@ fn a_drain_is_awaited_across_the_loss_of_the_leader() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn rules_of_one_method_are_judged_and_writes_of_clients_are_found() {
     run_scenario("admin-api-methods", 0, |scenario| {
         let cluster = FrontendCluster::start(scenario, 1, &[])?;
@@ -85,7 +85,7 @@ fn rules_of_one_method_are_judged_and_writes_of_clients_are_found() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn providers_that_register_by_application_count_once() {
     run_scenario("admin-api-mapping", 0, |scenario| {
         let cluster = FrontendCluster::start(scenario, 1, &[])?;
@@ -154,7 +154,12 @@ fn operate(scenario: &TestScenario, members: usize) -> Result<()> {
 
     api.command("drain 10.0.0.1")?;
     let all: Vec<_> = (0..members).collect();
-    cluster.members.kill(&all)?;
+    if all.len() == 1 {
+        // In tier 1, the server has no process of its own.
+        cluster.members.terminate(0)?;
+    } else {
+        cluster.members.kill(&all)?;
+    }
     cluster.members.restart(&all)?;
     wait_for(
         &api,

@@ -7,12 +7,12 @@ use anyhow::{Result, ensure};
 use orana_tests::{ServerProduct, ServerSetup, TestScenario, TreeClient, paths, run_scenario, tier};
 use serde_json::{Value, json};
 
-#[tier(peers, originals)]
+#[tier(basic, originals)]
 fn nodes_are_listed_read_and_described_through_the_zookeeper_protocol() {
     run_scenario("cli-nodes", 0, check_nodes);
 }
 
-#[tier(peers, originals)]
+#[tier(basic, originals)]
 fn registrations_are_shown_as_services() {
     run_scenario("cli-services", 0, check_services);
 }
@@ -44,7 +44,7 @@ fn check_nodes(scenario: &TestScenario) -> Result<()> {
 }
 
 fn check_services(scenario: &TestScenario) -> Result<()> {
-    // Only Orana has this API, whatever `SUBJECT` is.
+    // Only Orana has this API, whatever the tier tests.
     let server = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
     let tree = TreeClient::new(server.address())?;
     let node = |protocol: &str, host: &str, more: &str| {

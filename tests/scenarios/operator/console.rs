@@ -11,7 +11,7 @@ use orana_tests::frontends::FrontendCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::sdk_drill::greeter::{Greeter, GreeterClient, GreeterProvider, GreeterService};
-use orana_tests::{NodeProgram, paths, run_scenario, tier};
+use orana_tests::{NodeProgram, paths, run_scenario, scenario_size, tier};
 
 const BROWSER: NodeProgram = NodeProgram {
     project: "console",
@@ -89,10 +89,10 @@ async fn make_calls(registry: String, port: u16) -> Result<()> {
     }
 }
 
-#[tier(peers)]
+#[tier(quick, endurance)]
 fn an_operator_does_all_jobs_in_a_browser() {
     run_scenario("console", 2, |scenario| {
-        let members = std::env::var("MEMBERS").map_or(Ok(1), |text| text.parse())?;
+        let members = scenario_size("MEMBERS", 1, 3)?;
         let settings = [("monitor", "127.0.0.1:0"), ("drain-apply-dubbo", "500ms")];
         let mut cluster = FrontendCluster::start(scenario, members, &settings)?;
         let (ports, api) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));

@@ -9,7 +9,7 @@ use orana_tests::admin_client::{AdminClient, ensure_fields};
 use orana_tests::dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
 use orana_tests::frontends::FrontendCluster;
 use orana_tests::sdk::peers::BuiltProgram;
-use orana_tests::{network, paths, run_scenario, tier};
+use orana_tests::{network, paths, run_scenario, scenario_size, tier};
 use serde_json::{Value, json};
 
 /// The tag rules of Dubbo Java cannot match loopback addresses, so the test has a private network.
@@ -25,21 +25,18 @@ struct RunningSystem {
     swaps_scopes: bool,
 }
 
-#[tier(peers)]
+#[tier(peers, endurance)]
 fn both_lines_obey_intents_and_drains() -> Result<()> {
     if !network::is_isolated() {
         // Their builds need the network of the machine.
         for release in RELEASES {
             release.program().command(&paths::target())?;
         }
-        return network::run_test_inside(
-            "both_lines_obey_intents_and_drains",
-            &format!("ip addr add {HOST}/32 dev lo"),
-        );
+        return network::run_test_inside(&format!("ip addr add {HOST}/32 dev lo"));
     }
 
     run_scenario("dubbo-intents", 4, |scenario| {
-        let members = std::env::var("MEMBERS").map_or(Ok(1), |text| text.parse())?;
+        let members = scenario_size("MEMBERS", 1, 3)?;
         let cluster = FrontendCluster::start(scenario, members, &[])?;
         let application = |release| {
             DubboApplication::new(

@@ -70,7 +70,7 @@ fn applications_find_the_monitor_in_the_registry() {
     });
 }
 
-#[tier(peers)]
+#[tier(releases)]
 fn dubbo_30_and_32_report_to_the_monitor() {
     run_scenario("dubbo-monitor-3", 2, |scenario| {
         let cluster = FrontendCluster::start(scenario, 1, &[("monitor", "127.0.0.1:0")])?;

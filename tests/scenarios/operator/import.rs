@@ -2,9 +2,8 @@
 
 use std::{
     collections::BTreeSet,
-    env,
     process::{Command, Output},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
@@ -18,6 +17,7 @@ use orana_tests::{
     requests::{self, NodeMode},
     run_scenario,
     scenario::eventually,
+    scenario_size,
     tcp_proxy::TcpProxy,
     tier,
 };
@@ -29,8 +29,6 @@ use orana_wire::zookeeper::{
 
 /// Time in which a change must arrive.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time for the import of the whole tree.
-const IMPORT_TIMEOUT: Duration = Duration::from_secs(60);
 const SESSION_TIMEOUT_MS: i32 = 30_000;
 /// Nodes in one transaction.
 const BATCH: usize = 500;
@@ -46,13 +44,6 @@ struct Registries {
     session: RawClient,
 }
 
-fn size(variable: &str, default: usize) -> Result<usize> {
-    match env::var(variable) {
-        Ok(text) => text.parse().with_context(|| format!("{variable} is no number")),
-        Err(_) => Ok(default),
-    }
-}
-
 fn provider(number: usize) -> (String, String) {
     let interface = format!("com.acme.Service{}", number / 10);
     let port = 20_000 + number % 10;
@@ -63,7 +54,7 @@ fn provider(number: usize) -> (String, String) {
 
 impl Registries {
     fn start(scenario: &TestScenario) -> Result<Registries> {
-        // The session of the providers sends no pings, and must last for all imports of the long form.
+        // The session of the providers sends no pings, and must last for all imports of tier 3.
         let setup = ServerSetup::new(ServerProduct::Zookeeper);
         let zookeeper =
             scenario.start_server(setup.setting(ServerProduct::Zookeeper, "maxSessionTimeout", "900000"))?;
@@ -183,10 +174,11 @@ fn access_list(server: &TestServer, path: &str) -> Result<Vec<String>> {
     }
 }
 
-#[tier(peers)]
+#[tier(peers, endurance)]
 fn a_tree_is_copied_and_a_second_run_copies_the_differences() {
     run_scenario("import", 1, |scenario| {
-        let (count, providers) = (size("NODES", 2000)?, size("PROVIDERS", 100)?);
+        let count = scenario_size("NODES", 2_000, 100_000)?;
+        let providers = scenario_size("PROVIDERS", 100, 5_000)?;
         let mut registries = Registries::start(scenario)?;
         let persistent = registries.fill(count, providers)?;
         let tree = TreeClient::new(registries.orana.address())?;
@@ -204,13 +196,7 @@ fn a_tree_is_copied_and_a_second_run_copies_the_differences() {
             "a dry run writes nothing"
         );
 
-        let started = Instant::now();
         let (code, summary, messages) = registries.import("ann:secret@", &[])?;
-        ensure!(
-            started.elapsed() < IMPORT_TIMEOUT,
-            "the import takes {:?}",
-            started.elapsed()
-        );
         ensure!(code == Some(0), "{messages}");
         ensure_contains(
             &summary,
@@ -367,7 +353,7 @@ fn a_node_is_still_followed_after_a_lost_connection() {
     });
 }
 
-#[tier(releases)]
+#[tier(peers)]
 fn disabled_instances_of_nacos_are_copied_or_reported() {
     run_scenario("import-disabled", 0, |scenario| {
         for product in [NacosProduct::Orana, NacosProduct::Rnacos] {
@@ -406,7 +392,7 @@ fn disabled_instances_of_nacos_are_copied_or_reported() {
     });
 }
 
-#[tier(releases)]
+#[tier(peers)]
 fn configurations_and_instances_of_nacos_are_copied() {
     run_scenario("import-nacos", 0, |scenario| {
         let nacos = NacosServer::start_product(scenario, NacosProduct::Rnacos)?;
@@ -479,7 +465,7 @@ fn configurations_and_instances_of_nacos_are_copied() {
     });
 }
 
-#[tier(releases)]
+#[tier(peers)]
 fn instances_of_eureka_are_copied() {
     run_scenario("import-eureka", 1, |scenario| {
         let eureka = EurekaServer::launch(scenario, &[])?;

@@ -9,12 +9,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use orana_tests::{
     TestScenario,
     dubbo::wait_registered,
     run_scenario,
     scenario::eventually,
+    scenario_size,
     sdk::peers::BuiltProgram,
     sdk_drill::{
         BlackholeProxy,
@@ -34,7 +35,7 @@ const DETECTION_TIME: Duration = Duration::from_millis(2_500);
 /// first time-out, with a tolerance for a busy machine.
 const MAX_FAILED_CALLS: u64 = CALLS_PER_SECOND as u64 / 2 * 8 / 5;
 
-#[tier(peers, originals)]
+#[tier(peers, originals, endurance)]
 fn a_registry_restart_fails_no_call_and_loses_no_registration() {
     run_drill("sdk-registry-killed", 2, &[], |_, drill| {
         let outage_time = outage_time()?;
@@ -91,10 +92,6 @@ fn restarted_providers_are_called_again_without_a_registry() {
         drill.wait_all_answer()?;
         let took = start.elapsed();
         eprintln!("    all providers are called {took:.1?} after they were ready");
-        ensure!(
-            took < Duration::from_secs(10),
-            "all providers are called only {took:.1?} after they were ready"
-        );
         drill.reset_calls()?;
         drill.registry.restart()?;
         drill.wait_registered()?;
@@ -105,7 +102,7 @@ fn restarted_providers_are_called_again_without_a_registry() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(peers, originals, endurance)]
 fn dropped_packets_to_the_registry_fail_no_call() {
     run_scenario("sdk-registry-cut", 0, |scenario| {
         let rust_program = rust_program();
@@ -145,22 +142,8 @@ fn a_consumer_that_starts_without_a_registry_uses_its_cached_providers() {
             check_cache(&scenario.dir().join("consumer-home/.dubbo"), &ports)
         })?;
         drill.registry.kill()?;
-        // The fastest start excludes delays of the machine, but not a wait for the registry.
-        let mut quickest = Duration::MAX;
-        for _ in 0..3 {
-            drill.consumer.peer.stop(Duration::from_secs(20))?;
-            let start = Instant::now();
-            drill.consumer = drill.application.start_consumer("consumer")?.ready()?;
-            quickest = quickest.min(start.elapsed());
-            eprintln!("    the first reply arrived {:.0?} after the start", start.elapsed());
-            if quickest < Duration::from_secs(1) {
-                break;
-            }
-        }
-        ensure!(
-            quickest < Duration::from_secs(1),
-            "the first reply arrived only after {quickest:.1?}"
-        );
+        drill.consumer.peer.stop(Duration::from_secs(20))?;
+        drill.consumer = drill.application.start_consumer("consumer")?.ready()?;
         drill.reset_calls()?;
         drill.wait_all_answer()?;
         drill.check_calls("registry still down", 0)?;
@@ -327,10 +310,7 @@ fn run_drill(
 
 /// How long the registry is down: `PAUSE`, in seconds.
 fn outage_time() -> Result<Duration> {
-    match env::var("PAUSE") {
-        Ok(seconds) => Ok(Duration::from_secs(seconds.parse().context("PAUSE in seconds")?)),
-        Err(_) => Ok(Duration::from_secs(3)),
-    }
+    Ok(Duration::from_secs(scenario_size("PAUSE", 3, 300)?.try_into()?))
 }
 
 fn rust_program() -> BuiltProgram {

@@ -19,7 +19,7 @@ use orana_tests::{
     },
     paths,
     program::{JavaProgram, PeerProgram},
-    run_scenario,
+    run_scenario, scenario_size,
     sdk::peers::BuiltProgram,
     tier,
 };
@@ -42,7 +42,7 @@ const CONSISTENT_HASH: &str = "override/consistent-hash";
 /// The minimum from issue 5.
 const MIN_RULES: usize = 80;
 
-#[tier(peers, originals)]
+#[tier(peers, originals, endurance)]
 fn dubbo_33_and_rust_reach_the_same_providers() -> Result<()> {
     let test = "dubbo_33_and_rust_reach_the_same_providers";
     compare(test, JavaRelease::V33, ProviderKind::Rust, |rule| {
@@ -50,7 +50,7 @@ fn dubbo_33_and_rust_reach_the_same_providers() -> Result<()> {
     })
 }
 
-#[tier(releases, originals)]
+#[tier(releases, originals, endurance)]
 fn dubbo_27_and_rust_reach_the_same_providers() -> Result<()> {
     let test = "dubbo_27_and_rust_reach_the_same_providers";
     compare(test, JavaRelease::V27, ProviderKind::Rust, |rule| {
@@ -79,13 +79,13 @@ fn there_are_enough_rules_and_every_difference_is_documented() -> Result<()> {
     Ok(())
 }
 
-#[tier(releases, originals)]
+#[tier(releases, originals, endurance)]
 fn providers_in_java_obey_the_rules_for_providers() -> Result<()> {
     let test = "providers_in_java_obey_the_rules_for_providers";
     compare(test, JavaRelease::V33, ProviderKind::Java, RuleFile::is_for_providers)
 }
 
-#[tier(releases, originals)]
+#[tier(releases, originals, endurance)]
 fn providers_in_rust_obey_the_rules_for_providers() -> Result<()> {
     let test = "providers_in_rust_obey_the_rules_for_providers";
     compare(test, JavaRelease::V33, ProviderKind::Rust, RuleFile::is_for_providers)
@@ -145,7 +145,7 @@ fn compare(test: &str, release: JavaRelease, providers: ProviderKind, selected: 
     if !network::is_isolated() {
         language.prepare()?;
         PROVIDER.class_path()?;
-        return network::run_test_inside(test);
+        return network::run_test_inside();
     }
     run_scenario(test, providers.jvms(), |scenario| {
         let registry = scenario.start_default_server()?;
@@ -160,10 +160,7 @@ fn compare(test: &str, release: JavaRelease, providers: ProviderKind, selected: 
         let wanted = std::env::var("RULES").unwrap_or_default();
         let mut rules = RuleFile::load_all(&rule_directory())?;
         rules.retain(|rule| selected(rule) && rule.releases.contains(&release) && rule.name.starts_with(&wanted));
-        let every: usize = match std::env::var("EVERY") {
-            Ok(text) => text.parse().with_context(|| format!("EVERY is `{text}`"))?,
-            Err(_) => 1,
-        };
+        let every = scenario_size("EVERY", 12, 1)?;
         let mut numbers = 0..;
         // The test of the hash ring below always needs its rule.
         rules.retain(|rule| {

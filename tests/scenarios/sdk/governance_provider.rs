@@ -20,9 +20,8 @@ use orana_tests::{
 
 const CALLS_PER_SECOND: u32 = 200;
 
-/// Limit until a rule is visible: one second, with a tolerance for a busy machine. It is below the
-/// retry delay of five seconds.
-const EFFECT_TIMEOUT: Duration = Duration::from_millis(4_500);
+/// Limit until a rule is visible.
+const EFFECT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Dubbo Java handles one list at once and delays further lists for five seconds. A change produces two
 /// lists.

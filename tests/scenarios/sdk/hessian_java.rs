@@ -312,7 +312,7 @@ fn ten_thousand_random_values_come_back_equal_from_the_library_of_dubbo_3() -> R
     random_values_come_back_equal(&CURRENT)
 }
 
-#[tier(peers)]
+#[tier(releases)]
 fn ten_thousand_random_values_come_back_equal_from_the_library_of_dubbo_2() -> Result<()> {
     random_values_come_back_equal(&OLD)
 }

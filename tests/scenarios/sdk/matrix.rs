@@ -22,12 +22,12 @@ const JSON_CASES: usize = 3;
 /// Over Triple, Dubbo supports only ASCII in text attachments.
 const NOT_OVER_TRIPLE: &[&str] = &["attachments.unicode"];
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn rust_calls_dubbo_33() {
     check_calls("dubbo", PeerKind::Java33, PeerKind::Rust, &[], RUST_CASES);
 }
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn dubbo_33_calls_rust() {
     check_calls("dubbo", PeerKind::Rust, PeerKind::Java33, &[], JAVA_CASES);
 }
@@ -48,12 +48,12 @@ fn dubbo_27_calls_rust() {
     check_calls("dubbo", PeerKind::Rust, PeerKind::Java27, &[], JAVA_CASES);
 }
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn rust_calls_dubbo_33_over_triple() {
     check_calls("tri", PeerKind::Java33, PeerKind::Rust, NOT_OVER_TRIPLE, RUST_CASES - 1);
 }
 
-#[tier(peers, originals)]
+#[tier(quick, originals)]
 fn dubbo_33_calls_rust_over_triple() {
     check_calls("tri", PeerKind::Rust, PeerKind::Java33, NOT_OVER_TRIPLE, JAVA_CASES - 1);
 }

@@ -34,7 +34,7 @@ struct NacosApplications {
     consumers: Vec<ConsumerProcess>,
 }
 
-#[tier(peers)]
+#[tier(peers, originals)]
 fn java_and_rust_applications_call_each_other_through_nacos() {
     run_scenario("nacos-fleet", 4, |scenario| {
         let rust = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());

@@ -39,14 +39,14 @@ const REPEAT_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the port of a provider is checked when it may have been killed.
 const SESSION: Duration = Duration::from_secs(2);
 
-#[tier(peers)]
+#[tier(peers, endurance)]
 fn the_back_end_passes_the_contract_suite() -> Result<()> {
     run_isolated("the_back_end_passes_the_contract_suite", None, |_| {
         run_contract_suite(GROUP)
     })
 }
 
-#[tier(peers)]
+#[tier(namespaces)]
 fn an_ipv6_group_works() -> Result<()> {
     run_isolated("an_ipv6_group_works", None, |_| {
         // The loopback device does not carry IPv6 multicast.
@@ -84,7 +84,7 @@ fn our_client_and_dubbo_27_find_each_other() -> Result<()> {
     )
 }
 
-#[tier(releases)]
+#[tier(namespaces)]
 fn two_hosts_use_unicast_responses_on_request() -> Result<()> {
     run_isolated(
         "two_hosts_use_unicast_responses_on_request",
@@ -100,7 +100,7 @@ fn malformed_datagrams_change_nothing_and_use_no_memory() -> Result<()> {
     })
 }
 
-#[tier(peers)]
+#[tier(namespaces)]
 fn the_configured_network_interface_is_used() -> Result<()> {
     run_isolated("the_configured_network_interface_is_used", None, |_| check_interfaces())
 }
@@ -114,7 +114,7 @@ fn run_isolated(name: &str, peer: Option<DubboRelease>, test: impl FnOnce(&TestS
             // repositories.
             peer.program().command(tempfile::tempdir()?.path())?;
         }
-        return network::run_test_inside(name, MULTICAST_ON_LOOPBACK);
+        return network::run_test_inside(MULTICAST_ON_LOOPBACK);
     }
     let jvms = peer.map_or(0, |peer| 2 * peer.jvm_count());
     run_scenario(&format!("multicast-{name}"), jvms, test);
@@ -412,10 +412,8 @@ fn two_hosts(scenario: &TestScenario) -> Result<()> {
         anyhow::Ok(())
     })?;
     eprintln!("    an interface that is down was noticed after {:?}", cut.elapsed());
-    // Longer than the four repetitions after which a silent provider is removed. Three times as long in
-    // the long form.
-    let long = std::env::var("SUITE").is_ok_and(|form| form == "long");
-    std::thread::sleep(Duration::from_secs(if long { 13 } else { 6 }));
+    // Longer than the four repetitions after which a silent provider is removed.
+    std::thread::sleep(Duration::from_secs(13));
     let known = ports(&subscription);
     ensure!(known == sorted(both), "without a network the providers are {known:?}");
     host.restore()?;

@@ -23,7 +23,7 @@ use tokio::runtime::Runtime;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-#[tier(peers)]
+#[tier(peers, endurance)]
 fn the_back_end_passes_the_contract_suite() {
     run_scenario("orana-suite", 0, |scenario| {
         let server = ServerUnderTest::start(scenario)?;

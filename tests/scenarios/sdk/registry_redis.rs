@@ -36,7 +36,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 const SERVICE: &str = "com.example.redis.Greeter";
 
-#[tier(peers)]
+#[tier(peers, endurance)]
 fn the_back_end_passes_the_contract_suite() {
     run_scenario("redis-suite", 0, |scenario| {
         let users = "user ann on >secret ~/owned/* ~orana:* &/owned/* +@all\n";

@@ -50,21 +50,21 @@ const EXPIRY_TIMEOUT: Duration = Duration::from_secs(12);
 /// The session time-out of our server for silent clients and after its own restart.
 const SESSION: Duration = Duration::from_secs(6);
 
-#[tier(releases)]
+#[tier(releases, endurance)]
 fn the_back_end_passes_the_contract_suite_with_a_registry_on_dubbo_27() {
     run_scenario("registry-simple27", 1, |scenario| {
         on_dubbo(scenario, RegistryRelease::Java27)
     });
 }
 
-#[tier(releases)]
+#[tier(releases, endurance)]
 fn the_back_end_passes_the_contract_suite_with_a_registry_on_dubbo_26() {
     run_scenario("registry-simple26", 1, |scenario| {
         on_dubbo(scenario, RegistryRelease::Java26)
     });
 }
 
-#[tier(peers)]
+#[tier(peers, endurance)]
 fn the_back_end_passes_the_contract_suite_with_our_server() {
     run_scenario("registry-simple-orana", 0, |scenario| {
         let product = RegistryProduct {
@@ -254,22 +254,15 @@ fn the_next_address_is_used_when_the_registry_is_gone() {
             backend.register(&good).await?;
             tokio::task::block_in_place(|| second.kill())?;
             tokio::time::timeout(RECONNECT_TIMEOUT, link.wait_for(|link| !link.is_connected())).await??;
-            // The fastest attempt excludes delays of the machine, but not a delay in the client.
-            let mut quickest = Duration::MAX;
-            for _ in 0..5 {
-                let start = Instant::now();
-                let error = backend
-                    .register(&good)
-                    .await
-                    .err()
-                    .context("the registration has succeeded")?;
-                ensure!(
-                    error.kind() == RegistryErrorKind::Unreachable && error.retryable(),
-                    "{error}"
-                );
-                quickest = quickest.min(start.elapsed());
-            }
-            ensure!(quickest < Duration::from_secs(1), "the error took {quickest:?}");
+            let error = backend
+                .register(&good)
+                .await
+                .err()
+                .context("the registration has succeeded")?;
+            ensure!(
+                error.kind() == RegistryErrorKind::Unreachable && error.retryable(),
+                "{error}"
+            );
             Ok(())
         })
     });

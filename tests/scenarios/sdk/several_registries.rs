@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Result, bail, ensure};
 use orana::{Application as Rust, Client, Reference, Value};
 use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario,
+    ServerProduct, ServerSetup, TestScenario, Tier,
     dubbo::{DubboApplication, DubboRelease},
     nacos_server::NacosServer,
     redis::RedisProcess,
@@ -22,8 +22,8 @@ use orana_tests::{
 const SESSION: Duration = Duration::from_secs(4);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Pairs of registries: the new one, which is preferred, and the old one. The short form only tests the
-/// first pair, `SUITE=long` tests all.
+/// Pairs of registries: the new one, which is preferred, and the old one. Tier 2 tests the first pair,
+/// and the part `releases` tests all.
 const MIGRATIONS: [(&str, [StartRegistry; 2]); 3] = [
     ("zookeeper-to-orana", [orana, zookeeper]),
     ("redis-to-zookeeper", [zookeeper, redis]),
@@ -39,9 +39,9 @@ struct RunningRegistry {
     java: DubboRelease,
 }
 
-#[tier(peers)]
+#[tier(peers, originals, releases)]
 fn applications_in_one_or_both_registries_find_each_other_when_a_registry_is_down() {
-    let long = std::env::var("SUITE").is_ok_and(|form| form == "long");
+    let long = Tier::current() == Tier::Releases;
     for (name, [new, old]) in MIGRATIONS.iter().take(if long { MIGRATIONS.len() } else { 1 }) {
         run_scenario(&format!("several-{name}"), 2, |scenario| {
             let runtime = tokio::runtime::Builder::new_multi_thread()

@@ -27,7 +27,7 @@ const PYTHON: PythonProgram = PythonProgram {
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
-#[tier(peers)]
+#[tier(quick)]
 fn python_calls_our_service() {
     run_scenario("triple-grpc-server", 0, |scenario| {
         let runtime = tokio::runtime::Runtime::new()?;
@@ -45,7 +45,7 @@ fn python_calls_our_service() {
     });
 }
 
-#[tier(peers)]
+#[tier(quick)]
 fn we_call_a_service_in_python() {
     run_scenario("triple-grpc-client", 0, |scenario| {
         let runtime = tokio::runtime::Runtime::new()?;

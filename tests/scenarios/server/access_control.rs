@@ -74,7 +74,7 @@ fn without_fields(path: &str) -> String {
     path.replace(['{', '}', '*', ' '], "")
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn every_http_route_needs_its_role() {
     run_scenario("access-routes", 0, |scenario| {
         let (_cluster, ports, root) = start(scenario, 1)?;
@@ -173,7 +173,7 @@ fn log_in(port: u16, name: &str, password: &str) -> Result<RawClient> {
     Ok(client)
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn every_zookeeper_operation_needs_a_user() {
     run_scenario("access-zookeeper", 0, |scenario| {
         let (_cluster, ports, _) = start(scenario, 1)?;
@@ -204,7 +204,7 @@ fn every_zookeeper_operation_needs_a_user() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn every_method_of_the_registry_service_refuses_anonymous_clients() {
     run_scenario("access-registry-service", 0, |scenario| {
         let (_cluster, ports, _) = start(scenario, 1)?;
@@ -227,7 +227,7 @@ fn every_method_of_the_registry_service_refuses_anonymous_clients() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn only_its_author_reads_a_draft() {
     run_scenario("access-drafts", 0, |scenario| {
         let (_cluster, _, root) = start(scenario, 1)?;
@@ -246,7 +246,7 @@ fn only_its_author_reads_a_draft() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn a_viewer_can_neither_read_nor_guess_a_secret_in_the_list_of_changes() {
     run_scenario("access-changes", 0, |scenario| {
         let (_cluster, _, root) = start(scenario, 1)?;
@@ -264,7 +264,7 @@ fn a_viewer_can_neither_read_nor_guess_a_secret_in_the_list_of_changes() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn patterns_limit_reads_and_writes_on_all_members() {
     run_scenario("access-patterns", 0, |scenario| {
         let (_cluster, ports, root) = start(scenario, 3)?;
@@ -357,7 +357,7 @@ fn patterns_limit_reads_and_writes_on_all_members() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn sessions_resist_forgery_and_guessing() {
     run_scenario("access-sessions", 0, |scenario| {
         let (_cluster, ports, root) = start(scenario, 1)?;
@@ -410,7 +410,7 @@ fn sessions_resist_forgery_and_guessing() {
 #[tier(peers)]
 fn anonymous_clients_of_a_remote_port_cannot_operate() -> Result<()> {
     if !network::is_isolated() {
-        return network::run_test_inside("anonymous_clients_of_a_remote_port_cannot_operate", "");
+        return network::run_test_inside("");
     }
     let scenario = TestScenario::start("access-remote", 0)?;
     let mut command = std::process::Command::new(paths::orana_binary()?);

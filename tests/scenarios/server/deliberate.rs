@@ -17,7 +17,7 @@ use orana_wire::zookeeper::{
     },
 };
 
-const REACTION_TIMEOUT: Duration = Duration::from_secs(5);
+const REACTION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs a scenario with its own server and client.
 fn with_client(name: &str, test: fn(u16, &mut RawClient) -> Result<()>) {
@@ -75,7 +75,7 @@ fn expect_end(client: &mut RawClient) -> Result<()> {
     }
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn flags_that_do_not_belong_to_the_operation_are_refused() {
     with_client("deliberate-flags", |_, client| {
         for flags in 4..=6 {
@@ -110,7 +110,7 @@ fn flags_that_do_not_belong_to_the_operation_are_refused() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn watches_without_a_path_are_refused_and_the_session_can_be_closed() {
     with_client("deliberate-null-watches", |port, client| {
         let nowhere = ClientRequest::AddWatch(AddWatchRequest { path: None, mode: 0 });
@@ -137,7 +137,7 @@ fn watches_without_a_path_are_refused_and_the_session_can_be_closed() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn operations_between_servers_are_refused_and_close_the_connection() {
     with_client("deliberate-internal", |port, client| {
         expect(client, &ClientRequest::Create(create("/a", 0)), ErrorCode::Ok)?;
@@ -164,7 +164,7 @@ fn operations_between_servers_are_refused_and_close_the_connection() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn a_path_can_have_one_shot_and_persistent_watches() {
     with_client("deliberate-watch-kinds", |_, client| {
         expect(client, &ClientRequest::Create(create("/a", 0)), ErrorCode::Ok)?;
@@ -197,7 +197,7 @@ fn a_path_can_have_one_shot_and_persistent_watches() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn a_wrong_password_does_not_disturb_the_connected_client() {
     with_client("deliberate-password", |port, client| {
         let key = client.session();
@@ -216,7 +216,7 @@ fn a_wrong_password_does_not_disturb_the_connected_client() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn an_auth_request_is_performed_in_order() {
     with_client("deliberate-auth-order", |_, client| {
         let auth = AuthRequest {
@@ -249,7 +249,7 @@ fn an_auth_request_is_performed_in_order() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn a_node_without_read_permission_is_invisible_to_exists_and_watches() {
     with_client("deliberate-exists", |port, client| {
         let mut connection = RawClient::connect(port, 20_000)?;
@@ -282,7 +282,7 @@ fn a_node_without_read_permission_is_invisible_to_exists_and_watches() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn check_watches_covers_only_the_own_connection() {
     with_client("deliberate-check-watches", |port, client| {
         let mut other = RawClient::connect(port, 20_000)?;
@@ -296,7 +296,7 @@ fn check_watches_covers_only_the_own_connection() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn create2_in_a_multi_returns_a_stat() {
     with_client("deliberate-multi-stat", |_, client| {
         let ttl = CreateRequest {
@@ -320,7 +320,7 @@ fn create2_in_a_multi_returns_a_stat() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn an_ephemeral_node_of_dubbo_creates_its_directories_and_clients_that_missed_them_reconnect() {
     with_client("deliberate-dubbo-directories", |port, provider| {
         let list = ClientRequest::GetChildren(read("/dubbo/a.B/providers", true));

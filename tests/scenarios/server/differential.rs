@@ -1,7 +1,7 @@
 //! Runs the same script on the original ZooKeeper and on the server under test. Replies, events and
 //! their order must be equal.
 //!
-//! `DIFFERENTIAL_SEED` and `DIFFERENTIAL_EPISODES` choose another run. `SUBJECT=zookeeper` compares two
+//! `DIFFERENTIAL_SEED` and `DIFFERENTIAL_EPISODES` choose another run. The part `originals` compares two
 //! original servers, which proves that the normalization of replies is sufficient.
 
 use std::{env, time::Duration};
@@ -10,19 +10,19 @@ use anyhow::{Context, Result, ensure};
 use orana_tests::{
     ServerProduct, ServerSetup, TestScenario, TestServer,
     differential::{DifferentialRun, goals, script_runner::ScriptRunner},
-    run_scenario, tier,
+    run_scenario, scenario_size, tier,
 };
 
-#[tier(peers, originals)]
+#[tier(quick, originals, endurance)]
 fn both_servers_send_the_same_replies_and_events_in_the_same_order() {
     run_scenario("differential", 1, compare);
 }
 
 fn compare(scenario: &TestScenario) -> Result<()> {
     let seed = number("DIFFERENTIAL_SEED")?.unwrap_or(1);
-    let episodes = number("DIFFERENTIAL_EPISODES")?.unwrap_or(60);
+    let episodes: u64 = scenario_size("DIFFERENTIAL_EPISODES", 20, 60)?.try_into()?;
     let original = start(scenario, ServerProduct::Zookeeper)?;
-    let subject = start(scenario, ServerProduct::from_environment()?)?;
+    let subject = start(scenario, ServerProduct::under_test())?;
     let sides = (
         ScriptRunner::new("original", original.port())?,
         ScriptRunner::new("subject", subject.port())?,

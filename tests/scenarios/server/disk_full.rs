@@ -286,7 +286,7 @@ fn run_orana(arguments: &[&str], path: &Path) -> Result<()> {
 
 #[tier(disks)]
 fn a_leader_with_a_full_disk_hands_over_and_follows_once_there_is_space() {
-    cluster_drill::run_cluster("disk-cluster", ServerProduct::Orana, false, |_, cluster| {
+    cluster_drill::run_cluster("disk-cluster", ServerProduct::Orana, |_, cluster| {
         let mut disks = Vec::new();
         for number in 0..3 {
             let disk = MemoryDisk::mount(&format!("member-{number}"), 160)?;

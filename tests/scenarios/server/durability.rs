@@ -1,7 +1,7 @@
 //! Acknowledged writes survive `kill -9` at any moment, and the tree has nothing that no client has
 //! written.
 //!
-//! `KILLS` is the number of kills (default 20, 1000 in the long form). `SEED` repeats a run.
+//! `KILLS` is the number of kills (default 20, 1000 in tier 3). `SEED` repeats a run.
 
 use std::{
     env, fs,
@@ -11,11 +11,13 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{ServerProduct, ServerSetup, TestScenario, durability::CrashTest, health, run_scenario, tier};
+use orana_tests::{
+    ServerProduct, ServerSetup, TestScenario, durability::CrashTest, health, run_scenario, scenario_size, tier,
+};
 
 const TICK: Duration = Duration::from_millis(100);
 
-#[tier(peers, originals)]
+#[tier(quick, originals, kills)]
 fn acknowledged_writes_survive_every_kill() {
     run_scenario("durability", 0, run_kills);
 }
@@ -41,7 +43,7 @@ fn the_test_detects_lost_acknowledged_writes() {
 }
 
 fn run_kills(scenario: &TestScenario) -> Result<()> {
-    let kills: usize = number("KILLS")?.unwrap_or(20).try_into()?;
+    let kills = scenario_size("KILLS", 20, 1_000)?;
     let seed = match number("SEED")? {
         Some(seed) => seed,
         None => SystemTime::now().duration_since(UNIX_EPOCH)?.subsec_nanos().into(),
@@ -67,7 +69,7 @@ fn run_kills(scenario: &TestScenario) -> Result<()> {
 
 /// Frequent snapshots, so that kills interrupt them and the purges that follow.
 fn setup() -> Result<ServerSetup> {
-    Ok(ServerSetup::new(ServerProduct::from_environment()?)
+    Ok(ServerSetup::new(ServerProduct::under_test())
         .tick(TICK)
         .setting(ServerProduct::Orana, "max-session-timeout", "30s")
         .setting(ServerProduct::Orana, "snapshot-log-entries", "20")

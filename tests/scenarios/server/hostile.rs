@@ -10,8 +10,9 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer, health,
-    latency_probe::LatencyProbe,
+    ServerProduct, ServerSetup, TestScenario, TestServer,
+    bystander::Bystanders,
+    health,
     malformed::{ExpectedReaction, bad_first_frames, bad_requests},
     raw_client::RawClient,
     raw_connection::{RawConnector, allow_many_descriptors, connect_request, frame, request},
@@ -53,7 +54,7 @@ fn malformed_input_is_answered_with_an_error_or_a_close_and_logged_with_the_addr
     run_scenario("hostile-malformed", 0, |scenario| {
         let mut server = server(scenario)?;
         let process = server.process()?.id();
-        let probe = LatencyProbe::start(&mut server)?;
+        let bystanders = Bystanders::start(&server)?;
         let connector = RawConnector::new(server.port())?;
         let mut number = 0;
         for (what, bytes) in bad_first_frames() {
@@ -104,7 +105,7 @@ fn malformed_input_is_answered_with_an_error_or_a_close_and_logged_with_the_addr
             let mut check_reaction = check_reaction;
             check_reaction().with_context(|| format!("{what}, within a session"))?;
         }
-        eprintln!("{number} kinds of bad input; {}", probe.ensure_undisturbed()?);
+        eprintln!("{number} kinds of bad input; {}", bystanders.ensure_undisturbed()?);
         ensure!(
             health::peak_mib(process)? < MAX_MEMORY_MIB,
             "the server used {} MiB",
@@ -191,7 +192,7 @@ fn ten_thousand_silent_connections_do_not_affect_other_clients() {
         let mut server = server(scenario)?;
         let process = server.process()?.id();
         let (before, open) = (health::resident_mib(process)?, health::descriptors(process)?);
-        let probe = LatencyProbe::start(&mut server)?;
+        let bystanders = Bystanders::start(&server)?;
         let connector = RawConnector::new(server.port())?;
         let silent = (0..CONNECTIONS).map(|number| connector.connect_from(address(number % ADDRESSES)));
         let mut silent = silent.collect::<Result<Vec<_>>>()?;
@@ -208,7 +209,7 @@ fn ten_thousand_silent_connections_do_not_affect_other_clients() {
         health::wait_for_descriptors(process, open + 10, REACTION_TIMEOUT)?;
         eprintln!(
             "{before} MiB before, {during} MiB with {CONNECTIONS}; {}",
-            probe.ensure_undisturbed()?
+            bystanders.ensure_undisturbed()?
         );
         ensure!(
             during < before + MAX_MEMORY_MIB,
@@ -229,7 +230,7 @@ fn a_flood_of_malformed_frames_neither_fills_the_log_nor_slows_the_server() {
         let mut server = server(scenario)?;
         let process = server.process()?.id();
         let port = server.port();
-        let probe = LatencyProbe::start(&mut server)?;
+        let bystanders = Bystanders::start(&server)?;
         let (over, sent) = (AtomicBool::new(false), AtomicUsize::new(0));
         thread::scope(|scope| -> Result<()> {
             let floods: Vec<_> = (0..2)
@@ -260,7 +261,10 @@ fn a_flood_of_malformed_frames_neither_fills_the_log_nor_slows_the_server() {
         })?;
         let lines = health::lines(server.log(), 0, &["WARN", "peer="]).len();
         let sent = sent.into_inner();
-        eprintln!("{sent} bad connections, {lines} lines; {}", probe.ensure_undisturbed()?);
+        eprintln!(
+            "{sent} bad connections, {lines} lines; {}",
+            bystanders.ensure_undisturbed()?
+        );
         ensure!(sent > 100, "only {sent} bad connections");
         ensure!(
             (2..=6).contains(&lines),
@@ -310,7 +314,7 @@ fn requests_of_the_maximum_size_do_not_delay_other_clients() {
         ] {
             let mut all = request(5, op.as_i32(), record).repeat(10);
             all.extend(request(6, OpCode::CloseSession.as_i32(), b""));
-            let probe = LatencyProbe::start(&mut server)?;
+            let bystanders = Bystanders::start(&server)?;
             let start = Instant::now();
             let mut connection = connector.connect_from(address(1))?;
             connection.open_session(10_000)?;
@@ -319,7 +323,7 @@ fn requests_of_the_maximum_size_do_not_delay_other_clients() {
                 .with_context(|| format!("{op:?}"))?;
             ensure!(frames.len() >= 11, "{op:?}: {} answers", frames.len());
             let took = start.elapsed();
-            let report = probe.ensure_undisturbed().with_context(|| format!("{op:?}"))?;
+            let report = bystanders.ensure_undisturbed().with_context(|| format!("{op:?}"))?;
             eprintln!("ten of {op:?} took {took:.1?}; {report}");
         }
         ensure!(
@@ -394,7 +398,7 @@ fn incomplete_requests_cost_their_senders_the_connection_and_affect_no_other_cli
                 .call(&requests::create("/large", &data, NodeMode::Persistent))?
                 .is_ok()
         );
-        let probe = LatencyProbe::start(&mut server)?;
+        let bystanders = Bystanders::start(&server)?;
         let connector = RawConnector::new(server.port())?;
         let mut senders = Vec::new();
         for number in 0..SENDERS {
@@ -409,7 +413,7 @@ fn incomplete_requests_cost_their_senders_the_connection_and_affect_no_other_cli
         eprintln!(
             "{} MiB at most beside {SENDERS} requests that never end; {}",
             health::peak_mib(process)?,
-            probe.ensure_undisturbed()?
+            bystanders.ensure_undisturbed()?
         );
         ensure!(
             health::peak_mib(process)? < 2 * MAX_MEMORY_MIB,

@@ -2,7 +2,7 @@
 //! a restart, and not shortened by a pause of the server. Also resuming, refusing and closing sessions.
 
 use std::{
-    env, thread,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -14,15 +14,15 @@ use orana_tests::{
     requests::{self, NodeMode},
     run_scenario,
     scenario::eventually,
-    tier,
+    scenario_size, tier,
 };
 use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ConnectResponse, ErrorCode, EventKind};
 
 const TICK: Duration = Duration::from_millis(500);
 /// Tolerance below the promised time, for differences between two clocks.
 const SLACK: Duration = Duration::from_millis(400);
-/// Tolerance above the promised time on a busy machine. A duplicated time-out would still be detected.
-const MAX_DELAY: Duration = Duration::from_millis(900);
+/// Tolerance above the promised time on a busy machine. The tests of `LeaseDeadlines` check the exact times.
+const MAX_DELAY: Duration = Duration::from_secs(5);
 const SHORT_MS: i32 = 1_500;
 const SHORT: Duration = Duration::from_millis(SHORT_MS as u64);
 const LONG_MS: i32 = 10_000;
@@ -55,7 +55,7 @@ fn is_unknown(port: u16, key: SessionKey) -> Result<bool> {
 #[tier(peers, originals)]
 fn a_session_expires_after_its_timeout_and_at_most_a_tick_later() {
     run_scenario("leases-expiry", 0, |scenario| {
-        let server = server(scenario, ServerProduct::from_environment()?)?;
+        let server = server(scenario, ServerProduct::under_test())?;
         let port = server.port();
         let mut watcher = RawClient::connect(port, LONG_MS)?;
         let mut times = Vec::new();
@@ -103,7 +103,7 @@ fn a_session_expires_after_its_timeout_and_at_most_a_tick_later() {
 #[tier(peers, originals)]
 fn after_a_restart_each_session_has_its_full_timeout() {
     run_scenario("leases-restart", 0, |scenario| {
-        let mut server = server(scenario, ServerProduct::from_environment()?)?;
+        let mut server = server(scenario, ServerProduct::under_test())?;
         let port = server.port();
         let abandoned = owner(port, SHORT_MS, "/left")?.session();
         let resumed = owner(port, SHORT_MS, "/taken")?;
@@ -155,13 +155,10 @@ fn after_a_restart_each_session_has_its_full_timeout() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(peers, originals, endurance)]
 fn a_paused_server_keeps_the_sessions_of_clients_that_ping_afterwards() {
     run_scenario("leases-pause", 0, |scenario| {
-        let pause = match env::var("PAUSE") {
-            Ok(seconds) => Duration::from_secs(seconds.parse().context("PAUSE in seconds")?),
-            Err(_) => Duration::from_secs(10),
-        };
+        let pause = Duration::from_secs(scenario_size("PAUSE", 10, 30)?.try_into()?);
         // The original ZooKeeper fails here.
         let mut server = server(scenario, ServerProduct::Orana)?;
         let port = server.port();
@@ -211,7 +208,7 @@ fn a_paused_server_keeps_the_sessions_of_clients_that_ping_afterwards() {
 #[tier(peers, originals)]
 fn a_resumed_session_closes_its_previous_connection() {
     run_scenario("leases-move", 0, |scenario| {
-        let mut server = server(scenario, ServerProduct::from_environment()?)?;
+        let mut server = server(scenario, ServerProduct::under_test())?;
         let port = server.port();
         let mut first = owner(port, LONG_MS, "/mine")?;
         for round in 0..3 {
@@ -236,10 +233,10 @@ fn a_resumed_session_closes_its_previous_connection() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(basic, originals)]
 fn sessions_that_do_not_exist_are_refused_with_zeros() {
     run_scenario("leases-unknown", 0, |scenario| {
-        let product = ServerProduct::from_environment()?;
+        let product = ServerProduct::under_test();
         let server = server(scenario, product)?;
         let port = server.port();
         let closed = RawClient::connect(port, LONG_MS)?;
@@ -290,7 +287,7 @@ fn sessions_that_do_not_exist_are_refused_with_zeros() {
 #[tier(peers, originals)]
 fn closing_a_session_deletes_its_nodes_notifies_watchers_first_and_closes_the_connection() {
     run_scenario("leases-close", 0, |scenario| {
-        let mut server = server(scenario, ServerProduct::from_environment()?)?;
+        let mut server = server(scenario, ServerProduct::under_test())?;
         let port = server.port();
         let mut other = RawClient::connect(port, LONG_MS)?;
         let mut closing = owner(port, LONG_MS, "/one")?;
@@ -373,7 +370,7 @@ fn closing_a_session_deletes_its_nodes_notifies_watchers_first_and_closes_the_co
 #[tier(peers, originals)]
 fn a_session_lives_while_its_client_pings_and_survives_gaps_between_connections() {
     run_scenario("leases-alive", 0, |scenario| {
-        let server = server(scenario, ServerProduct::from_environment()?)?;
+        let server = server(scenario, ServerProduct::under_test())?;
         let port = server.port();
         // A longer time-out than in other tests, as a tolerance for a busy machine.
         let mut client = owner(port, 2 * SHORT_MS, "/mine")?;

@@ -61,7 +61,7 @@ fn with_server(name: &str, test: impl FnOnce(Client) -> Result<()>) {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn instances_live_by_their_beats() {
     with_server("nacos-beats", |client| {
         let beat = format!("{INSTANCE}/beat");
@@ -99,7 +99,7 @@ fn instances_live_by_their_beats() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn operators_change_instances_and_services() {
     with_server("nacos-operators", |client| {
         let shop = |port| [("serviceName", "shop"), ("ip", "10.0.0.1"), ("port", port)];
@@ -147,7 +147,7 @@ fn operators_change_instances_and_services() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn persistent_instances_are_checked() {
     with_server("nacos-checks", |client| {
         let listener = TcpListener::bind(("127.0.0.1", 0))?;
@@ -177,7 +177,7 @@ fn persistent_instances_are_checked() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn newer_versions_have_envelopes_and_wrong_requests_clear_errors() {
     with_server("nacos-versions", |client| {
         let shop = [("serviceName", "shop"), ("ip", "10.0.0.1"), ("port", "1")];

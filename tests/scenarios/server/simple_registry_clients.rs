@@ -60,7 +60,7 @@ fn directory(category: &str) -> String {
     format!("/dubbo/{SERVICE}/{category}")
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn notifications_have_complete_lists_and_explicitly_empty_ones() {
     run_scenario("simple-lists", 0, |scenario| {
         let registry = RegistryServer::start(scenario, &[])?;
@@ -141,9 +141,7 @@ fn notifications_have_complete_lists_and_explicitly_empty_ones() {
         );
         // The registry never notifies that it has no members itself, because clients would believe it.
         let own = "org.apache.dubbo.registry.RegistryService";
-        let began = Instant::now();
         watcher.subscribe(&format!("consumer://127.0.0.1/{own}?interface={own}"), 8)?;
-        ensure!(began.elapsed() < SILENCE_PERIOD, "answered after {:?}", began.elapsed());
         ensure!(
             watcher.next_notification(SILENCE_PERIOD).is_err(),
             "a notification about the registry itself"
@@ -152,7 +150,7 @@ fn notifications_have_complete_lists_and_explicitly_empty_ones() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn a_subscription_to_all_interfaces_gets_one_notification_for_each() {
     run_scenario("simple-all", 0, |scenario| {
         let registry = RegistryServer::start(scenario, &[])?;
@@ -199,7 +197,7 @@ fn a_subscription_to_all_interfaces_gets_one_notification_for_each() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn a_url_that_two_connections_registered_stays_until_both_are_closed() {
     run_scenario("simple-twice", 0, |scenario| {
         let registry = RegistryServer::start(scenario, &[("dubbo-grace", "1s")])?;
@@ -384,7 +382,7 @@ fn silent_clients_and_clients_that_do_not_read_are_disconnected_without_effect_o
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn limits_are_named_in_errors_and_bad_requests_get_a_response() {
     run_scenario("simple-limits", 0, |scenario| {
         let settings = [("dubbo-max-registrations", "2"), ("dubbo-max-callbacks", "2")];

@@ -11,8 +11,9 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer, health,
-    latency_probe::LatencyProbe,
+    ServerProduct, ServerSetup, TestScenario, TestServer,
+    bystander::Bystanders,
+    health,
     raw_client::{ConnectOptions, RawClient, RawError, ReceivedFrame, WAIT_TIMEOUT},
     raw_connection::{RawConnection, RawConnector, allow_many_descriptors, request},
     requests::{self, NodeMode},
@@ -75,9 +76,9 @@ impl SlowClientScenario {
         health::wait_for_line(self.server.log(), 0, &["WARN", "disconnected", &peer], timeout)
     }
 
-    /// Stops the probe and checks its latencies.
-    fn check_probe(&self, probe: LatencyProbe, what: impl std::fmt::Display) -> Result<()> {
-        eprintln!("{what}; {}", probe.ensure_undisturbed()?);
+    /// Stops the bystanders and checks that they were served.
+    fn check_bystanders(&self, bystanders: Bystanders, what: impl std::fmt::Display) -> Result<()> {
+        eprintln!("{what}; {}", bystanders.ensure_undisturbed()?);
         Ok(())
     }
 }
@@ -144,7 +145,7 @@ fn a_client_that_requests_a_gigabyte_and_does_not_read_is_disconnected() {
     run_scenario("slow-unread", 0, |scenario| {
         let mut setup = SlowClientScenario::new(scenario)?;
         setup.create_large()?;
-        let probe = LatencyProbe::start(&mut setup.server)?;
+        let bystanders = Bystanders::start(&setup.server)?;
         let addresses = (1..=4).map(|number| Ipv4Addr::new(127, 8, 0, number));
         let (peak, ()) = health::peak_while(setup.process, || {
             let mut slow = Vec::new();
@@ -158,7 +159,7 @@ fn a_client_that_requests_a_gigabyte_and_does_not_read_is_disconnected() {
             }
             Ok(())
         })?;
-        setup.check_probe(probe, format!("{peak} MiB at most"))?;
+        setup.check_bystanders(bystanders, format!("{peak} MiB at most"))?;
         ensure!(peak < 64, "{peak} MiB for four clients that do not read");
         health::ensure_healthy(&mut setup.server)
     });
@@ -169,7 +170,7 @@ fn a_client_that_reads_gets_all_replies_to_a_large_burst() {
     run_scenario("slow-reader", 0, |scenario| {
         let mut setup = SlowClientScenario::new(scenario)?;
         setup.create_large()?;
-        let probe = LatencyProbe::start(&mut setup.server)?;
+        let bystanders = Bystanders::start(&setup.server)?;
         let client = &mut setup.client;
         let (peak, ()) = health::peak_while(setup.process, || {
             // Writes between the reads: replies must stay in order, so reads after a write wait for it.
@@ -214,7 +215,7 @@ fn a_client_that_reads_gets_all_replies_to_a_large_burst() {
             );
         }
         ensure!(matches!(client.receive(WAIT_TIMEOUT), Err(RawError::Closed)));
-        setup.check_probe(probe, format!("{peak} MiB at most"))?;
+        setup.check_bystanders(bystanders, format!("{peak} MiB at most"))?;
         health::ensure_healthy(&mut setup.server)
     });
 }
@@ -224,13 +225,13 @@ fn a_request_for_the_same_megabyte_ten_thousand_times_costs_its_sender_the_conne
     run_scenario("slow-multi", 0, |scenario| {
         let mut setup = SlowClientScenario::new(scenario)?;
         setup.create_large()?;
-        let probe = LatencyProbe::start(&mut setup.server)?;
+        let bystanders = Bystanders::start(&setup.server)?;
         let address = Ipv4Addr::new(127, 8, 3, 1);
         let mut slow = setup.connection(address)?;
         slow.send(&repeated_read("/large", 10_000))?;
         setup.wait_disconnected(address, WAIT_LIMIT)?;
         let peak = health::peak_mib(setup.process)?;
-        setup.check_probe(probe, format!("{peak} MiB at most"))?;
+        setup.check_bystanders(bystanders, format!("{peak} MiB at most"))?;
         ensure!(peak < 300, "{peak} MiB");
         health::ensure_healthy(&mut setup.server)
     });
@@ -245,7 +246,7 @@ fn clients_that_do_not_read_are_disconnected_at_the_total_limit() {
         let mut setup = SlowClientScenario::with(scenario, setup)?;
         setup.create_large()?;
         let before = health::resident_mib(setup.process)?;
-        let probe = LatencyProbe::start(&mut setup.server)?;
+        let bystanders = Bystanders::start(&setup.server)?;
         let wait_disconnected = |setup: &SlowClientScenario| {
             health::lines(setup.server.log(), 0, &["`max-unread-bytes`", "127.8.4."]).len()
         };
@@ -270,8 +271,8 @@ fn clients_that_do_not_read_are_disconnected_at_the_total_limit() {
         })?;
         let unread = metric(&setup.server, "orana_zookeeper_unread_bytes")?;
         let gone = wait_disconnected(&setup);
-        setup.check_probe(
-            probe,
+        setup.check_bystanders(
+            bystanders,
             format!("{gone} of {READERS} clients were disconnected, {unread} bytes wait for the others, {before} MiB before, {peak} MiB at most"),
         )?;
         // As many clients as possible stay connected: memory that other clients have released must not
@@ -302,7 +303,7 @@ fn a_very_long_list_of_children_is_encoded_once_and_delays_no_client() {
             client.queue(&requests::create(&path, b"", NodeMode::Persistent));
         })?;
         let before = health::resident_mib(setup.process)?;
-        let probe = LatencyProbe::start(&mut setup.server)?;
+        let bystanders = Bystanders::start(&setup.server)?;
         let addresses = (1..=20).map(|number| Ipv4Addr::new(127, 8, 1, number));
         let (peak, ()) = health::peak_while(setup.process, || {
             let mut slow = Vec::new();
@@ -330,7 +331,7 @@ fn a_very_long_list_of_children_is_encoded_once_and_delays_no_client() {
             }
             Ok(())
         })?;
-        setup.check_probe(probe, format!("{before} MiB before, {peak} MiB at most"))?;
+        setup.check_bystanders(bystanders, format!("{before} MiB before, {peak} MiB at most"))?;
         ensure!(peak < before + 200, "{before} MiB before, {peak} MiB at most");
         health::ensure_healthy(&mut setup.server)
     });
@@ -355,7 +356,7 @@ fn a_session_with_twenty_thousand_nodes_ends_without_delaying_others_and_before_
                 mode: 1,
             });
             ensure!(setup.client.call(&watch)?.is_ok());
-            let probe = LatencyProbe::start(&mut setup.server)?;
+            let bystanders = Bystanders::start(&setup.server)?;
             let start = Instant::now();
             if closes {
                 owner.close()?;
@@ -369,7 +370,10 @@ fn a_session_with_twenty_thousand_nodes_ends_without_delaying_others_and_before_
                     .with_context(|| format!("after {number} events"))?;
                 ensure!(event.kind == EventKind::NodeDeleted, "{event:?}");
             }
-            setup.check_probe(probe, format!("{NODES} ephemerals went within {:.1?}", start.elapsed()))?;
+            setup.check_bystanders(
+                bystanders,
+                format!("{NODES} ephemerals went within {:.1?}", start.elapsed()),
+            )?;
             ensure!(count(&mut setup.client)? == 0);
             let again = setup.client.session();
             if round == 0 {
@@ -407,7 +411,7 @@ fn a_thousand_watchers_of_one_node_do_not_delay_other_clients() {
         setup.create("/hot", b"0")?;
         let watchers = (0..WATCHERS).map(|_| RawClient::connect(port, 40_000));
         let mut watchers = watchers.collect::<Result<Vec<_>, _>>()?;
-        let probe = LatencyProbe::start(&mut setup.server)?;
+        let bystanders = Bystanders::start(&setup.server)?;
         let mut slowest = Duration::ZERO;
         for round in 0..10u8 {
             for watcher in &mut watchers {
@@ -431,8 +435,8 @@ fn a_thousand_watchers_of_one_node_do_not_delay_other_clients() {
             slowest = slowest.max(start.elapsed());
         }
         let resident = health::resident_mib(setup.process)?;
-        setup.check_probe(
-            probe,
+        setup.check_bystanders(
+            bystanders,
             format!("{WATCHERS} watchers were notified within {slowest:.1?}, {resident} MiB"),
         )?;
         let peak = health::peak_mib(setup.process)?;
@@ -463,7 +467,7 @@ fn watchers_that_do_not_read_do_not_delay_other_watchers_of_the_node() {
         // These eight clients do not read. At first the sockets hold their events, then the queues of
         // the server.
         let slow = clients.split_off(READERS);
-        let probe = LatencyProbe::start(&mut setup.server)?;
+        let bystanders = Bystanders::start(&setup.server)?;
         let unread = thread::scope(|scope| {
             let read_record = clients.chunks_mut(READERS / 4).map(|part| {
                 scope.spawn(move || -> Result<()> {
@@ -488,8 +492,8 @@ fn watchers_that_do_not_read_do_not_delay_other_watchers_of_the_node() {
             }
             metric(&setup.server, "orana_zookeeper_unread_bytes")
         })?;
-        setup.check_probe(
-            probe,
+        setup.check_bystanders(
+            bystanders,
             format!("{CHANGES} changes, {unread} bytes wait for slow clients"),
         )?;
         ensure!(
@@ -521,7 +525,7 @@ fn a_watcher_that_does_not_read_its_events_is_disconnected_at_its_limit() {
         slow.send(&request(1, OpCode::AddWatch.as_i32(), &watch))?;
         slow.read_frame(WAIT_TIMEOUT)?;
         setup.create(&path, b"")?;
-        let probe = LatencyProbe::start(&mut setup.server)?;
+        let bystanders = Bystanders::start(&setup.server)?;
         let start = Instant::now();
         let mut writes = 0;
         while health::lines(setup.server.log(), 0, &["WARN", &format!("peer={address}:")]).is_empty() {
@@ -534,7 +538,7 @@ fn a_watcher_that_does_not_read_its_events_is_disconnected_at_its_limit() {
                 "the client is still connected after {writes} events"
             );
         }
-        setup.check_probe(probe, format!("disconnected after {writes} events"))?;
+        setup.check_bystanders(bystanders, format!("disconnected after {writes} events"))?;
         slow.read_until_closed(WAIT_TIMEOUT)?;
         let peak = health::peak_mib(setup.process)?;
         ensure!(peak < 64, "{peak} MiB");

@@ -135,7 +135,7 @@ fn a_client_whose_connection_was_lost_expires_early_unless_it_returns() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn an_instance_that_is_disabled_through_nacos_gets_no_calls_of_other_clients() {
     on_one_and_three("disabled-instance", &[], |_, near, far| {
         let tree = TreeClient::new(format!("127.0.0.1:{}", far.zookeeper))?;
@@ -199,7 +199,7 @@ fn missed_beats_make_an_instance_unhealthy_only_for_nacos_and_only_without_anoth
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn a_batch_of_a_eureka_server_keeps_the_order_for_each_instance() {
     on_one_and_three("eureka-batch", &[], |_, near, _| {
         let operation = |action: &str, id: &str| {
@@ -221,7 +221,7 @@ fn a_batch_of_a_eureka_server_keeps_the_order_for_each_instance() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn metadata_cannot_name_a_class_for_java_clients() {
     on_one_and_three("class-in-metadata", &[], |_, near, far| {
         let body =
@@ -238,7 +238,7 @@ fn metadata_cannot_name_a_class_for_java_clients() {
     });
 }
 
-#[tier(peers)]
+#[tier(basic)]
 fn a_resumed_stream_reports_a_service_whose_directory_was_removed() {
     on_one_and_three("removed-directory", &[], |_, near, _| {
         let _session = register_session(near, 1, 20_000)?;

@@ -9,11 +9,11 @@ use crate::network;
 
 pub use crate::network::is_isolated;
 
-/// Runs the named test again in a network that has the addresses of all providers and consumers.
-pub fn run_test_inside(test: &str) -> Result<()> {
+/// Runs the current test again in a network that has the addresses of all providers and consumers.
+pub fn run_test_inside() -> Result<()> {
     let addresses = providers::hosts().chain(identity::IDENTITIES.iter().map(|identity| identity.host));
     let added: Vec<_> = addresses
         .map(|address| format!("ip addr add {address}/32 dev lo"))
         .collect();
-    network::run_test_inside(test, &added.join("; "))
+    network::run_test_inside(&added.join("; "))
 }

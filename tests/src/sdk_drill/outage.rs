@@ -37,7 +37,7 @@ pub struct OutageDrill<'a> {
 
 /// The server under test, with sessions as short as [`SESSION_TIMEOUT`].
 pub fn registry_setup() -> Result<ServerSetup> {
-    Ok(ServerSetup::new(ServerProduct::from_environment()?).tick(Duration::from_secs(1)))
+    Ok(ServerSetup::new(ServerProduct::under_test()).tick(Duration::from_secs(1)))
 }
 
 /// Applications of a program, with short sessions and a steady rate.

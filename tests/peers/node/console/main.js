@@ -150,7 +150,7 @@ async function main() {
   for (const [name, check] of Object.entries(checks)) await step(name, () => check(operator));
   await post('/v1/changes', { intent: 'route', service: 'org.example.Stock', then: 'revision=1.4' });
   for (const [index, [name, path]] of Object.entries(PAGES).entries()) {
-    // The short form has one variant for every third page.
+    // Tier 2 has one variant for every third page.
     const short = index % 3 === 0 ? [VARIANTS[index % VARIANTS.length]] : [];
     for (const variant of process.env.SUITE === 'long' ? VARIANTS : short) {
       await step(`accessibility: ${name} ${Object.values(variant).join(' ')}`, async () => {

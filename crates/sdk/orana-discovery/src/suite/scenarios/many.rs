@@ -16,7 +16,7 @@ use super::two_clients;
 /// The number of providers, and of processes that register them.
 const PROVIDERS: (usize, usize) = (2000, 8);
 
-/// The same if the environment variable `SUITE` is `short`.
+/// The same unless the environment variable `SUITE` is `long`.
 const FEWER_PROVIDERS: (usize, usize) = (400, 8);
 
 /// The number of services of one process.
@@ -26,8 +26,8 @@ pub(super) async fn providers(product: &dyn RegistryUnderTest) -> CheckResult {
     const I: &str = "com.example.suite.Many";
     let subscriber = RegistryClient::connect(product, TestLogin::Anonymous).await?;
     let mut collector = subscriber.watch(&query_all_categories(I)?).await?;
-    let is_short = std::env::var("SUITE").is_ok_and(|form| form == "short");
-    let (count, registrants) = if is_short { FEWER_PROVIDERS } else { PROVIDERS };
+    let is_long = std::env::var("SUITE").is_ok_and(|form| form == "long");
+    let (count, registrants) = if is_long { PROVIDERS } else { FEWER_PROVIDERS };
     let mut parties = Vec::new();
     for _ in 0..registrants {
         parties.push(RegistryClient::connect(product, TestLogin::Anonymous).await?);
