@@ -1,8 +1,9 @@
 //! Compares the block of arrows in ARCHITECTURE.md with the dependencies between the crates.
 //!
 //! Each crate below `crates/` has one line, which lists exactly its dependencies on other crates of the
-//! workspace. Development dependencies do not count, except those of `orana-tests`, which contains only
-//! tests. The block may have lines for crates that do not exist yet.
+//! workspace. Development dependencies do not count. The block may have lines for crates that do not exist yet.
+
+mod frontends;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,9 +15,6 @@ use crate::paths;
 
 /// A crate and the crates it depends on.
 type Arrows = BTreeMap<String, BTreeSet<String>>;
-
-/// The crate whose development dependencies count as well.
-const ALL_TESTS: &str = "orana-tests";
 
 /// Fails with every difference between the document and the workspace.
 pub(crate) fn check() -> Result<()> {
@@ -32,6 +30,8 @@ pub(crate) fn check() -> Result<()> {
         "ARCHITECTURE.md and the workspace differ:\n  {}",
         differences.join("\n  ")
     );
+    frontends::check()?;
+    println!("the arrows of ARCHITECTURE.md are those of the workspace, and no front-end has a new import");
     Ok(())
 }
 
@@ -68,8 +68,10 @@ fn actual(metadata: &Metadata) -> Arrows {
     crates
         .iter()
         .map(|package| {
-            let counts = |kind| kind != DependencyKind::Development || package.name.as_str() == ALL_TESTS;
-            let to = package.dependencies.iter().filter(|dependency| counts(dependency.kind));
+            let to = package
+                .dependencies
+                .iter()
+                .filter(|dependency| dependency.kind != DependencyKind::Development);
             let to = to
                 .map(|dependency| dependency.name.clone())
                 .filter(|name| names.contains(name));

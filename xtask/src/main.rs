@@ -1,101 +1,80 @@
-//! The commands of the project: `cargo xtask arrows | names | comments | test | bench`. They run other
-//! programs and read their results.
+//! The commands of the project that `cargo` does not have. They run other programs and report their results.
 // The output of this program is read by people and by CI.
 #![allow(clippy::print_stdout)]
 
 mod arrows;
 mod bench;
 mod cargo_command;
-mod comments;
+mod dependencies;
+mod doctor;
+mod fuzz;
 mod install;
-mod names;
 mod paths;
-mod test;
+mod tiers;
 
 use std::process::ExitCode;
 
 use anyhow::Result;
+use clap::Parser;
 
-use crate::test::{Length, Selection};
+use crate::tiers::NightlyPart;
 
-const USAGE: &str = "\
-usage: cargo xtask COMMAND
-
-  arrows                compare the arrows of ARCHITECTURE.md with the workspace
-  names                 print how many types have a name of one word, or one that is defined twice; fail above the limits
-  comments              check the width and the words of comments
-  test [--long] [--resume] [PART]
-                        check everything, or one part; --long: every scenario also with the original product, all drills
-                        in full, fuzzing, licences, benchmarks; --resume: without the steps that passed on this commit
-    unit                unit, property and golden tests only
-    interop [NAME]      the scenarios against real peers (of tests/tests/NAME.rs only);
-                        SUBJECT=zookeeper runs them with the original server
-    fuzz [TARGET]       FUZZ_SECONDS says how long each (300)
-    deny                licences, bans and sources of dependencies
-    bench [NAME]        the benchmarks of the long form
-  bench NAME [ARGS]     build and run the program bench/NAME
-";
+/// The commands of the project. Tier 1 of the tests is `cargo test`.
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask")]
+enum Task {
+    /// Tier 2: real clients against the release binary
+    Peers {
+        /// Only the tests with this text in their path, such as `cluster` or `clients::kazoo`
+        topic: Option<String>,
+        /// Only what each change must pass: one real client for each protocol
+        #[arg(long)]
+        quick: bool,
+    },
+    /// Tier 3: needs root and hours
+    Nightly {
+        /// Only this part
+        part: Option<NightlyPart>,
+        /// Only the tests or fuzz targets with this text in their name
+        topic: Option<String>,
+    },
+    /// List the programs that tiers 2 and 3 need and this machine lacks
+    Doctor {
+        /// Install them; needs root and apt
+        #[arg(long)]
+        install: bool,
+    },
+    /// Check the dependencies between crates and between front-ends
+    Arrows,
+    /// Compile the SDK with each of its features alone
+    Features,
+    /// Check licences, sources and advisories of all dependencies
+    Deny,
+    /// Measure Orana and its peers in turns
+    Bench {
+        /// The name of one benchmark, and options
+        #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
+        arguments: Vec<String>,
+    },
+}
 
 fn main() -> ExitCode {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    match command(&words) {
-        Ok(code) => code,
-        Err(error) => {
-            eprintln!("error: {error:#}");
-            ExitCode::FAILURE
-        }
-    }
+    run(Task::parse()).unwrap_or_else(|error| {
+        eprintln!("error: {error:#}");
+        ExitCode::FAILURE
+    })
 }
 
-fn command(words: &[&str]) -> Result<ExitCode> {
-    match words {
-        ["arrows"] => {
-            arrows::check()?;
-            println!("the arrows of ARCHITECTURE.md are those of the workspace");
-            Ok(ExitCode::SUCCESS)
-        }
-        ["names"] => {
-            names::check(&mut std::io::stdout())?;
-            Ok(ExitCode::SUCCESS)
-        }
-        ["comments"] => {
-            comments::check()?;
-            println!("all comments keep the rules of CONTRIBUTING.md");
-            Ok(ExitCode::SUCCESS)
-        }
-        ["test", rest @ ..] => test(rest),
-        ["bench", name, arguments @ ..] => bench::run(name, arguments),
-        _ => Ok(usage()),
+fn run(task: Task) -> Result<ExitCode> {
+    match task {
+        Task::Peers { topic, quick } => tiers::run_peers(topic.as_deref(), quick)?,
+        Task::Nightly { part, topic } => tiers::run_nightly(part, topic.as_deref())?,
+        Task::Doctor { install: true } => doctor::install()?,
+        Task::Doctor { install: false } => doctor::report()?,
+        Task::Arrows => arrows::check()?,
+        Task::Features => dependencies::check_features()?,
+        Task::Deny => dependencies::check_policy()?,
+        Task::Bench { arguments } => return bench::run(&arguments),
     }
-}
-
-fn test(words: &[&str]) -> Result<ExitCode> {
-    let (flags, part): (Vec<&str>, Vec<&str>) = words.iter().partition(|word| word.starts_with("--"));
-    let selection = match part[..] {
-        [] => Selection::Everything,
-        ["unit"] => Selection::Unit,
-        ["interop"] => Selection::Interop(None),
-        ["interop", name] => Selection::Interop(Some(name)),
-        ["fuzz"] => Selection::Fuzz(None),
-        ["fuzz", target] => Selection::Fuzz(Some(target)),
-        ["deny"] => Selection::Deny,
-        ["bench"] => Selection::Bench(None),
-        ["bench", name] => Selection::Bench(Some(name)),
-        _ => return Ok(usage()),
-    };
-    let (mut length, mut resume) = (Length::Short, false);
-    for flag in flags {
-        match flag {
-            "--long" => length = Length::Long,
-            "--resume" => resume = true,
-            _ => return Ok(usage()),
-        }
-    }
-    test::run(selection, length, resume)
-}
-
-fn usage() -> ExitCode {
-    eprint!("{USAGE}");
-    ExitCode::from(2)
+    Ok(ExitCode::SUCCESS)
 }

@@ -1,0 +1,185 @@
+//! Knows the programs that tiers 2 and 3 need. Only `cargo xtask doctor --install` installs them.
+//!
+//! The peers fetch their own Maven, Go, Python and JavaScript packages when a scenario builds them.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+
+use crate::cargo_command::{run, succeeds};
+use crate::install;
+
+/// The first tier that needs a program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RequiredBy {
+    Peers,
+    Nightly,
+}
+
+/// A program that the tests need.
+struct Requirement {
+    /// Its package in Debian, or its crate.
+    package: &'static str,
+    evidence: Evidence,
+    required_by: RequiredBy,
+}
+
+/// Shows that a package is installed.
+enum Evidence {
+    File(&'static str),
+    Command(&'static [&'static str]),
+    /// A cargo subcommand that [`install::tool`] installs.
+    Tool,
+    /// Debian's Go may be too old, so it is checked and not installed.
+    Go,
+}
+
+/// The oldest Go 1.x that builds the peers.
+const MIN_GO_MINOR: u32 = 24;
+
+const REQUIREMENTS: &[Requirement] = &[
+    peers("cargo-nextest", Evidence::Tool),
+    peers("go (1.24 or newer)", Evidence::Go),
+    peers("default-jdk-headless", Evidence::Command(&["javac", "-version"])),
+    peers("maven", Evidence::Command(&["mvn", "-v"])),
+    peers(
+        "python3-venv",
+        Evidence::Command(&["python3", "-c", "import ensurepip, venv"]),
+    ),
+    peers("nodejs", Evidence::Command(&["node", "--version"])),
+    peers("npm", Evidence::Command(&["npm", "--version"])),
+    peers("zookeeper", Evidence::File("/usr/share/java/zookeeper.jar")),
+    peers("libslf4j-java", Evidence::File("/usr/share/java/slf4j-simple.jar")),
+    peers("redis-server", Evidence::Command(&["redis-server", "--version"])),
+    peers("prometheus", Evidence::Command(&["prometheus", "--version"])),
+    peers("chromium", Evidence::File("/usr/bin/chromium")),
+    peers("fonts-inter", Evidence::File("/usr/share/fonts/opentype/inter")),
+    peers(
+        "fonts-noto-cjk",
+        Evidence::File("/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc"),
+    ),
+    peers("curl", Evidence::Command(&["curl", "--version"])),
+    peers("strace", Evidence::Command(&["strace", "-V"])),
+    peers("iproute2", Evidence::Command(&["ip", "-V"])),
+    nightly("e2fsprogs", Evidence::Command(&["mkfs.ext4", "-V"])),
+    nightly("mount", Evidence::Command(&["mount", "-V"])),
+];
+
+const fn peers(package: &'static str, evidence: Evidence) -> Requirement {
+    Requirement {
+        package,
+        evidence,
+        required_by: RequiredBy::Peers,
+    }
+}
+
+const fn nightly(package: &'static str, evidence: Evidence) -> Requirement {
+    Requirement {
+        package,
+        evidence,
+        required_by: RequiredBy::Nightly,
+    }
+}
+
+/// Prints each requirement with its state. Fails if one is missing.
+pub(crate) fn report() -> Result<()> {
+    for requirement in REQUIREMENTS {
+        let state = if requirement.is_met() { "ok" } else { "MISSING" };
+        let tier = if requirement.required_by == RequiredBy::Peers {
+            2
+        } else {
+            3
+        };
+        println!("{state:8} tier {tier}  {}", requirement.package);
+    }
+    if !rustix::process::geteuid().is_root() {
+        println!("tier 3 needs root, and so do the scenarios of tier 2 that have a network namespace of their own");
+    }
+    require(RequiredBy::Nightly)
+}
+
+/// Fails if this machine lacks something that the tier needs.
+pub(crate) fn require(tier: RequiredBy) -> Result<()> {
+    let missing: Vec<&str> = missing(tier).map(|requirement| requirement.package).collect();
+    ensure!(
+        missing.is_empty(),
+        "this machine lacks {}; `cargo xtask doctor --install` installs all of them but Go",
+        missing.join(", ")
+    );
+    Ok(())
+}
+
+/// Installs what is missing.
+pub(crate) fn install() -> Result<()> {
+    let mut packages = Vec::new();
+    for requirement in missing(RequiredBy::Nightly) {
+        match requirement.evidence {
+            Evidence::File(_) | Evidence::Command(_) => packages.push(requirement.package),
+            Evidence::Tool => install::tool(requirement.package)?,
+            Evidence::Go => {}
+        }
+    }
+    if !packages.is_empty() {
+        run(apt_get().args(["update", "-q"]))?;
+        run(apt_get()
+            .args(["install", "-q", "-y", "--no-install-recommends"])
+            .args(packages))?;
+    }
+    report()
+}
+
+fn apt_get() -> Command {
+    let mut command = Command::new(if rustix::process::geteuid().is_root() {
+        "env"
+    } else {
+        "sudo"
+    });
+    command.args(["DEBIAN_FRONTEND=noninteractive", "apt-get"]);
+    command
+}
+
+fn missing(tier: RequiredBy) -> impl Iterator<Item = &'static Requirement> {
+    let needed = REQUIREMENTS
+        .iter()
+        .filter(move |requirement| requirement.required_by <= tier);
+    needed.filter(|requirement| !requirement.is_met())
+}
+
+impl Requirement {
+    fn is_met(&self) -> bool {
+        match self.evidence {
+            Evidence::File(path) => Path::new(path).exists(),
+            Evidence::Command(words) => succeeds(Command::new(words[0]).args(&words[1..])),
+            Evidence::Tool => install::has_tool(self.package),
+            Evidence::Go => {
+                let output = Command::new("go").arg("version").output();
+                output.is_ok_and(|output| is_recent_go(&String::from_utf8_lossy(&output.stdout)))
+            }
+        }
+    }
+}
+
+/// `version` is the output of `go version`.
+fn is_recent_go(version: &str) -> bool {
+    let number = version.split_whitespace().find_map(|word| word.strip_prefix("go1."));
+    let minor = number.and_then(|rest| rest.split('.').next()?.parse::<u32>().ok());
+    minor >= Some(MIN_GO_MINOR)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_recent_go_counts() {
+        for (version, is_recent) in [
+            ("go version go1.26.0 linux/amd64", true),
+            ("go version go1.24 linux/amd64", true),
+            ("go version go1.19.8 linux/amd64", false),
+            ("", false),
+        ] {
+            assert_eq!(is_recent_go(version), is_recent, "{version}");
+        }
+    }
+}

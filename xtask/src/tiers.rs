@@ -1,0 +1,129 @@
+//! Runs tiers 2 and 3 with cargo-nextest, which gives each test a process of its own.
+//!
+//! No table here lists tests. A scenario names its tiers with `#[tier(…)]`, which makes the tier the last word of
+//! the test's path. An ignored test of a crate stands in a module with the name of its tier.
+
+use std::time::{Instant, SystemTime};
+
+use anyhow::{Result, ensure};
+use clap::ValueEnum;
+
+use crate::cargo_command::{self, run};
+use crate::doctor::{self, RequiredBy};
+use crate::{fuzz, install, paths};
+
+/// The parts of tier 3. Each one runs alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum NightlyPart {
+    /// Disks that fill up or fail
+    Disks,
+    /// Several hosts, each in a network namespace
+    Namespaces,
+    /// Further releases of the clients
+    Releases,
+    /// ZooKeeper, r-nacos or Eureka in place of Orana, which proves the scenarios themselves
+    Originals,
+    /// Servers are killed up to 1,000 times; KILLS sets the number
+    Kills,
+    /// Scenarios with their full sizes and durations
+    Endurance,
+    /// Simulated clusters with new seeds; SEEDS sets their number
+    Simulation,
+    /// All fuzz targets; FUZZ_SECONDS sets the time for each
+    Fuzz,
+}
+
+/// Simulated clusters in one night.
+const SEEDS: &str = "10000";
+
+pub(crate) fn run_peers(topic: Option<&str>, quick: bool) -> Result<()> {
+    doctor::require(RequiredBy::Peers)?;
+    if quick {
+        return run_scenarios(&["quick"], topic);
+    }
+    install::rnacos()?;
+    run_scenarios(&["quick", "peers"], topic)
+}
+
+/// Runs one part, or all. A part that fails does not stop the others.
+pub(crate) fn run_nightly(part: Option<NightlyPart>, topic: Option<&str>) -> Result<()> {
+    if let Some(part) = part {
+        return run_part(part, topic);
+    }
+    let mut summary = Vec::new();
+    let mut has_failed = false;
+    for part in NightlyPart::value_variants() {
+        let started = Instant::now();
+        let outcome = run_part(*part, topic);
+        has_failed |= outcome.is_err();
+        let result = outcome.map_or_else(|error| format!("FAILED: {error:#}"), |()| "passed".to_owned());
+        summary.push(format!(
+            "{:12} {:>6} s  {result}",
+            part.name(),
+            started.elapsed().as_secs()
+        ));
+    }
+    println!("\n{}", summary.join("\n"));
+    ensure!(!has_failed, "tier 3 has failed");
+    Ok(())
+}
+
+fn run_part(part: NightlyPart, topic: Option<&str>) -> Result<()> {
+    match part {
+        NightlyPart::Simulation => return run_simulation(),
+        NightlyPart::Fuzz => return fuzz::run_targets(topic),
+        NightlyPart::Releases | NightlyPart::Originals | NightlyPart::Endurance => install::rnacos()?,
+        NightlyPart::Disks | NightlyPart::Namespaces | NightlyPart::Kills => {}
+    }
+    doctor::require(RequiredBy::Nightly)?;
+    run_scenarios(&[&part.name()], topic)
+}
+
+fn run_scenarios(tiers: &[&str], topic: Option<&str>) -> Result<()> {
+    let mut nextest = install::tool_command("cargo-nextest");
+    nextest.args(["nextest", "run", "--locked", "--workspace", "--run-ignored", "only"]);
+    nextest.args(["--filterset", &filter_of(tiers)]).args(topic);
+    if std::env::var_os("ORANA_BIN").is_none() {
+        run(cargo_command::command().args(["build", "--locked", "--release", "-p", "orana-cli"]))?;
+        nextest.env("ORANA_BIN", paths::built("release/orana"));
+    }
+    if tiers == ["endurance"] {
+        // For the contract suite of the registries and for the browser, which do not know the tier.
+        nextest.env("SUITE", "long");
+    }
+    run(&mut nextest)
+}
+
+/// The filter of nextest for the tests that have one of these words in their path.
+fn filter_of(tiers: &[&str]) -> String {
+    format!("test(/(^|::)({})($|::)/)", tiers.join("|"))
+}
+
+/// With optimised code, a simulated cluster takes a tenth of the time.
+fn run_simulation() -> Result<()> {
+    let mut test = cargo_command::command();
+    test.args([
+        "test",
+        "--locked",
+        "--release",
+        "-p",
+        "orana-member",
+        "--lib",
+        "simulation",
+    ]);
+    if std::env::var_os("SEEDS").is_none() {
+        test.env("SEEDS", SEEDS);
+    }
+    if std::env::var_os("FIRST_SEED").is_none() {
+        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?;
+        test.env("FIRST_SEED", now.as_millis().to_string());
+    }
+    run(&mut test)
+}
+
+impl NightlyPart {
+    /// The word on the command line and in `#[tier(…)]`.
+    fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}
