@@ -1,0 +1,27 @@
+# Tier 3: each part is a job.
+name: nightly
+on:
+  schedule:
+    - cron: "17 1 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    name: ${{ matrix.part }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [disks, namespaces, releases, originals, kills, endurance, simulation, fuzz]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/peers
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask nightly ${{ matrix.part }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-${{ matrix.part }}
+          path: target/interop/scenarios/**/*.log
