@@ -1,5 +1,5 @@
-//! `orana capacity`: estimates the size of the machines for a fleet. `docs/capacity.md` names the benchmark
-//! behind each constant.
+//! `orana capacity`: estimates the size of the machines for a fleet. `docs/capacity.md` lists the costs
+//! that it assumes.
 
 use clap::Args;
 
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn the_estimates_are_close_to_the_measured_fleets() {
-        // `bench fleet sizes`. It has a third of the connections, so the estimate is a little higher.
+        // The measured fleets had a third of the connections, so the estimate is a little higher.
         for ([applications, interfaces, instances], measured) in [([200, 30, 10], 0.185), ([1_000, 100, 50], 4.23)] {
             let fleet = CapacityCommand {
                 applications,
