@@ -55,14 +55,14 @@ pub(crate) enum Metric {
     /// Of all server processes, for one request.
     #[serde(rename = "processor_time_us")]
     ProcessorTime,
-    /// From the request of a registration until a consumer has a list with it.
+    /// From a registration until a consumer has a list with it.
     #[serde(rename = "time_to_notify_p50_ms")]
     NotificationP50,
     #[serde(rename = "time_to_notify_p99_ms")]
     NotificationP99,
-    /// From the first registration until all consumers know all of them.
-    #[serde(rename = "storm_duration_ms")]
-    StormDuration,
+    /// Of the server, from the first registration until all consumers know all of them.
+    #[serde(rename = "storm_processor_time_ms")]
+    StormProcessorTime,
     /// From the start of the process to its first session.
     #[serde(rename = "start_ms")]
     StartTime,
@@ -138,7 +138,7 @@ impl Metric {
             Metric::ProcessorTime => "CPU per request, µs",
             Metric::NotificationP50 => "time to notify p50, ms",
             Metric::NotificationP99 => "time to notify p99, ms",
-            Metric::StormDuration => "until all know all, ms",
+            Metric::StormProcessorTime => "CPU for the storm, ms",
             Metric::StartTime => "start, ms",
             Metric::ResidentMemory => "resident memory, MB",
         }

@@ -1,20 +1,24 @@
 //! Many providers register while consumers watch their services.
 //!
 //! As in Dubbo, a consumer reads the whole list again after each event, and so sets its next watch. The time to
-//! notify is taken for each pair of consumer and provider: from the request that creates the provider to the
+//! notify is taken for each pair of consumer and provider: from the moment at which the registration is due to the
 //! first list that contains it.
+//!
+//! The registrations follow a schedule. If each waited for the previous one, a slow server would get a milder storm.
 
 use std::collections::HashMap;
-use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
 use zookeeper_client::{Client, CreateMode, EventType, OneshotWatcher};
 
-use super::Workload;
+use super::{CLIENTS, Workload};
 use crate::latency::LatencyHistogram;
 use crate::load::{self, Caller};
+use crate::machine;
 use crate::product::Product;
 use crate::product::zookeeper_servers::ZookeeperServers;
 use crate::provider_tree::{ProviderRegistrar, ProviderTree};
@@ -22,28 +26,31 @@ use crate::result::{Metric, Sample};
 
 const SERVICES: usize = 20;
 const CONSUMERS: usize = 50;
-const REGISTRARS: usize = 8;
-
-/// For each provider, the moment at which its create was requested.
-type RequestTimes = Arc<[OnceLock<Instant>]>;
+const REGISTRATION_INTERVAL: Duration = Duration::from_millis(1);
 
 pub(crate) struct RegistrationStorm {
     servers: ZookeeperServers,
     tree: Arc<ProviderTree>,
 }
 
-/// Notes the time of each request.
-struct TimedRegistrar {
-    registrar: ProviderRegistrar,
-    requested_at: RequestTimes,
+/// When each provider registers.
+#[derive(Clone, Copy)]
+struct RegistrationSchedule {
+    start: Instant,
 }
 
-/// One consumer that follows one service.
+/// Registers no provider before it is due.
+struct ScheduledRegistrar {
+    registrar: ProviderRegistrar,
+    schedule: RegistrationSchedule,
+}
+
+/// One consumer that watches one service.
 struct ServiceFollower {
     session: Client,
     service: usize,
     tree: Arc<ProviderTree>,
-    requested_at: RequestTimes,
+    watcher: OneshotWatcher,
 }
 
 impl Workload for RegistrationStorm {
@@ -55,88 +62,96 @@ impl Workload for RegistrationStorm {
     }
 
     async fn round(&mut self) -> Result<Vec<Sample>> {
-        let count = self.tree.provider_count();
-        let requested_at: RequestTimes = (0..count).map(|_| OnceLock::new()).collect();
-        let consumers = self.servers.open_sessions(CONSUMERS).await?;
-        let mut followers = self.follow_all_services(&consumers, &requested_at).await?;
-        let providers = self.servers.open_sessions(REGISTRARS).await?;
-        let timed = |registrar| TimedRegistrar {
-            registrar,
-            requested_at: Arc::clone(&requested_at),
-        };
-        let registrars = ProviderRegistrar::for_each(&providers, &self.tree, CreateMode::Ephemeral);
+        let followers = self.watch_all_services().await?;
+        let providers = self.servers.open_sessions(CLIENTS).await?;
+        let server_processes = self.servers.process_ids()?;
 
-        let started_at = Instant::now();
-        load::send(registrars.into_iter().map(timed).collect(), count).await?;
-        let mut delays = Vec::new();
-        while let Some(finished) = followers.join_next().await {
-            delays.extend(finished??);
-        }
-        let duration = started_at.elapsed();
+        let processor_time_before = machine::processor_time(&server_processes)?;
+        let delays = self.run_storm(&providers, followers).await?;
+        let processor_time = machine::processor_time(&server_processes)? - processor_time_before;
 
-        drop(consumers);
         drop(providers);
         self.tree.wait_until_empty(&self.servers.open_session().await?).await?;
         let delays = LatencyHistogram::of(delays)?;
         Ok(vec![
             Metric::NotificationP50.sample(delays.percentile_millis(50.0)),
             Metric::NotificationP99.sample(delays.percentile_millis(99.0)),
-            Metric::StormDuration.sample(duration.as_secs_f64() * 1e3),
+            Metric::StormProcessorTime.sample(processor_time.as_secs_f64() * 1e3),
         ])
     }
 }
 
 impl RegistrationStorm {
-    /// Returns when each consumer has a watch on each service.
-    async fn follow_all_services(
-        &self,
-        consumers: &[Client],
-        requested_at: &RequestTimes,
-    ) -> Result<JoinSet<Result<Vec<Duration>>>> {
-        let mut followers = JoinSet::new();
-        for session in consumers {
+    /// Opens the sessions of the consumers, and sets a watch on each service in each of them.
+    async fn watch_all_services(&self) -> Result<Vec<ServiceFollower>> {
+        let mut followers = Vec::new();
+        for session in self.servers.open_sessions(CONSUMERS).await? {
             for service in 0..SERVICES {
                 let (names, watcher) = session.list_and_watch_children(self.tree.directory(service)).await?;
                 ensure!(names.is_empty(), "service {service} has providers before the storm");
-                let follower = ServiceFollower {
+                followers.push(ServiceFollower {
                     session: session.clone(),
                     service,
                     tree: Arc::clone(&self.tree),
-                    requested_at: Arc::clone(requested_at),
-                };
-                followers.spawn(follower.follow(watcher));
+                    watcher,
+                });
             }
         }
         Ok(followers)
     }
+
+    /// Registers all providers, and returns the times to notify when all followers know them.
+    async fn run_storm(&self, providers: &[Client], followers: Vec<ServiceFollower>) -> Result<Vec<Duration>> {
+        let schedule = RegistrationSchedule { start: Instant::now() };
+        let mut following = JoinSet::new();
+        for follower in followers {
+            following.spawn(follower.follow(schedule));
+        }
+        let registrars = ProviderRegistrar::for_each(providers, &self.tree, CreateMode::Ephemeral)
+            .into_iter()
+            .map(|registrar| ScheduledRegistrar { registrar, schedule });
+        load::send(registrars.collect(), self.tree.provider_count()).await?;
+
+        let mut delays = Vec::new();
+        while let Some(finished) = following.join_next().await {
+            delays.extend(finished??);
+        }
+        Ok(delays)
+    }
 }
 
-impl Caller for TimedRegistrar {
+impl RegistrationSchedule {
+    fn due_at(self, provider: usize) -> Instant {
+        self.start + REGISTRATION_INTERVAL * provider as u32
+    }
+}
+
+impl Caller for ScheduledRegistrar {
     async fn call(&mut self, number: usize) -> Result<()> {
-        self.requested_at[number].get_or_init(Instant::now);
+        sleep_until(self.schedule.due_at(number)).await;
         self.registrar.call(number).await
     }
 }
 
 impl ServiceFollower {
     /// Follows the service until it has all its providers. Returns the time to notify for each of them.
-    async fn follow(self, mut watcher: OneshotWatcher) -> Result<Vec<Duration>> {
+    async fn follow(mut self, schedule: RegistrationSchedule) -> Result<Vec<Duration>> {
         let directory = self.tree.directory(self.service);
         let mut delays = HashMap::new();
         while delays.len() < self.tree.provider_count_of(self.service) {
-            let event = watcher.changed().await;
+            let event = self.watcher.changed().await;
             ensure!(
                 event.event_type == EventType::NodeChildrenChanged,
                 "unexpected event {event:?}"
             );
-            let (names, next_watcher) = self.session.list_and_watch_children(directory).await?;
+            let (names, watcher) = self.session.list_and_watch_children(directory).await?;
             let received_at = Instant::now();
-            watcher = next_watcher;
+            self.watcher = watcher;
             for name in &names {
                 let provider = self.tree.identify(self.service, name)?;
-                let requested_at = self.requested_at[provider].get();
-                let requested_at = requested_at.context("a provider is listed before its registration")?;
-                delays.entry(provider).or_insert_with(|| received_at - *requested_at);
+                delays
+                    .entry(provider)
+                    .or_insert(received_at - schedule.due_at(provider));
             }
             ensure!(names.len() == delays.len(), "{directory} has lost a provider");
         }
