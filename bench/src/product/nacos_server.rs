@@ -84,7 +84,9 @@ fn rnacos_command(address: SocketAddr) -> Result<Command> {
         .env("RNACOS_GRPC_PORT", grpc.port().to_string())
         .env("RNACOS_RAFT_NODE_ADDR", grpc.to_string())
         .env("RNACOS_HTTP_CONSOLE_PORT", "0")
-        .env("RNACOS_DATA_DIR", "data");
+        .env("RNACOS_DATA_DIR", "data")
+        // By default r-nacos logs each request, which Orana does not.
+        .env("RUST_LOG", "warn");
     Ok(command)
 }
 
