@@ -1,7 +1,7 @@
 //! Invariants of the decoders for any input: they do not panic, and a decoded value survives encoding
 //! and decoding.
 //!
-//! The fuzz targets check them. `tests/corpus.rs` runs all seeds and all inputs that once violated
+//! The fuzz targets check them. `tests/wire/corpus.rs` runs all seeds and all inputs that once violated
 //! them.
 
 use std::collections::BTreeMap;

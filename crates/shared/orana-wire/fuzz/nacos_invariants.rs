@@ -1,7 +1,7 @@
 //! Invariants of decoding Nacos messages: decoding terminates, and a decoded value survives encoding
 //! and decoding.
 //!
-//! The fuzz targets, `tests/corpus.rs` and `tests/nacos_properties.rs` check them.
+//! The fuzz targets, `tests/wire/corpus.rs` and `tests/wire/nacos_properties.rs` check them.
 
 use std::collections::HashMap;
 

@@ -1,7 +1,7 @@
 //! Invariants of parsing rules: parsing terminates, an error contains a valid line, and the limits are
 //! respected.
 //!
-//! The fuzz target, `tests/corpus.rs` and `tests/rule_properties.rs` check them.
+//! The fuzz target, `tests/wire/corpus.rs` and `tests/wire/rule_properties.rs` check them.
 
 use orana_core::ServiceUrl;
 use orana_core::rule::{ConditionRule, OverrideRule, ProviderSelection, RuleError, RuleLocation, TagRule};

@@ -1,0 +1,104 @@
+//! Tests `orana backup` and `orana restore` with one server.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use crate::running::Server;
+use crate::scripted::orana;
+
+fn directory(name: &str) -> PathBuf {
+    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let _ = fs::remove_dir_all(&directory);
+    fs::create_dir_all(&directory).expect("a directory");
+    directory
+}
+
+fn text(path: &Path) -> &str {
+    path.to_str().expect("text")
+}
+
+#[test]
+fn a_backup_becomes_a_data_directory() {
+    let directory = directory("backup-files");
+    let (file, data) = (directory.join("backup"), directory.join("data"));
+    let server = Server::start("backup-source", &["--http", "127.0.0.1:0"]);
+    let address = server.address("http");
+    fs::write(&file, "an earlier backup").expect("written");
+    let (code, out, error) = orana(&["backup", text(&file), "--http", address]);
+    assert_eq!((code, error.as_str()), (0, ""));
+    assert!(out.starts_with("saved 4 nodes and 0 sessions up to zxid 0x"), "{out}");
+    let bytes = fs::read(&file).expect("a backup");
+    assert!(bytes.starts_with(b"Orana backup\nformat = 1\n"));
+
+    let streamed = Command::new(env!("CARGO_BIN_EXE_orana"))
+        .args(["backup", "-", "--http", address])
+        .output()
+        .expect("the binary runs");
+    assert!(streamed.status.success() && streamed.stdout.starts_with(b"Orana backup\n"));
+    let full = fs::File::options().write(true).open("/dev/full").expect("a device");
+    let refused = Command::new(env!("CARGO_BIN_EXE_orana"))
+        .args(["backup", "-", "--http", address])
+        .stdout(Stdio::from(full))
+        .output()
+        .expect("the binary runs");
+    assert_eq!(refused.status.code(), Some(1));
+
+    let (code, out, error) = orana(&["restore", text(&file), "--data", text(&data)]);
+    assert_eq!(code, 0, "{error}");
+    assert!(
+        out.starts_with("restored 4 nodes") && out.contains("`orana server --data "),
+        "{out}"
+    );
+    let (code, _, error) = orana(&["restore", text(&file), "--data", text(&data)]);
+    assert_eq!(code, 2);
+    assert!(error.contains("is not empty; choose another one"), "{error}");
+    for secret in [&file, &data, &data.join("marker")] {
+        let mode = fs::metadata(secret).expect("a file").permissions().mode();
+        assert_eq!(mode & 0o077, 0, "other users can read {}", secret.display());
+    }
+    let restored = Server::start_with_data(&data, &["--http", "127.0.0.1:0"]);
+    let (code, out, error) = orana(&["cluster", "--json", "--http", restored.address("http")]);
+    assert_eq!(code, 0, "{error}");
+    assert!(!out.contains("\"cluster\": null"), "{out}");
+}
+
+#[test]
+fn damaged_and_foreign_files_are_refused_and_leave_no_data() {
+    let directory = directory("backup-damaged");
+    let (file, data) = (directory.join("backup"), directory.join("data"));
+    let server = Server::start("backup-damaged-source", &["--http", "127.0.0.1:0"]);
+    let (code, _, error) = orana(&["backup", text(&file), "--http", server.address("http")]);
+    assert_eq!(code, 0, "{error}");
+    let bytes = fs::read(&file).expect("a backup");
+    let newer = String::from_utf8_lossy(&bytes).replacen("format = 1", "format = 7", 1);
+    let cases: [(&[u8], &str); 4] = [
+        (&bytes[..bytes.len() - 1], "the backup is damaged"),
+        (&bytes[..30], "the backup is damaged"),
+        (newer.as_bytes(), "use a newer version"),
+        (b"#!/bin/sh\n", "not a backup"),
+    ];
+    for (content, expected) in cases {
+        fs::write(&file, content).expect("written");
+        let (code, _, error) = orana(&["restore", text(&file), "--data", text(&data)]);
+        assert!(code == 1 && error.contains(expected), "{error}");
+        assert!(!data.exists());
+    }
+}
+
+#[test]
+fn a_failed_backup_leaves_the_earlier_one() {
+    let directory = directory("backup-failed");
+    let file = directory.join("backup");
+    fs::write(&file, "an earlier backup").expect("written");
+    // No server listens there.
+    assert_eq!(orana(&["backup", text(&file), "--http", "127.0.0.1:1"]).0, 4);
+    assert_eq!(fs::read(&file).expect("the earlier backup"), b"an earlier backup");
+    assert_eq!(fs::read_dir(&directory).expect("a directory").count(), 1);
+    assert_eq!(orana(&["backup", "/dev/null", "--http", "127.0.0.1:1"]).0, 2);
+
+    let (code, _, error) = orana(&["cluster", "recover", "--yes", "--data", text(&directory)]);
+    assert_eq!(code, 1);
+    assert!(error.contains("is no data directory of a member"), "{error}");
+}

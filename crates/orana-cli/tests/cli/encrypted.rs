@@ -1,0 +1,86 @@
+//! The commands reach a server that requires TLS and client certificates. Without them, they say what is
+//! missing.
+
+use std::fs;
+use std::io::Write;
+use std::net::TcpStream;
+use std::path::PathBuf;
+
+use crate::running::Server;
+use crate::scripted::orana;
+
+#[test]
+fn the_commands_use_tls_and_client_certificates() {
+    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("encrypted-certificates");
+    let _ = fs::remove_dir_all(&directory);
+    let out = directory.to_str().expect("text");
+    let names = [
+        "certificates",
+        "--for",
+        "a",
+        "--also",
+        "registry.example.com",
+        "--clients",
+        "shop",
+        "--out",
+        out,
+    ];
+    let (code, text, error) = orana(&names);
+    assert_eq!(code, 0, "{error}");
+    assert!(
+        text.contains(&format!("{out}/a")) && text.contains(&format!("{out}/clients/shop")),
+        "{text}"
+    );
+    let settings = [
+        "--http",
+        "127.0.0.1:0",
+        "--certificates",
+        &format!("{out}/a"),
+        "--zookeeper-tls",
+        "required",
+        "--http-tls",
+        "required",
+        "--client-certificates",
+        "required",
+    ];
+    let server = Server::start("encrypted", &settings);
+    let (zookeeper, http) = (server.address("zookeeper"), server.address("http"));
+    let file = |name: &str| format!("{out}/clients/shop/{name}");
+    let (ca, certificate, key) = (file("ca.pem"), file("certificate.pem"), file("key.pem"));
+    let identity = ["--ca", &ca, "--certificate", &certificate, "--key", &key];
+
+    // Clients that stop in the middle of a handshake delay no other client.
+    let _halfway = [http, zookeeper].map(|address| {
+        let mut stream = TcpStream::connect(address).expect("the server listens");
+        stream.write_all(&[0x16]).expect("the server reads");
+        stream
+    });
+    let https = format!("https://{http}");
+    for address in [http, &https] {
+        let (code, _, error) = orana(&[&["status", "--http", address], &identity[..]].concat());
+        assert_eq!(code, 0, "{error}");
+    }
+    let (code, text, error) = orana(&[&["ls", "/", "--zookeeper", zookeeper], &identity[..]].concat());
+    assert_eq!((code, &*text), (0, "zookeeper\n"), "{error}");
+    let files = format!("ssl-ca={ca}&ssl-certificate={certificate}&ssl-key={key}");
+    let registry = format!("zookeeper://{zookeeper}?ssl-enabled=true&{files}");
+    let (code, _, error) = orana(&["providers", "com.shop.Cart", "--registry", &registry]);
+    assert_eq!(code, 3, "{error}");
+    // The session has ended with the command.
+    let (_, text, _) = orana(&[&["status", "--json", "--http", http], &identity[..]].concat());
+    assert!(
+        text.contains("\"leases\":0") || text.contains("\"leases\": 0"),
+        "{text}"
+    );
+
+    let (code, _, error) = orana(&["status", "--http", http]);
+    assert!(code != 0 && error.contains("this port requires TLS"), "{error}");
+    let (code, _, error) = orana(&["status", "--http", http, "--ca", &ca]);
+    assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
+    let (code, _, error) = orana(&["ls", "/", "--zookeeper", zookeeper, "--ca", &ca]);
+    assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
+    assert_ne!(orana(&["ls", "/", "--zookeeper", zookeeper]).0, 0);
+    let registry = format!("zookeeper://{zookeeper}?ssl-enabled=true&ssl-ca={ca}");
+    let (code, _, error) = orana(&["providers", "com.shop.Cart", "--registry", &registry]);
+    assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
+}

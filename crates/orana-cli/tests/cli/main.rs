@@ -1,0 +1,18 @@
+//! Tests of the program `orana` as a process. `running` starts real servers, and `scripted` imitates them.
+
+mod backup;
+mod cluster;
+mod default_ports;
+mod deployment;
+mod encrypted;
+mod ending;
+mod governance;
+mod http_api;
+mod monitors;
+mod operations;
+mod questions;
+mod registries;
+mod running;
+mod scripted;
+mod session_burst;
+mod settings;

@@ -1,0 +1,181 @@
+//! Tests commands against scripted servers: output, JSON and exit codes.
+
+use orana_wire::zookeeper::{ErrorCode, ServerReply, Stat};
+
+use crate::scripted::{ScriptedReply, http, orana, zookeeper};
+
+const STAT: Stat = Stat {
+    czxid: 0x10_0000_0000_0001,
+    mzxid: 0x10_0000_0000_0002,
+    ctime: 1_764_547_199_999,
+    mtime: 1_764_547_200_000,
+    version: 3,
+    cversion: 5,
+    aversion: 0,
+    ephemeral_owner: 0x1234,
+    data_length: 4,
+    num_children: 2,
+    pzxid: 0x10_0000_0000_0003,
+};
+
+#[test]
+fn ls_prints_sorted_children() {
+    let script = || {
+        zookeeper(ScriptedReply::Reply(ServerReply::Children(vec![
+            "b".into(),
+            "a".into(),
+            "é".into(),
+        ])))
+    };
+    assert_eq!(
+        orana(&["ls", "/x", "--zookeeper", &script()]),
+        (0, "a\nb\né\n".into(), String::new())
+    );
+    let (code, out, _) = orana(&["ls", "/x", "--json", "--zookeeper", &script()]);
+    assert_eq!(
+        (code, json(&out)),
+        (0, serde_json::json!({"path": "/x", "children": ["a", "b", "é"]}))
+    );
+}
+
+#[test]
+fn ls_prints_nothing_for_a_node_without_children() {
+    let empty = zookeeper(ScriptedReply::Reply(ServerReply::Children(vec![])));
+    assert_eq!(
+        orana(&["ls", "/x", "--zookeeper", &empty]),
+        (0, String::new(), String::new())
+    );
+}
+
+#[test]
+fn get_prints_text_unchanged_and_adds_a_missing_line_end() {
+    let script = |data: &'static [u8]| zookeeper(ScriptedReply::Reply(ServerReply::Data(Some(data), STAT)));
+    assert_eq!(orana(&["get", "/x", "--zookeeper", &script(b"a: 1")]).1, "a: 1\n");
+    assert_eq!(orana(&["get", "/x", "--zookeeper", &script(b"a: 1\n")]).1, "a: 1\n");
+    let (_, out, _) = orana(&["get", "/x", "--json", "--zookeeper", &script(b"a: 1")]);
+    assert_eq!(json(&out)["data"], "a: 1");
+    assert_eq!(json(&out)["stat"]["version"], 3);
+    let (_, out, _) = orana(&["get", "/x", "--json", "--zookeeper", &script(b"\xff\0")]);
+    assert_eq!((&json(&out)["base64"], json(&out).get("data")), (&"/wA=".into(), None));
+}
+
+#[test]
+fn missing_data_differs_from_empty_data_in_json() {
+    let get = |data| {
+        let address = zookeeper(ScriptedReply::Reply(ServerReply::Data(data, STAT)));
+        json(&orana(&["get", "/x", "--json", "--zookeeper", &address]).1)
+    };
+    assert_eq!(get(None).get("data"), None);
+    assert_eq!(get(Some(b""))["data"], "");
+}
+
+#[test]
+fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
+    let script = || zookeeper(ScriptedReply::Reply(ServerReply::Stat(STAT)));
+    let (code, out, _) = orana(&["stat", "/x", "--zookeeper", &script()]);
+    assert_eq!(code, 0);
+    for line in [
+        "created           2025-11-30 23:59:59.999 UTC",
+        "modified zxid     0x10000000000002",
+        "ephemeral owner   0x1234",
+    ] {
+        assert!(out.lines().any(|printed| printed == line), "{out}");
+    }
+    let (_, out, _) = orana(&["stat", "/x", "--json", "--zookeeper", &script()]);
+    assert_eq!(json(&out)["stat"]["czxid"], "0x10000000000001");
+    assert_eq!(json(&out)["stat"]["numChildren"], 2);
+}
+
+#[test]
+fn each_kind_of_error_has_its_exit_code() {
+    let code = |answer| {
+        let (code, out, error) = orana(&["get", "/x", "--zookeeper", &zookeeper(answer)]);
+        assert!(out.is_empty() && error.starts_with("error: "), "{out}{error}");
+        code
+    };
+    assert_eq!(code(ScriptedReply::Error(ErrorCode::NoNode.as_i32())), 3);
+    assert_eq!(code(ScriptedReply::Error(ErrorCode::NoAuth.as_i32())), 5);
+    assert_eq!(code(ScriptedReply::Error(ErrorCode::MarshallingError.as_i32())), 1);
+    assert_eq!(code(ScriptedReply::Error(-999)), 1);
+    assert_eq!(code(ScriptedReply::Close), 4);
+    assert_eq!(code(ScriptedReply::Bytes(b"HTTP/1.1 400 Bad Request\r\n")), 1);
+    assert_eq!(code(ScriptedReply::Refuse), 4);
+    assert_eq!(orana(&["get", "/x", "--zookeeper", "127.0.0.1:1"]).0, 4);
+    assert_eq!(orana(&["get", "x"]).0, 2);
+    assert_eq!(orana(&["get"]).0, 2);
+    assert_eq!(orana(&["nonsense"]).0, 2);
+}
+
+#[test]
+fn services_are_printed_as_a_table_or_as_one_json_document() {
+    let body = r#"{"total": 2, "services": [
+        {"interface": "com.a.Greeter", "group": "blue", "version": "1.0.0", "providers": 2, "consumers": 11},
+        {"interface": "com.b.B", "group": null, "version": null, "providers": 0, "consumers": 1}]}"#;
+    let (code, out, _) = orana(&["services", "--http", &http(vec![(200, body.into())]).0]);
+    assert_eq!(code, 0);
+    assert_eq!(
+        out,
+        "INTERFACE      GROUP  VERSION  PROVIDERS  CONSUMERS\n\
+         com.a.Greeter  blue   1.0.0    2          11\n\
+         com.b.B        -      -        0          1\n"
+    );
+    let (_, out, _) = orana(&["services", "--json", "--http", &http(vec![(200, body.into())]).0]);
+    assert_eq!(json(&out), json(body));
+}
+
+#[test]
+fn all_pages_are_fetched() {
+    let page = |count: usize| {
+        let service = r#"{"interface": "i", "group": null, "version": null, "providers": 1, "consumers": 0}"#;
+        (
+            200,
+            format!(r#"{{"total": 501, "services": [{}]}}"#, vec![service; count].join(",")),
+        )
+    };
+    let (address, request_lines) = http(vec![page(500), page(1)]);
+    let (code, out, _) = orana(&["services", "--http", &address]);
+    assert_eq!((code, out.lines().count()), (0, 502));
+    assert_eq!(
+        request_lines.iter().collect::<Vec<_>>(),
+        [
+            "GET /v1/services?page=1&size=100000 HTTP/1.1",
+            "GET /v1/services?page=2&size=100000 HTTP/1.1"
+        ]
+    );
+    let (address, request_lines) = http(vec![page(3)]);
+    let (_, out, _) = orana(&["services", "--page", "7", "--size", "3", "--http", &address]);
+    assert!(out.ends_with("3 of 501 services\n"), "{out}");
+    assert_eq!(
+        request_lines.iter().collect::<Vec<_>>(),
+        ["GET /v1/services?page=7&size=3 HTTP/1.1"]
+    );
+}
+
+#[test]
+fn status_shows_unknown_fields_as_well() {
+    let body = r#"{"role": "leader", "disk": {"free": 7}}"#;
+    let script = || http(vec![(200, body.into())]).0;
+    assert_eq!(
+        orana(&["status", "--http", &script()]).1,
+        "role    leader\n\ndisk\n  free  7 B\n"
+    );
+    assert_eq!(json(&orana(&["status", "--json", "--http", &script()]).1), json(body));
+}
+
+#[test]
+fn an_unavailable_or_invalid_admin_api_is_reported() {
+    let refused = http(vec![(503, "still loading\n".into())]).0;
+    let (code, _, error) = orana(&["status", "--http", &refused]);
+    assert!(
+        code == 1 && error.contains("503") && error.contains("still loading"),
+        "{error}"
+    );
+    let other = http(vec![(200, "<html>".into())]).0;
+    assert_eq!(orana(&["status", "--http", &other]).0, 1);
+    let (code, _, error) = orana(&["status", "--http", "127.0.0.1:1"]);
+    assert!(code == 4 && error.contains("127.0.0.1:1"), "{error}");
+}
+
+fn json(text: &str) -> serde_json::Value {
+    serde_json::from_str(text).expect("a JSON document")
+}

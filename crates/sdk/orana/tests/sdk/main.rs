@@ -1,0 +1,15 @@
+//! Providers and consumers in one process, through the public API. Registries in memory are shared by name
+//! within a process, so each test uses names of its own. `tests/governance_hostile` is a separate program,
+//! because it measures the memory of its process.
+
+mod conformance;
+mod explain;
+mod governance;
+mod in_process;
+mod many_registries;
+mod nested_calls;
+mod provider_rules;
+mod provider_settings;
+mod readme;
+mod register_modes;
+mod triple;

@@ -1,0 +1,4 @@
+//! Tests of TLS connections with created certificates.
+
+mod client_port;
+mod handshake;
