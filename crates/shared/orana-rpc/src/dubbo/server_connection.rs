@@ -41,7 +41,7 @@ const MAX_STARTING_CALLS: usize = 16;
 /// Maximum number of reads per poll, so that other tasks can run.
 const MAX_READS_PER_POLL: usize = 8;
 
-/// How long a closing connection waits for the peer to close.
+/// How long a closing connection waits for the peer to close, or for its last calls.
 pub(super) const LINGER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The task of a connection. Dropping it closes the connection and aborts its calls.
@@ -74,6 +74,8 @@ pub(super) struct ServerConnection {
 enum ConnectionPhase {
     /// Requests are read and answered.
     Open(Arc<ConnectionHandle>),
+    /// The peer has sent invalid data. The calls before them have a short time to answer.
+    Draining(Arc<ConnectionHandle>),
     /// This side is closed. The peer has a short time to close its side.
     Closing,
     /// The peer is gone. Running calls are completed, as by a Java provider.
@@ -157,11 +159,7 @@ impl ServerConnection {
                     self.paused = false;
                     return ReadOutcome::Drained;
                 }
-                Err(error) => {
-                    // Only responses that are ready are still sent.
-                    let _ = handle.writer.poll_flush(cx);
-                    return ReadOutcome::Closed(error.to_string());
-                }
+                Err(error) => return ReadOutcome::Invalid(error.to_string()),
             }
         }
     }
@@ -285,6 +283,15 @@ impl ServerConnection {
         Poll::Ready(())
     }
 
+    /// Waits a short time for the running calls, sends the responses that are ready, and ends the connection.
+    fn drain(&mut self, handle: &ConnectionHandle, cx: &mut Context<'_>) -> Poll<()> {
+        if self.finish_calls(cx).is_pending() {
+            ready!(self.timer.as_mut().poll(cx));
+        }
+        let _ = handle.writer.poll_flush(cx);
+        self.disconnect(handle, cx)
+    }
+
     /// Waits a short time for the peer to close its side.
     fn linger(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         loop {
@@ -347,6 +354,8 @@ enum ReadOutcome {
     Drained,
     /// The consumer must read responses first, or calls must start.
     Backpressure,
+    /// The next bytes are no frame.
+    Invalid(String),
     Closed(String),
 }
 
@@ -357,6 +366,7 @@ impl Future for ServerConnection {
         let this = &mut *self;
         let handle = match &this.state {
             ConnectionPhase::Open(handle) => Arc::clone(handle),
+            ConnectionPhase::Draining(handle) => return this.drain(&Arc::clone(handle), cx),
             ConnectionPhase::Closing => return this.linger(cx),
             ConnectionPhase::Disconnected => return this.finish_calls(cx),
         };
@@ -376,6 +386,12 @@ impl Future for ServerConnection {
         let full = match this.read(&handle, cx) {
             ReadOutcome::Drained => false,
             ReadOutcome::Backpressure => true,
+            ReadOutcome::Invalid(reason) => {
+                tracing::debug!(peer = %this.peer, reason, "connection ended");
+                this.state = ConnectionPhase::Draining(Arc::clone(&handle));
+                this.timer.as_mut().reset(Instant::now() + LINGER_TIMEOUT);
+                return this.drain(&handle, cx);
+            }
             ReadOutcome::Closed(reason) => {
                 tracing::debug!(peer = %this.peer, reason, "connection ended");
                 return this.disconnect(&handle, cx);
@@ -458,7 +474,7 @@ impl Drop for ServerConnection {
     fn drop(&mut self) {
         self.set_receiving(false);
         self.shared.remove_connection(self.id);
-        if let ConnectionPhase::Open(handle) = &self.state {
+        if let ConnectionPhase::Open(handle) | ConnectionPhase::Draining(handle) = &self.state {
             handle.disconnect();
         }
     }
