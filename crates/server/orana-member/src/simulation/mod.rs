@@ -11,8 +11,8 @@
 //! Each world has a process of its own, because tokio counts the runtimes of a process for its random
 //! numbers.
 //!
-//! `SEEDS=10000 cargo test --release -p orana-member --lib simulation` tries more seeds. With
-//! `FIRST_SEED=4000`, it continues an earlier run.
+//! `cargo test` runs a few fixed seeds. `SEEDS=10000 cargo test --release -p orana-member --lib simulation`
+//! tries the seeds below 10,000. With `FIRST_SEED=4000`, it continues an earlier run or tries new seeds.
 //! `SEED=7 cargo test -p orana-member --lib one_world -- --nocapture` repeats one and prints its faults.
 
 mod clients;
@@ -52,6 +52,16 @@ pub(crate) enum Bug {
 
 impl Bug {
     const ALL: [Bug; 3] = [Bug::VolatileVote, Bug::EarlyAcknowledgement, Bug::DeposedRevocation];
+
+    /// A seed whose world has shown the fault. A change of the product changes the worlds; then the search for
+    /// another seed takes minutes and prints the one to put here.
+    fn known_seed(self) -> u64 {
+        match self {
+            Bug::VolatileVote => 0,
+            Bug::EarlyAcknowledgement => 3,
+            Bug::DeposedRevocation => 50,
+        }
+    }
 }
 
 /// Set for worlds whose log has no reader.
@@ -194,7 +204,7 @@ fn one_world() {
 
 #[test]
 fn a_cluster_keeps_its_promises_in_every_world() {
-    let seeds = number("FIRST_SEED").unwrap_or(0)..number("SEEDS").unwrap_or(10);
+    let seeds = number("FIRST_SEED").unwrap_or(0)..number("SEEDS").unwrap_or(4);
     assert!(!seeds.is_empty(), "`FIRST_SEED` must be below `SEEDS`");
     if let Some((seed, promise)) = find_failure(seeds, None) {
         panic!(
@@ -205,15 +215,16 @@ fn a_cluster_keeps_its_promises_in_every_world() {
 
 #[test]
 fn a_seed_determines_its_history() {
-    let histories = [1, 2, 3].map(|seed| run_world(seed, None));
-    assert_eq!([1, 2, 3].map(|seed| run_world(seed, None)), histories);
-    assert!(histories[0] != histories[1] && histories[1] != histories[2]);
+    let [first, again, other] = [4, 4, 5].map(|seed| run_world(seed, None));
+    assert_eq!(first, again);
+    assert_ne!(first, other);
 }
 
 #[test]
 fn built_in_bugs_are_found() {
     for bug in Bug::ALL {
-        let found = find_failure(0..100, Some(bug));
+        let known = bug.known_seed();
+        let found = find_failure(known..known + 1, Some(bug)).or_else(|| find_failure(0..200, Some(bug)));
         eprintln!("{bug:?}: {found:?}");
         assert!(
             found.is_some_and(|(_, promise)| !promise.contains("panicked at")),

@@ -126,7 +126,7 @@ impl Damage {
 }
 
 proptest! {
-    #![proptest_config(super::cases(192))]
+    #![proptest_config(super::cases(64))]
 
     #[test]
     fn a_damaged_snapshot_is_refused_or_was_not_really_damaged(

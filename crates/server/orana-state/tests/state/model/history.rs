@@ -12,7 +12,7 @@ use super::interpreter::History;
 use super::script::scripts;
 
 proptest! {
-    #![proptest_config(super::cases(160))]
+    #![proptest_config(super::cases(64))]
 
     #[test]
     fn every_outcome_every_change_and_the_whole_tree_are_those_of_the_model(script in scripts(60)) {

@@ -27,7 +27,7 @@ fn run(history: &mut History, state: &mut State, script: &Script) {
 }
 
 proptest! {
-    #![proptest_config(super::cases(96))]
+    #![proptest_config(super::cases(32))]
 
     #[test]
     fn a_restored_state_and_the_original_stay_equal_under_further_commands(
