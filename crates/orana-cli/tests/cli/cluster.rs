@@ -8,13 +8,11 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::running::{Server, free_address};
+use crate::running::{Server, WAIT_LIMIT, free_address};
 use crate::scripted::orana;
-
-/// Maximum time in which the members must notice a change.
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs `orana cluster` against this server.
 fn cluster(server: &Server, arguments: &[&str]) -> (i32, String, String) {
@@ -35,7 +33,7 @@ fn wait_for(server: &Server, what: &str, is_so: impl Fn(&Value) -> bool) -> Valu
         if is_so(&document) {
             return document;
         }
-        assert!(start.elapsed() < TIMEOUT, "not {what}: {document}");
+        assert!(start.elapsed() < WAIT_LIMIT, "not {what}: {document}");
         thread::sleep(Duration::from_millis(50));
     }
 }
@@ -72,15 +70,15 @@ fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
     let joining = [&settings[..], &["--join", &address]].concat();
 
     // The other cluster does not answer during the start.
-    grown.signal("STOP");
+    grown.signal(Signal::STOP);
     let foreign = Server::start_with_data(&data[1], &joining);
-    grown.signal("CONT");
+    grown.signal(Signal::CONT);
     let start = Instant::now();
     while !orana(&["status", "--check", "ready", "--http", foreign.address("http")])
         .2
         .contains("belongs to cluster")
     {
-        assert!(start.elapsed() < 2 * TIMEOUT, "two clusters serve clients");
+        assert!(start.elapsed() < WAIT_LIMIT, "two clusters serve clients");
         thread::sleep(Duration::from_millis(200));
     }
     drop(foreign);
@@ -318,7 +316,7 @@ fn a_cluster_forms_with_created_certificates() {
     });
     assert_eq!(members(&document).len(), 3);
     for mut server in servers.drain(..) {
-        server.signal("TERM");
-        assert!(server.ends(TIMEOUT).success());
+        server.signal(Signal::TERM);
+        assert!(server.ends().success());
     }
 }

@@ -2,7 +2,7 @@
 //! and ports, paths and names agree.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use orana_wire::rule::yaml::{self, YamlNode, YamlScalar, YamlValue};
@@ -185,24 +185,6 @@ fn the_server_accepts_the_command_line_for_three_members() {
 }
 
 #[test]
-fn systemd_accepts_the_unit() {
-    let unit = read("orana.service");
-    assert!(unit.contains("ExecStart=/usr/local/bin/orana server "));
-    // The program of the unit must exist.
-    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("unit");
-    fs::create_dir_all(&directory).expect("a directory");
-    let file = directory.join("orana.service");
-    let present = unit.replace("/usr/local/bin/orana", env!("CARGO_BIN_EXE_orana"));
-    fs::write(&file, present).expect("a file");
-    // The page about operations starts the server with this unit, so only its syntax is left to check here.
-    if let Ok(output) = Command::new("systemd-analyze").arg("verify").arg(&file).output() {
-        let problems = String::from_utf8_lossy(&output.stderr);
-        let ours: Vec<&str> = problems.lines().filter(|line| line.contains("orana.service")).collect();
-        assert!(ours.is_empty(), "{ours:?}");
-    }
-}
-
-#[test]
 fn the_commands_of_the_container_work() {
     let file = read("Containerfile");
     let instruction = |name: &str| {
@@ -276,7 +258,7 @@ fn the_files_that_the_container_copies_are_a_complete_workspace() {
 }
 
 /// Copies a file or a directory, without the build output that `Containerfile.dockerignore` excludes.
-fn copy_sources(from: &std::path::Path, to: &std::path::Path) {
+fn copy_sources(from: &Path, to: &Path) {
     if from.is_file() {
         fs::copy(from, to).expect("a copy");
     } else if !from.ends_with("target") {

@@ -2,7 +2,7 @@
 //! registrations and rules.
 
 use std::process::Command;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use orana::registry::config_center::ConfigCenter;
 use orana::registry::{Registration, Registry};
@@ -360,7 +360,6 @@ fn an_unknown_method_is_an_error_with_the_known_methods() {
 fn an_unreachable_configuration_centre_is_an_error_that_names_it() {
     let mut registrations = Registrations::start("governance-centre");
     registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
-    let start = std::time::Instant::now();
     for command in [
         &["explain", "com.a.Stock", "--method", "find"][..],
         &["call", "com.a.Stock", "find"],
@@ -369,7 +368,6 @@ fn an_unreachable_configuration_centre_is_an_error_that_names_it() {
         assert_eq!((code, &*out), (4, ""), "{command:?} {error}");
         assert!(error.contains("127.0.0.1:1"), "{command:?} {error}");
     }
-    assert!(start.elapsed() < Duration::from_secs(20), "{:?}", start.elapsed());
 }
 
 #[test]

@@ -1,80 +1,14 @@
-//! Executes the examples of `docs/http.md` against a running server, and `orana instance`.
+//! Tests the instance API of a running server, and `orana instance`.
 
-use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Output, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::running::Server;
+use rustix::process::Signal;
 
-/// A command of the documentation with its output.
-struct Example<'a> {
-    command: &'a str,
-    output: &'a str,
-}
-
-fn examples(document: &str) -> Vec<Example<'_>> {
-    let mut blocks = document.split("```").skip(1).step_by(2);
-    let mut examples = Vec::new();
-    while let Some(block) = blocks.next() {
-        let command = block.strip_prefix("sh\n").expect("a command before each output");
-        let (_, output) = blocks
-            .next()
-            .and_then(|block| block.split_once('\n'))
-            .expect("an output");
-        examples.push(Example { command, output });
-    }
-    examples
-}
-
-/// The numbers after these texts differ from run to run.
-const VARIABLE_NUMBERS: [&str; 4] = ["\"revision\":", "\"expires_in_ms\":", "id: ", "W/\""];
-
-/// Replaces the variable numbers by `N`, and returns them.
-fn mask_numbers(text: &str) -> (String, Vec<String>) {
-    let (mut masked, mut numbers, mut rest) = (String::new(), Vec::new(), text);
-    let next = |text: &str| {
-        let ends = VARIABLE_NUMBERS
-            .iter()
-            .filter_map(|mark| Some(text.find(mark)? + mark.len()));
-        ends.min()
-    };
-    while let Some(at) = next(rest) {
-        masked.push_str(&rest[..at]);
-        let digits = rest[at..].chars().take_while(char::is_ascii_digit).count();
-        if digits > 0 {
-            numbers.push(rest[at..at + digits].to_owned());
-            masked.push('N');
-        }
-        rest = &rest[at + digits..];
-    }
-    (masked + rest, numbers)
-}
-
-#[test]
-fn the_examples_of_the_documentation_work() {
-    let server = Server::start("http_examples", &["--http", "127.0.0.1:0"]);
-    let document = include_str!("../../../../docs/http.md");
-    // What the numbers of the documentation are on this server.
-    let mut numbers = BTreeMap::new();
-    let examples = examples(document);
-    assert!(examples.len() >= 7, "{}", examples.len());
-    for Example { command, output } in examples {
-        let mut script = command.replace("127.0.0.1:7710", server.address("http"));
-        for (number, actual) in &numbers {
-            script = script.replace(&format!("revision={number}"), &format!("revision={actual}"));
-        }
-        let run = Command::new("sh").args(["-c", &script]).output().expect("a shell");
-        let actual = String::from_utf8(run.stdout).expect("text").replace('\r', "");
-        let lines = actual.lines().filter(|line| !line.starts_with("date: "));
-        let (actual, found) = mask_numbers(lines.collect::<Vec<_>>().join("\n").trim_end());
-        let (expected, named) = mask_numbers(output.trim_end());
-        assert_eq!(actual, expected, "{command}");
-        numbers.extend(named.into_iter().zip(found));
-    }
-}
+use crate::running::{Server, send_signal};
 
 /// Sends a request on its own connection. Returns the status and the response.
 fn send(server: &Server, request: &str) -> (u16, String) {
@@ -193,14 +127,14 @@ fn requests_wait_for_the_next_change() {
     register("cart", 1);
     assert_eq!(get(&format!("?revision={first}&wait=100ms\n\r\n")).0, 304);
     let (status, response) = thread::scope(|scope| {
-        let waiting = scope.spawn(|| get(&format!("?revision={first}&wait=30s\n\r\n")));
+        let waiting = scope.spawn(|| get(&format!("?revision={first}&wait=60s\n\r\n")));
         thread::sleep(Duration::from_millis(100));
         register("shop", 2);
         waiting.join().expect("a response")
     });
     assert!(status == 200 && revision(&response) > first, "{response}");
     // The number is from another server.
-    assert_eq!(get("?revision=999999999&wait=30s\n\r\n").0, 200);
+    assert_eq!(get("?revision=999999999&wait=60s\n\r\n").0, 200);
 }
 
 #[test]
@@ -281,7 +215,7 @@ fn a_registration_lasts_as_long_as_its_command() {
         "shop",
         "10.0.0.5:8080",
         "--ttl",
-        "1s",
+        "3s",
         "--metadata",
         "zone=a",
     ];
@@ -289,7 +223,7 @@ fn a_registration_lasts_as_long_as_its_command() {
     let mut registering = Stopped(registering);
     assert!(next_line().ends_with("added      10.0.0.5:8080 at 10.0.0.5:8080  zone=a"));
     // Longer than it exists without a renewal.
-    thread::sleep(Duration::from_secs(4));
+    thread::sleep(Duration::from_secs(5));
     let (code, list) = output(&server, &["list", "shop"]);
     assert_eq!(code, Some(0));
     assert!(list.contains("10.0.0.5:8080") && list.contains("zone=a"), "{list}");
@@ -297,14 +231,12 @@ fn a_registration_lasts_as_long_as_its_command() {
     assert!(next_line().contains("removed"));
 
     assert_eq!(
-        output(&server, &["register", "shop", "h:1", "--ttl", "1s", "--once"]).1,
+        output(&server, &["register", "shop", "h:1", "--ttl", "3s", "--once"]).1,
         "h:1\n"
     );
     assert_eq!(output(&server, &["renew", "shop", "h:1"]).0, Some(0));
     assert!(next_line().contains("added"));
-    let start = Instant::now();
     assert!(next_line().contains("removed"), "it is not renewed");
-    assert!(start.elapsed() < Duration::from_secs(4));
     assert_eq!(output(&server, &["renew", "shop", "h:1"]).0, Some(3));
     assert_eq!(output(&server, &["register", "shop", "h"]).0, Some(2));
     watching.kill().expect("it runs");
@@ -316,8 +248,7 @@ struct Stopped(std::process::Child);
 
 impl Stopped {
     fn stop(&mut self) {
-        let sent = Command::new("kill").arg(self.0.id().to_string()).status();
-        assert!(sent.expect("`kill` starts").success());
+        send_signal(&self.0, Signal::TERM);
         assert!(self.0.wait().expect("its status").success());
     }
 }

@@ -9,14 +9,12 @@ use bytes::BytesMut;
 use orana_wire::zookeeper::request::{CreateRequest, PathAndWatch};
 use orana_wire::zookeeper::{Acl, ClientRequest, ConnectRequest, ConnectResponse};
 
-use crate::running::Server;
+use crate::running::{Server, WAIT_LIMIT, eventually};
 
 /// Sends `text` and reads until the server closes the connection.
 fn exchange(address: &str, text: &str) -> String {
     let mut stream = TcpStream::connect(address).expect("the server listens");
-    stream
-        .set_read_timeout(Some(Duration::from_secs(10)))
-        .expect("a time-out");
+    stream.set_read_timeout(Some(WAIT_LIMIT)).expect("a time-out");
     stream.write_all(text.as_bytes()).expect("the server reads");
     let mut answer = String::new();
     stream
@@ -47,9 +45,7 @@ fn exchange_frame(stream: &mut TcpStream, out: &BytesMut) -> Vec<u8> {
 /// Opens a session. Also returns its id.
 fn connect(server: &Server) -> (TcpStream, i64) {
     let mut stream = TcpStream::connect(server.address("zookeeper")).expect("the server listens");
-    stream
-        .set_read_timeout(Some(Duration::from_secs(10)))
-        .expect("a time-out");
+    stream.set_read_timeout(Some(WAIT_LIMIT)).expect("a time-out");
     let mut hello = BytesMut::new();
     ConnectRequest {
         protocol_version: 0,
@@ -119,7 +115,7 @@ fn with_a_full_disk_the_server_is_ready_for_readers_and_not_writable() {
     let server = Server::start("monitors-full", &["--http", "127.0.0.1:0", "--disk-reserve", &reserve]);
     let start = Instant::now();
     while get(&server, "/health/writable").0 == "200" {
-        assert!(start.elapsed() < Duration::from_secs(10), "the disk was not measured");
+        assert!(start.elapsed() < WAIT_LIMIT, "the disk was not measured");
         std::thread::sleep(Duration::from_millis(10));
     }
     let (code, body) = get(&server, "/health/writable");
@@ -306,14 +302,6 @@ fn members_report_their_roles_and_the_loss_of_the_majority() {
         ),
         ("1".into(), "0".into())
     );
-}
-
-fn eventually(what: &str, mut is_true: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_true() {
-        assert!(start.elapsed() < Duration::from_secs(20), "{what} was not reported");
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 #[test]

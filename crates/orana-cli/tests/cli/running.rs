@@ -9,6 +9,25 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rustix::process::{Pid, Signal, kill_process};
+
+/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy machine.
+pub(crate) const WAIT_LIMIT: Duration = Duration::from_secs(60);
+
+/// Waits until the condition holds.
+pub(crate) fn eventually(what: &str, mut is_true: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !is_true() {
+        assert!(start.elapsed() < WAIT_LIMIT, "timeout while waiting for {what}");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// Sends a signal to a child process.
+pub(crate) fn send_signal(process: &Child, signal: Signal) {
+    kill_process(Pid::from_child(process), signal).expect("the process exists");
+}
+
 /// An address for a server that is started later. Its port is below those that the system assigns, so a
 /// server with the port 0 cannot get it meanwhile.
 pub(crate) fn free_address() -> String {
@@ -101,22 +120,16 @@ impl Server {
         word.split_once('=').map_or("", |(_, address)| address)
     }
 
-    pub(crate) fn signal(&self, signal: &str) {
-        let sent = Command::new("kill")
-            .args(["-s", signal, &self.process.id().to_string()])
-            .status();
-        assert!(sent.expect("`kill` starts").success());
+    pub(crate) fn signal(&self, signal: Signal) {
+        send_signal(&self.process, signal);
     }
 
-    pub(crate) fn ends(&mut self, timeout: Duration) -> ExitStatus {
-        let start = Instant::now();
-        loop {
-            if let Some(status) = self.process.try_wait().expect("its status") {
-                return status;
-            }
-            assert!(start.elapsed() < timeout, "the server still runs after {timeout:?}");
-            thread::sleep(Duration::from_millis(10));
-        }
+    /// Waits for the end of the process.
+    pub(crate) fn ends(&mut self) -> ExitStatus {
+        eventually("the end of the server", || {
+            self.process.try_wait().expect("its status").is_some()
+        });
+        self.process.wait().expect("its status")
     }
 }
 

@@ -3,18 +3,19 @@
 //! of `deploy/orana.service`.
 
 use std::fs::{self, File};
-use std::net::TcpListener;
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{process, thread};
+
+use rustix::process::Signal;
+
+use crate::operations_page::{blocks, read};
+use crate::running::{WAIT_LIMIT, free_address, send_signal};
 
 /// The machines of the page.
 const NAMES: [char; 4] = ['a', 'b', 'c', 'd'];
-
-/// Maximum time until a question has the expected answer, or a server has stopped.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Programs of the machines that work differently here.
 const SCRIPTS: [(&str, &str); 3] = [
@@ -49,20 +50,6 @@ struct Example {
     output: Vec<String>,
 }
 
-fn read(path: &str) -> String {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
-    fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
-}
-
-/// The blocks of a language.
-fn blocks(page: &str, language: &str) -> Vec<String> {
-    let mut blocks = page.split("\n```").skip(1).step_by(2);
-    let found = blocks
-        .by_ref()
-        .filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n'));
-    found.map(str::to_owned).collect()
-}
-
 fn examples(page: &str) -> Vec<Example> {
     let mut examples: Vec<Example> = Vec::new();
     for line in blocks(page, "console").iter().flat_map(|block| block.lines()) {
@@ -76,15 +63,6 @@ fn examples(page: &str) -> Vec<Example> {
         }
     }
     examples
-}
-
-/// Addresses whose ports are below those of outgoing connections, so that a server can start again on its
-/// port.
-fn free_addresses(count: usize) -> Vec<String> {
-    let start = 12_000 + process::id() % 7_000;
-    let is_free = |port: &u32| TcpListener::bind(format!("127.0.0.1:{port}")).is_ok();
-    let free = (start..20_000).filter(is_free).take(count);
-    free.map(|port| format!("127.0.0.1:{port}")).collect()
 }
 
 impl Machines {
@@ -103,8 +81,6 @@ impl Machines {
         let server = unit
             .lines()
             .find_map(|line| line.strip_prefix("ExecStart=/usr/local/bin/"));
-        let mut addresses = free_addresses(3 * NAMES.len()).into_iter();
-        let mut address = || addresses.next().expect("a free port");
         let all = NAMES.map(|name| {
             let root = directory.join(name.to_string());
             for path in ["etc/orana", "var/lib/orana"] {
@@ -113,9 +89,9 @@ impl Machines {
             Machine {
                 name,
                 root,
-                peer: address(),
-                zookeeper: address(),
-                http: address(),
+                peer: free_address(),
+                zookeeper: free_address(),
+                http: free_address(),
                 server: None,
             }
         });
@@ -174,11 +150,10 @@ impl Machines {
 
     fn stop_server(&mut self, at: usize) {
         let mut server = self.all[at].server.take().expect("the server runs");
-        let sent = Command::new("kill").arg(server.id().to_string()).status();
-        assert!(sent.expect("`kill` starts").success());
+        send_signal(&server, Signal::TERM);
         let start = Instant::now();
         while server.try_wait().expect("its status").is_none() {
-            if start.elapsed() > TIMEOUT {
+            if start.elapsed() > WAIT_LIMIT {
                 let _ = server.kill();
                 panic!(
                     "the server of {} did not stop; its log:\n{}",
@@ -228,7 +203,7 @@ impl Machines {
             if output.status.success() != fails && matches(&example.output, &text) {
                 return;
             }
-            if !is_question || start.elapsed() > TIMEOUT {
+            if !is_question || start.elapsed() > WAIT_LIMIT {
                 let logs = |at| format!("log of {}:\n{}", NAMES[at], self.log(at));
                 let logs: Vec<String> = (0..NAMES.len()).map(logs).collect();
                 panic!(
@@ -300,6 +275,7 @@ fn comparable(line: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs a shell and the tools of `docs/operations.md`; run `cargo xtask peers`"]
 fn the_commands_of_the_page_about_operations_work() {
     let page = read("docs/operations.md");
     let mut machines = Machines::start();
@@ -309,56 +285,5 @@ fn the_commands_of_the_page_about_operations_work() {
     assert!(examples.len() > 40, "{examples:?}");
     for example in &examples {
         machines.run(example);
-    }
-}
-
-/// The texts of the sources, without line breaks in literals.
-fn sources(directory: &Path, all: &mut String) {
-    for entry in fs::read_dir(directory).expect("a directory").flatten() {
-        let path = entry.path();
-        if path.is_dir() {
-            sources(&path, all);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            let text = fs::read_to_string(&path).expect("a source");
-            let mut lines = text.split("\\\n");
-            *all += lines.next().unwrap_or_default();
-            lines.for_each(|line| *all += line.trim_start());
-        }
-    }
-}
-
-#[test]
-fn the_page_about_operations_quotes_messages_of_the_server() {
-    let page = read("docs/operations.md");
-    let mut all = String::new();
-    for name in ["server/orana-member", "shared/orana-tls", "server/orana-server"] {
-        let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crates");
-        sources(&crates.join(name).join("src"), &mut all);
-    }
-    let blocks = blocks(&page, "text");
-    let paragraphs = page.split("\n\n").filter(|paragraph| paragraph.starts_with("You see "));
-    let paragraphs: Vec<String> = paragraphs.map(|paragraph| paragraph.replace('\n', " ")).collect();
-    let inline = paragraphs
-        .iter()
-        .flat_map(|paragraph| paragraph.split('`').skip(1).step_by(2));
-    let quoted: Vec<&str> = blocks.iter().flat_map(|block| block.lines()).chain(inline).collect();
-    assert!(quoted.len() > 8, "{quoted:?}");
-    for message in quoted {
-        // Ids, addresses and errors of the system differ each time.
-        let is_variable = |word: &&str| word.chars().any(|letter| letter.is_ascii_digit()) || word.starts_with('(');
-        let mut fixed: Vec<String> = vec![String::new()];
-        for word in message.split_inclusive(' ') {
-            match is_variable(&word) {
-                true => fixed.push(String::new()),
-                false => fixed.last_mut().expect("a part").push_str(word),
-            }
-        }
-        for part in fixed
-            .iter()
-            .flat_map(|part| part.trim().split(": "))
-            .filter(|part| part.len() > 12)
-        {
-            assert!(all.contains(part), "no message of the server contains `{part}`");
-        }
     }
 }

@@ -1,0 +1,5 @@
+//! Tests that need other programs. They are ignored by `cargo test`; `cargo xtask peers` runs them.
+
+mod http_examples;
+mod operations;
+mod systemd;
