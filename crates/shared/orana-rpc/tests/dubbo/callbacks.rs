@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use super::shop::INTERFACE;
+use super::shop::WAIT_LIMIT;
 use super::wire::{Wire, put_head, value};
 
 const LISTENER: &str = "org.example.Listener";
@@ -90,7 +91,8 @@ async fn serve(parameters: &str) -> Served {
     };
     let server = RpcServer::bind("127.0.0.1:0", ServerOptions::default()).await.unwrap();
     let port = server.local_addr().port();
-    let url = format!("dubbo://127.0.0.1:{port}/{INTERFACE}?watch.1.callback=true&forget.1.callback=false{parameters}");
+    let callbacks = "watch.1.callback=true&forget.1.callback=false";
+    let url = format!("dubbo://127.0.0.1:{port}/{INTERFACE}?{callbacks}&default.timeout=60000{parameters}");
     let exported = server
         .serve(ServiceUrl::parse(&url).unwrap(), Arc::new(teller))
         .unwrap();
@@ -137,9 +139,7 @@ async fn until(what: impl Fn() -> bool) {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
-    timeout(Duration::from_secs(10), wait)
-        .await
-        .expect("condition not reached in time");
+    timeout(WAIT_LIMIT, wait).await.expect("condition not reached in time");
 }
 
 #[tokio::test]
@@ -187,7 +187,7 @@ async fn callbacks_fail_after_the_caller_has_disconnected() {
     });
     called(&mut wire).await;
     drop(wire);
-    timeout(Duration::from_secs(5), connection.closed()).await.unwrap();
+    timeout(WAIT_LIMIT, connection.closed()).await.unwrap();
     let error = waiting.await.unwrap().unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::Network, "{error}");
     let error = tell(&callback, "anybody?").await.unwrap_err();
@@ -206,7 +206,7 @@ async fn closing_a_server_ends_the_callbacks_of_its_services() {
     let connection = served.connections.lock()[0].clone();
     // The service can also close the connection.
     connection.close();
-    timeout(Duration::from_secs(5), connection.closed()).await.unwrap();
+    timeout(WAIT_LIMIT, connection.closed()).await.unwrap();
     assert!(
         wire.frame().await.is_none(),
         "callbacks must not keep the connection open"
@@ -427,7 +427,7 @@ async fn a_single_connection_reports_its_end_and_does_not_reconnect() {
     assert!(provider.is_available());
     let port = served.server.local_addr().port();
     drop(served);
-    let reason = timeout(Duration::from_secs(5), provider.closed()).await.unwrap();
+    let reason = timeout(WAIT_LIMIT, provider.closed()).await.unwrap();
     assert_eq!(reason.code(), RpcErrorCode::Network, "{reason}");
     let _again = RpcServer::bind(("127.0.0.1", port), ServerOptions::default())
         .await
@@ -447,7 +447,7 @@ async fn a_single_connection_reports_its_end_and_does_not_reconnect() {
         .unwrap();
     let connection = served.connections.lock()[0].clone();
     drop(provider);
-    timeout(Duration::from_secs(5), connection.closed()).await.unwrap();
+    timeout(WAIT_LIMIT, connection.closed()).await.unwrap();
     let unreachable = ServiceUrl::parse("dubbo://127.0.0.1:1/x").unwrap();
     assert_eq!(
         connector.open(&unreachable).await.unwrap_err().code(),

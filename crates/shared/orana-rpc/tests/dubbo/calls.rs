@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
 
 use orana_core::{CallOptions, Invocation, RpcError, RpcErrorCode, ServiceUrl};
 use orana_rpc::dubbo::{RpcServer, ServerOptions};
@@ -41,7 +40,13 @@ async fn overloads_are_selected_by_types_or_by_arguments() {
 async fn calls_of_one_connection_do_not_wait_for_each_other() {
     let served = shop::serve().await;
     let invoker = served.invoker("").await;
-    let start = Instant::now();
+    let endless: Vec<_> = (0..100)
+        .map(|_| {
+            let invoker = Arc::clone(&invoker);
+            tokio::spawn(async move { shop::pause(&*invoker, 3_600_000).await })
+        })
+        .collect();
+    shop::until("all these calls run", || served.server.calls() == endless.len()).await;
     let calls: Vec<_> = (0..300)
         .map(|number| {
             let invoker = Arc::clone(&invoker);
@@ -60,10 +65,6 @@ async fn calls_of_one_connection_do_not_wait_for_each_other() {
     }
     assert_eq!(served.paused.load(Ordering::Relaxed), 100);
     assert_eq!(served.server.connections(), 1);
-    assert!(
-        start.elapsed() < Duration::from_secs(15),
-        "the hundred calls must run concurrently"
-    );
 }
 
 #[tokio::test]

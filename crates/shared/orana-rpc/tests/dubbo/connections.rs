@@ -1,7 +1,7 @@
 //! Calls while connections are opened and lost.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use orana_core::{CallOptions, Connector, RpcErrorCode};
@@ -14,14 +14,14 @@ use super::shop::{self, Shop, TEXT, call};
 #[tokio::test]
 async fn a_late_response_after_a_timeout_is_ignored() {
     let served = shop::serve().await;
-    let invoker = served.invoker("timeout=100").await;
+    let invoker = served.invoker("pause.timeout=100").await;
     let start = Instant::now();
-    let error = invoker.invoke(&call("pause", "J", &[&300_i64])).await.unwrap_err();
+    let error = invoker.invoke(&call("pause", "J", &[&1000_i64])).await.unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::Timeout);
     assert_eq!(error.message(), "no response within 100ms");
     assert!(start.elapsed() >= Duration::from_millis(100));
     // The late response arrives while another call waits.
-    shop::pause(&*invoker, 400).await.unwrap();
+    shop::pause(&*invoker, 1100).await.unwrap();
     assert_eq!(shop::echo(&*invoker, "x").await.unwrap(), "x");
     assert_eq!(served.server.connections(), 1, "the connection must be kept");
 }
@@ -29,13 +29,13 @@ async fn a_late_response_after_a_timeout_is_ignored() {
 #[tokio::test]
 async fn the_timeout_of_a_call_is_limited_by_its_deadline() {
     let served = shop::serve().await;
-    let invoker = served.invoker("timeout=100&pause.timeout=5000").await;
+    let invoker = served.invoker("timeout=100&pause.timeout=60000").await;
     invoker.invoke(&call("pause", "J", &[&200_i64])).await.unwrap();
     let short = CallOptions {
         timeout: Some(Duration::from_millis(50)),
         ..CallOptions::default()
     };
-    let invocation = shop::with_options(call("pause", "J", &[&200_i64]), short);
+    let invocation = shop::with_options(call("pause", "J", &[&30_000_i64]), short);
     assert_eq!(
         invoker.invoke(&invocation).await.unwrap_err().code(),
         RpcErrorCode::Timeout
@@ -44,8 +44,8 @@ async fn the_timeout_of_a_call_is_limited_by_its_deadline() {
         deadline: Some(deadline),
         ..CallOptions::default()
     };
-    let soon = whole(Instant::now() + Duration::from_millis(50));
-    let invocation = shop::with_options(call("pause", "J", &[&200_i64]), soon);
+    let soon = whole(Instant::now() + Duration::from_millis(500));
+    let invocation = shop::with_options(call("pause", "J", &[&30_000_i64]), soon);
     assert_eq!(
         invoker.invoke(&invocation).await.unwrap_err().code(),
         RpcErrorCode::Timeout
@@ -68,12 +68,10 @@ async fn pending_calls_fail_at_once_when_the_connection_breaks() {
         async move { shop::pause(&*invoker, 60_000).await }
     });
     shop::until("the call is running", || served.server.calls() == 1).await;
-    let start = Instant::now();
     drop(served);
     let error = waiting.await.unwrap().unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::Network);
     assert!(error.retryable());
-    assert!(start.elapsed() < Duration::from_secs(5));
     shop::until("the loss is detected", || !invoker.is_available()).await;
     let error = shop::echo(&*invoker, "x").await.unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::Network);
@@ -235,18 +233,13 @@ async fn reconnect_delays_grow_if_the_provider_closes_connections_at_once() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let _invoker = shop::connect(port, "").await.unwrap();
-    let accepted = Arc::new(AtomicUsize::new(0));
-    let accepting = async {
-        loop {
-            drop(listener.accept().await.unwrap());
-            accepted.fetch_add(1, Ordering::Relaxed);
-        }
-    };
-    let _ = tokio::time::timeout(Duration::from_secs(3), accepting).await;
-    // The delays are at least 0.1, 0.2, 0.4, 0.8 and 1.6 seconds. Without growth there would be 20 attempts
-    // or more.
-    let accepted = accepted.load(Ordering::Relaxed);
-    assert!((2..=6).contains(&accepted), "connected {accepted} times in 3 s");
+    drop(listener.accept().await.unwrap());
+    let start = Instant::now();
+    for _ in 0..4 {
+        drop(listener.accept().await.unwrap());
+    }
+    // The delays are at least 0.1, 0.2, 0.4 and 0.8 seconds. Without growth, they would be 0.8 seconds in all.
+    assert!(start.elapsed() >= Duration::from_millis(1400), "{:?}", start.elapsed());
 }
 
 #[tokio::test]

@@ -96,7 +96,7 @@ async fn a_generic_call_uses_the_settings_of_its_target_method() {
     let served = shop::serve().await;
     let invoker = served.invoker("timeout=60000&pause.timeout=100").await;
     let error = invoker
-        .invoke(&generic("pause", &["long"], &[Value::Long(5_000)]))
+        .invoke(&generic("pause", &["long"], &[Value::Long(60_000)]))
         .await
         .unwrap_err();
     assert_eq!(error.message(), "no response within 100ms");

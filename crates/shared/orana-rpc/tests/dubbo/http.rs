@@ -111,7 +111,7 @@ async fn methods_can_be_called_with_json_over_http_2() {
 #[tokio::test]
 async fn streams_are_sent_as_events_and_end_if_the_caller_reads_nothing() {
     let mut options = ServerOptions::default();
-    (options.http, options.idle_timeout) = (true, Duration::from_secs(1));
+    (options.http, options.idle_timeout) = (true, Duration::from_secs(2));
     let server = RpcServer::bind("127.0.0.1:0", options).await.unwrap();
     let (address, service) = (server.local_addr(), text_streams::INTERFACE);
     let url = ServiceUrl::parse(&format!("tri://{address}/{service}")).unwrap();
@@ -134,8 +134,10 @@ async fn streams_are_sent_as_events_and_end_if_the_caller_reads_nothing() {
     let mut silent = TcpStream::connect(address).await.unwrap();
     let request = format!("GET /{service}/flood?text=a HTTP/1.1\r\nhost: h\r\n\r\n");
     silent.write_all(request.as_bytes()).await.unwrap();
-    silent.read_u8().await.unwrap();
-    assert_eq!(server.calls(), 1);
+    // The call runs, and its stream has no end.
+    let mut status = [0; 12];
+    silent.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 200");
     until("the call has ended", || server.calls() == 0).await;
 }
 
@@ -152,7 +154,7 @@ struct Status {
 }
 
 async fn builtin(port: u16, interface: &str) -> Arc<dyn Invoker> {
-    let url = ServiceUrl::parse(&format!("tri://127.0.0.1:{port}/{interface}?timeout=20000")).unwrap();
+    let url = ServiceUrl::parse(&format!("tri://127.0.0.1:{port}/{interface}?timeout=60000")).unwrap();
     TripleConnector::default().connect(&url).await.unwrap()
 }
 

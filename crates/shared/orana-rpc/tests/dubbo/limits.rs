@@ -66,10 +66,10 @@ async fn calls_over_the_concurrency_limit_are_rejected() {
     options.max_calls = 2;
     let served = shop::serve_with(options, "").await;
     let invoker = served.invoker("").await;
-    let pauses: Vec<_> = (0..2)
+    let running: Vec<_> = (0..2)
         .map(|_| {
             let invoker = Arc::clone(&invoker);
-            tokio::spawn(async move { shop::pause(&*invoker, 300).await })
+            tokio::spawn(async move { invoker.invoke(&call("block_until_noted", "", &[])).await })
         })
         .collect();
     shop::until("both calls are running", || served.server.calls() == 2).await;
@@ -81,9 +81,11 @@ async fn calls_over_the_concurrency_limit_are_rejected() {
         "{error}"
     );
     assert!(error.retryable());
-    for pause in pauses {
-        pause.await.unwrap().unwrap();
+    served.notes.fetch_add(1, Ordering::Relaxed);
+    for call in running {
+        call.await.unwrap().unwrap();
     }
+    shop::until("both calls have ended", || served.server.calls() == 0).await;
     shop::pause(&*invoker, 1).await.unwrap();
 }
 
@@ -158,7 +160,7 @@ async fn connections_over_the_limit_are_closed_at_once() {
 #[tokio::test]
 async fn a_call_runs_on_the_task_of_its_connection_only_if_its_method_asks_for_it() {
     let served = shop::serve().await;
-    let invoker = served.invoker("timeout=10000").await;
+    let invoker = served.invoker("").await;
     for (method, expected_tasks) in [("task", 3), ("task_inline", 1)] {
         let mut tasks = std::collections::HashSet::new();
         for _ in 0..3 {
@@ -172,16 +174,19 @@ async fn a_call_runs_on_the_task_of_its_connection_only_if_its_method_asks_for_i
 #[tokio::test]
 async fn a_method_declared_as_blocking_never_delays_other_calls() {
     let served = shop::serve().await;
-    let invoker = served.invoker("timeout=10000").await;
+    let invoker = served.invoker("").await;
     let blocked = tokio::spawn({
         let invoker = Arc::clone(&invoker);
-        let block = call("block_declared", "J", &[&1500_i64]);
+        let block = call("block_until_noted", "", &[]);
         async move { invoker.invoke(&block).await }
     });
     shop::until("it blocks", || served.server.calls() == 1).await;
-    assert_eq!(shop::echo(&*invoker, "x").await.unwrap(), "x");
-    assert!(!blocked.is_finished());
-    blocked.await.unwrap().unwrap();
+    invoker.invoke(&call("note", TEXT, &[&"x"])).await.unwrap();
+    let reply = blocked.await.unwrap().unwrap();
+    assert!(
+        orana_rpc::decode_reply::<bool>(&reply).unwrap(),
+        "the note must run meanwhile"
+    );
 }
 
 #[tokio::test]
@@ -189,9 +194,9 @@ async fn a_call_whose_deadline_has_passed_is_not_started() {
     let served = shop::serve().await;
     let mut wire = Wire::connect(served.port()).await;
     let requests = [
-        request_with_budget(1, "block_inline", "J", |out| out.long(300), 10_000),
+        request_with_budget(1, "block_inline", "J", |out| out.long(300), 60_000),
         request_with_budget(2, "note", TEXT, |out| out.text("late"), 50),
-        request_with_budget(3, "note", TEXT, |out| out.text("in time"), 10_000),
+        request_with_budget(3, "note", TEXT, |out| out.text("in time"), 60_000),
     ];
     wire.send(&requests.concat()).await;
     let mut answers = [

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use orana_core::{
     BoxFuture, CallOptions, Connector, EncodedArguments, Invocation, Invoker, RpcError, RpcReply, ServiceKey,
     ServiceMethod, ServiceUrl,
 };
-use orana_rpc::dubbo::{ClientOptions, DubboConnector, RpcServer, ServerOptions};
+use orana_rpc::dubbo::{ClientOptions, DubboConnector, RpcServer, ServerOptions, ShutdownReport};
 use orana_rpc::{
     CallPlacement, Context, ExportGuard, MethodDefinition, Service, ServiceDefinition, decode_arguments, decode_reply,
     encode_arguments, encode_reply,
@@ -17,6 +17,9 @@ use orana_wire::hessian::{ToHessian, Value};
 
 pub(crate) const INTERFACE: &str = "org.example.Shop";
 pub(crate) const TEXT: &str = "Ljava/lang/String;";
+
+/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy machine.
+pub(crate) const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 /// A service with one method for each behaviour.
 pub(crate) struct Shop {
@@ -55,7 +58,7 @@ impl Shop {
                     method("block_inline", &["long"], "void").with_placement(CallPlacement::ConnectionTask),
                     method("task", &[], text),
                     method("task_inline", &[], text).with_placement(CallPlacement::ConnectionTask),
-                    method("block_declared", &["long"], "void").with_placement(CallPlacement::BlockingPool),
+                    method("block_until_noted", &[], "boolean").with_placement(CallPlacement::BlockingPool),
                 ],
             ),
             notes: Arc::default(),
@@ -127,7 +130,14 @@ impl Service for Shop {
                     value => encode_reply(&value),
                 },
                 "task" | "task_inline" => encode_reply(&tokio::task::id().to_string()),
-                "block_inline" | "block_declared" => {
+                "block_until_noted" => {
+                    let start = Instant::now();
+                    while self.notes.load(Ordering::Relaxed) == 0 && start.elapsed() < WAIT_LIMIT {
+                        std::thread::sleep(Duration::from_millis(5));
+                    }
+                    encode_reply(&(self.notes.load(Ordering::Relaxed) > 0))
+                }
+                "block_inline" => {
                     std::thread::sleep(Duration::from_millis(arguments.next()?));
                     encode_reply(&())
                 }
@@ -177,9 +187,10 @@ impl Served {
     }
 }
 
+/// The URL of the shop. Unless `parameters` have a `timeout`, a call may take a minute.
 pub(crate) fn url(port: u16, parameters: &str) -> ServiceUrl {
     ServiceUrl::parse(&format!(
-        "dubbo://127.0.0.1:{port}/{INTERFACE}?interface={INTERFACE}&{parameters}"
+        "dubbo://127.0.0.1:{port}/{INTERFACE}?interface={INTERFACE}&default.timeout=60000&{parameters}"
     ))
     .unwrap()
 }
@@ -237,6 +248,12 @@ pub(crate) async fn pause(invoker: &dyn Invoker, millis: i64) -> Result<(), RpcE
     decode_reply(&invoker.invoke(&invocation).await?)
 }
 
+/// Stops a server that has no reason to wait, with a time for its calls that is longer than any test.
+pub(crate) async fn stop(server: RpcServer) -> ShutdownReport {
+    let stopped = tokio::time::timeout(WAIT_LIMIT, server.stop(Duration::from_secs(3600))).await;
+    stopped.expect("the shutdown must not wait without reason")
+}
+
 /// Waits until the condition holds.
 pub(crate) async fn until(what: &str, mut is: impl FnMut() -> bool) {
     until_async(what, async || is()).await;
@@ -249,6 +266,6 @@ pub(crate) async fn until_async(what: &str, mut is: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    let waited = tokio::time::timeout(Duration::from_secs(20), waiting).await;
+    let waited = tokio::time::timeout(WAIT_LIMIT, waiting).await;
     assert!(waited.is_ok(), "timeout while waiting until {what}");
 }

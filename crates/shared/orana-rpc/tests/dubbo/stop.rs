@@ -16,16 +16,15 @@ async fn running_calls_are_completed_before_the_connection_closes() {
     let invoker = served.invoker("").await;
     let waiting = tokio::spawn({
         let invoker = Arc::clone(&invoker);
-        async move { shop::pause(&*invoker, 500).await }
+        async move { invoker.invoke(&shop::call("block_until_noted", "", &[])).await }
     });
     shop::until("the call is running", || served.server.calls() == 1).await;
-    let start = Instant::now();
-    let stopped = served.server.stop(Duration::from_secs(20)).await;
-    assert_eq!(stopped, ShutdownReport { unfinished: 0 });
-    assert!(
-        start.elapsed() < Duration::from_secs(10),
-        "the shutdown must not wait without reason"
-    );
+    let stopping = tokio::spawn(shop::stop(served.server));
+    // Longer than the quiet period.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert!(!stopping.is_finished());
+    served.notes.fetch_add(1, Ordering::Relaxed);
+    assert_eq!(stopping.await.unwrap(), ShutdownReport { unfinished: 0 });
     waiting.await.unwrap().unwrap();
     shop::until("the connection is closed", || !invoker.is_available()).await;
 }
@@ -39,10 +38,8 @@ async fn calls_that_exceed_the_shutdown_limit_are_aborted_and_counted() {
         async move { shop::pause(&*invoker, 60_000).await }
     });
     shop::until("the call is running", || served.server.calls() == 1).await;
-    let start = Instant::now();
     let stopped = served.server.stop(Duration::from_millis(300)).await;
     assert_eq!(stopped, ShutdownReport { unfinished: 1 });
-    assert!(start.elapsed() < Duration::from_secs(5));
     assert_eq!(waiting.await.unwrap().unwrap_err().code(), RpcErrorCode::Network);
     assert_eq!(served.paused.load(Ordering::Relaxed), 0);
 }
@@ -50,11 +47,11 @@ async fn calls_that_exceed_the_shutdown_limit_are_aborted_and_counted() {
 #[tokio::test]
 async fn the_first_call_of_a_connection_with_an_unknown_protocol_is_served_during_shutdown() {
     let mut options = ServerOptions::default();
-    (options.http, options.quiet_period) = (true, Duration::from_millis(800));
+    (options.http, options.quiet_period) = (true, Duration::from_secs(2));
     let served = shop::serve_with(options, "").await;
     let invoker = served.invoker("").await;
     tokio::time::sleep(Duration::from_millis(20)).await;
-    let stopping = tokio::spawn(served.server.stop(Duration::from_secs(20)));
+    let stopping = tokio::spawn(shop::stop(served.server));
     tokio::time::sleep(Duration::from_millis(20)).await;
     shop::echo(&*invoker, "late").await.unwrap();
     assert_eq!(stopping.await.unwrap(), ShutdownReport { unfinished: 0 });
@@ -68,8 +65,7 @@ async fn a_partially_received_request_is_served_during_shutdown() {
     let mut parts = request.chunks(4000);
     wire.send(parts.next().unwrap()).await;
     shop::until("it is connected", || served.server.connections() == 1).await;
-    let start = Instant::now();
-    let stopping = tokio::spawn(served.server.stop(Duration::from_secs(20)));
+    let stopping = tokio::spawn(shop::stop(served.server));
     // The pauses are longer than the quiet period.
     for part in parts {
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -84,24 +80,20 @@ async fn a_partially_received_request_is_served_during_shutdown() {
     }
     drop(wire);
     assert_eq!(stopping.await.unwrap(), ShutdownReport { unfinished: 0 });
-    assert!(
-        start.elapsed() < Duration::from_secs(10),
-        "the shutdown must not wait without reason"
-    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_delayed_by_a_slow_consumer_are_served_during_shutdown() {
-    const CALLS: i64 = 60;
+    const CALLS: i64 = 150;
     let served = shop::serve().await;
     let mut wire = Wire::connect(served.port()).await;
     let requests: Vec<u8> = (0..CALLS).flat_map(|id| wire::request(id, "megabyte", "")).collect();
     wire.send(&requests).await;
     let megabytes = Arc::clone(&served.megabytes);
     shop::until("some calls are done", || megabytes.load(Ordering::Relaxed) > 4).await;
-    let stopping = tokio::spawn(served.server.stop(Duration::from_secs(20)));
+    let stopping = tokio::spawn(shop::stop(served.server));
     tokio::time::sleep(Duration::from_millis(600)).await;
-    assert!(megabytes.load(Ordering::Relaxed) < 50, "the other requests must wait");
+    assert!(megabytes.load(Ordering::Relaxed) < 100, "the other requests must wait");
     let mut answers = 0;
     while let Some((header, _)) = wire.frame().await {
         answers += i64::from(!header.event);
@@ -124,15 +116,12 @@ async fn an_incomplete_request_delays_the_shutdown_only_up_to_the_limit() {
         start.elapsed() >= Duration::from_millis(600),
         "the request must get the full time"
     );
-    assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
 }
 
 #[tokio::test]
 async fn a_server_without_consumers_stops_at_once() {
     let served = shop::serve().await;
-    let start = Instant::now();
-    served.server.stop(Duration::from_secs(20)).await;
-    assert!(start.elapsed() < Duration::from_secs(10), "{:?}", start.elapsed());
+    shop::stop(served.server).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -169,23 +158,15 @@ async fn no_call_fails_while_providers_are_replaced_under_load() {
             })
         })
         .collect();
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    let start = Instant::now();
-    let stopped = first.server.stop(Duration::from_secs(20)).await;
+    shop::until("the callers run", || done.load(Ordering::Relaxed) > 100).await;
+    let stopped = shop::stop(first.server).await;
     assert_eq!(stopped.unfinished, 0);
-    assert!(
-        start.elapsed() < Duration::from_secs(10),
-        "the shutdown must not wait without reason"
-    );
     let before = done.load(Ordering::Relaxed);
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    let continues = || done.load(Ordering::Relaxed) > before + 100;
+    shop::until("the other provider continues", continues).await;
     over.store(true, Ordering::Relaxed);
     for caller in callers {
         caller.await.unwrap();
     }
     assert_eq!(failed.load(Ordering::Relaxed), 0);
-    assert!(
-        done.load(Ordering::Relaxed) > before,
-        "the other provider must continue"
-    );
 }

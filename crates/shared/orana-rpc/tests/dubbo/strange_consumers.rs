@@ -193,7 +193,7 @@ async fn a_running_call_is_completed_although_the_next_request_stalls() {
 #[tokio::test]
 async fn an_idle_consumer_is_disconnected() {
     let mut options = ServerOptions::default();
-    options.idle_timeout = Duration::from_millis(200);
+    options.idle_timeout = Duration::from_secs(1);
     let served = shop::serve_with(options, "").await;
     let mut silent = Wire::connect(served.port()).await;
     let mut half = Wire::connect(served.port()).await;
@@ -206,7 +206,7 @@ async fn an_idle_consumer_is_disconnected() {
 #[tokio::test]
 async fn a_consumer_is_disconnected_unless_it_answers_heartbeats() {
     let mut options = ServerOptions::default();
-    options.heartbeat_interval = Some(Duration::from_millis(100));
+    options.heartbeat_interval = Some(Duration::from_millis(400));
     let served = shop::serve_with(options, "").await;
     let mut mute = Wire::connect(served.port()).await;
     let mut alive = Wire::connect(served.port()).await;

@@ -70,7 +70,7 @@ async fn an_invalid_frame_fails_the_call_and_closes_the_connection() {
 #[tokio::test]
 async fn a_response_with_an_unknown_id_is_ignored() {
     let provider = Provider::new().await;
-    let (invoker, mut wire) = provider.invoker("timeout=10000").await;
+    let (invoker, mut wire) = provider.invoker("timeout=60000").await;
     let waiting = echo(&invoker);
     let (header, _) = wire.frame().await.unwrap();
     for id in [header.id + 1, header.id ^ (1 << 40), -1, 0] {
@@ -119,7 +119,7 @@ async fn a_length_of_two_gigabytes_fails_the_call_at_once() {
 #[tokio::test]
 async fn a_response_in_another_serialization_fails_only_its_call() {
     let provider = Provider::new().await;
-    let (invoker, mut wire) = provider.invoker("timeout=10000").await;
+    let (invoker, mut wire) = provider.invoker("timeout=60000").await;
     let waiting = echo(&invoker);
     let (header, _) = wire.frame().await.unwrap();
     let mut answer = wire::value(header.id, "x");
@@ -141,7 +141,7 @@ async fn a_response_in_another_serialization_fails_only_its_call() {
 #[tokio::test]
 async fn an_invalid_response_body_fails_only_its_call() {
     let provider = Provider::new().await;
-    let (invoker, mut wire) = provider.invoker("timeout=10000").await;
+    let (invoker, mut wire) = provider.invoker("timeout=60000").await;
     for (body, words) in [
         (&b"\x91\x02x"[..], "the result is not a `String`"),
         (b"", "invalid response"),
@@ -164,7 +164,7 @@ async fn an_invalid_response_body_fails_only_its_call() {
 #[tokio::test]
 async fn requests_of_a_provider_are_answered() {
     let provider = Provider::new().await;
-    let (invoker, mut wire) = provider.invoker("timeout=10000").await;
+    let (invoker, mut wire) = provider.invoker("timeout=60000").await;
     let mut bytes = BytesMut::new();
     put_heartbeat(5, &mut bytes);
     bytes.extend_from_slice(&wire::request(6, "callback", "x"));
@@ -209,8 +209,10 @@ async fn read_only_events_of_all_peers_are_understood() {
 #[tokio::test]
 async fn an_idle_connection_is_lost_only_without_heartbeat_answers() {
     let provider = Provider::new().await;
-    let (invoker, mut wire) = provider.invoker("heartbeat=100&heartbeat.timeout=400").await;
-    for _ in 0..5 {
+    let (invoker, mut wire) = provider.invoker("heartbeat=100&heartbeat.timeout=1500").await;
+    // Longer than `heartbeat.timeout`.
+    let start = Instant::now();
+    while start.elapsed() < Duration::from_secs(2) {
         let (header, body) = wire.frame().await.unwrap();
         assert!(header.event && header.direction == FrameDirection::Request { two_way: true });
         let mut answer = BytesMut::new();
@@ -386,7 +388,7 @@ async fn unexpected_responses_do_not_prove_that_a_provider_is_alive() {
 #[tokio::test]
 async fn a_partial_response_is_not_a_message_until_it_is_complete() {
     let provider = Provider::new().await;
-    let (invoker, mut wire) = provider.invoker("timeout=5000&echo.timeout=50").await;
+    let (invoker, mut wire) = provider.invoker("timeout=60000&echo.timeout=50").await;
     echo(&invoker).await.unwrap().unwrap_err();
     wire.frame().await.unwrap();
     let (heartbeat, body) = wire.frame().await.unwrap();

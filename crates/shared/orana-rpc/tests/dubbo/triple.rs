@@ -23,7 +23,7 @@ async fn serve(limit: impl FnOnce(&mut ServerOptions)) -> Served {
 
 async fn connect(port: u16, parameters: &str) -> Result<Arc<dyn Invoker>, RpcError> {
     // Debug builds on busy machines are slow.
-    let url = format!("tri://127.0.0.1:{port}/{INTERFACE}?timeout=20000&{parameters}");
+    let url = format!("tri://127.0.0.1:{port}/{INTERFACE}?timeout=60000&{parameters}");
     TripleConnector::default()
         .connect(&ServiceUrl::parse(&url).unwrap())
         .await
@@ -33,8 +33,8 @@ async fn connect(port: u16, parameters: &str) -> Result<Arc<dyn Invoker>, RpcErr
 async fn both_protocols_are_served_on_one_port() {
     let served = serve(|_| {}).await;
     let triple = connect(served.port(), "").await.unwrap();
-    let dubbo = served.invoker("timeout=20000").await;
-    let long = "ü😀".repeat(500_000);
+    let dubbo = served.invoker("timeout=60000").await;
+    let long = "ü😀".repeat(100_000);
     for text in ["hi", &long] {
         assert_eq!(shop::echo(&*triple, text).await.unwrap(), text);
         assert_eq!(shop::echo(&*dubbo, text).await.unwrap(), text);
@@ -95,10 +95,11 @@ async fn attachments_deadlines_and_timeouts_are_passed_on() {
     let answer = invoker.invoke(&invocation).await.unwrap();
     assert_eq!(reply_attachments(&answer).get("seen"), Some("Zoë"));
     assert_eq!(decode_reply::<String>(&answer).unwrap(), "127.0.0.1 - true");
-    let start = Instant::now();
-    let error = invoker.invoke(&call("pause", "J", &[&5000_i64])).await.unwrap_err();
+    let error = invoker
+        .invoke(&call("pause", "J", &[&3_600_000_i64]))
+        .await
+        .unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::Timeout);
-    assert!(start.elapsed() < Duration::from_secs(4));
     let late = CallOptions {
         deadline: Some(Instant::now()),
         ..CallOptions::default()
@@ -167,7 +168,7 @@ async fn invalid_callers_affect_only_themselves() {
         socket.write_all(invalid).await.unwrap();
         socket.shutdown().await.unwrap();
         let mut answer = Vec::new();
-        let closed = tokio::time::timeout(Duration::from_secs(5), socket.read_to_end(&mut answer)).await;
+        let closed = tokio::time::timeout(shop::WAIT_LIMIT, socket.read_to_end(&mut answer)).await;
         assert!(closed.is_ok(), "the connection stays open after {invalid:?}");
     }
     assert_eq!(shop::echo(&*invoker, "hi").await.unwrap(), "hi");

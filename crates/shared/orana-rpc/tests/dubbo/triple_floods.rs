@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use h2::client::SendRequest;
 use h2::{Reason, RecvStream};
 use http::{Request, Response};
@@ -22,7 +23,7 @@ async fn serve(limit: impl FnOnce(&mut ServerOptions)) -> (Served, Arc<dyn Invok
     options.http = true;
     limit(&mut options);
     let served = shop::serve_with(options, "").await;
-    let url = format!("tri://127.0.0.1:{}/{INTERFACE}?timeout=20000", served.port());
+    let url = format!("tri://127.0.0.1:{}/{INTERFACE}?timeout=60000", served.port());
     let friend = TripleConnector::default()
         .connect(&ServiceUrl::parse(&url).unwrap())
         .await;
@@ -123,7 +124,7 @@ async fn headers_without_an_end_close_the_connection() {
     }
     assert!(sent < 2000, "32 MB of headers were accepted");
     let mut rest = Vec::new();
-    let closed = tokio::time::timeout(Duration::from_secs(5), socket.read_to_end(&mut rest)).await;
+    let closed = tokio::time::timeout(shop::WAIT_LIMIT, socket.read_to_end(&mut rest)).await;
     assert!(closed.is_ok());
     assert_eq!(shop::echo(&*friend, "hi").await.unwrap(), "hi");
 }
@@ -155,7 +156,7 @@ async fn a_caller_without_a_window_keeps_no_calls_after_its_end() {
 async fn incomplete_messages_of_a_connection_have_a_limit() {
     let (served, friend) = serve(|options| options.max_queued_bytes = 1_000_000).await;
     let (sender, _connection) = connect(served.port(), 65_535).await;
-    let mut refused = 0;
+    let mut responses = FuturesUnordered::new();
     let mut open = Vec::new();
     for _ in 0..4 {
         let mut ready = sender.clone().ready().await.unwrap();
@@ -164,20 +165,21 @@ async fn incomplete_messages_of_a_connection_have_a_limit() {
         let mut part = vec![0, 0, 0x4c, 0x4b, 0x40];
         part.resize(400_000, 0);
         stream.send_data(part.into(), false).unwrap();
-        match tokio::time::timeout(Duration::from_millis(500), response).await {
-            Ok(response) => {
-                let (status, message) = status(&response.unwrap());
-                assert!(
-                    status == "8" && message.contains("incomplete messages"),
-                    "{status} {message}"
-                );
-                refused += 1;
-            }
-            Err(_) => open.push(stream),
-        }
+        responses.push(response);
+        open.push(stream);
     }
-    assert_eq!((refused, open.len()), (2, 2));
+    // At most two of the messages fit.
+    for _ in 0..2 {
+        let response = tokio::time::timeout(shop::WAIT_LIMIT, responses.next()).await;
+        let (status, message) = status(&response.unwrap().unwrap().unwrap());
+        assert!(
+            status == "8" && message.contains("incomplete messages"),
+            "{status} {message}"
+        );
+    }
     assert_eq!(shop::echo(&*friend, "hi").await.unwrap(), "hi");
+    let is_waiting = responses.iter_mut().any(|response| response.now_or_never().is_none());
+    assert!(is_waiting, "a message within the limit is not refused");
 }
 
 #[tokio::test]
@@ -238,7 +240,7 @@ async fn calls_that_expire_while_the_provider_pauses_do_not_end_the_connection()
 #[tokio::test]
 async fn a_request_is_not_repeated_after_an_invalid_frame_of_the_provider() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("tri://{}/{INTERFACE}?timeout=20000", listener.local_addr().unwrap());
+    let url = format!("tri://{}/{INTERFACE}?timeout=60000", listener.local_addr().unwrap());
     let requests = AtomicUsize::new(0);
     let provider = async {
         let mut sockets = Vec::new();

@@ -37,7 +37,7 @@ async fn serve(parameters: &str) -> ServedTalk {
     let (produced, streams) = (Arc::clone(&talk.produced), Arc::clone(&talk.streams));
     let port = server.local_addr().port();
     let url = ServiceUrl::parse(&format!(
-        "tri://127.0.0.1:{port}/{INTERFACE}?timeout=20000&{parameters}"
+        "tri://127.0.0.1:{port}/{INTERFACE}?timeout=60000&{parameters}"
     ))
     .unwrap();
     let exported = server.serve(url.clone(), Arc::new(talk)).unwrap();
@@ -256,7 +256,7 @@ async fn streams_of_java_values_travel_in_wrapper_messages() {
 async fn protobuf_methods_and_streams_are_refused_over_dubbo() {
     let served = serve("").await;
     let port = served.server.local_addr().port();
-    let url = ServiceUrl::parse(&format!("dubbo://127.0.0.1:{port}/{INTERFACE}?timeout=20000")).unwrap();
+    let url = ServiceUrl::parse(&format!("dubbo://127.0.0.1:{port}/{INTERFACE}?timeout=60000")).unwrap();
     let invoker = DubboConnector::default().connect(&url).await.unwrap();
     let ours = call("Echo", MethodKind::Unary, encode_message(&word("a", 1)));
     assert!(invoker.invoke(&ours).await.unwrap_err().message().contains("tri://"));

@@ -1,14 +1,12 @@
 //! A hand-written peer that sends bytes and reads frames.
 
-use std::time::Duration;
-
 use bytes::{Bytes, BytesMut};
 use orana_wire::dubbo::{FrameDecoder, FrameDirection, FrameHeader, FrameStep, ResponseStatus};
 use orana_wire::hessian::Encoder;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::shop::INTERFACE;
+use super::shop::{INTERFACE, WAIT_LIMIT};
 
 /// One end of a raw connection.
 pub(crate) struct Wire {
@@ -48,7 +46,7 @@ impl Wire {
                 }
             }
         };
-        tokio::time::timeout(Duration::from_secs(20), read)
+        tokio::time::timeout(WAIT_LIMIT, read)
             .await
             .expect("a frame or the end")
     }
