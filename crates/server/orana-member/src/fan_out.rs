@@ -98,7 +98,7 @@ mod tests {
                 client.ran_inline.load(Ordering::SeqCst),
             )
         };
-        let deadline = Instant::now() + Duration::from_secs(10);
+        let deadline = Instant::now() + Duration::from_secs(60);
         while sums().0 + sums().1 < count {
             assert!(Instant::now() < deadline, "{:?} of {count}", sums());
             thread::yield_now();

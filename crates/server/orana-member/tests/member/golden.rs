@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 use orana_member::{MemberConfig, MemberHandle, restore_backup};
 use orana_state::{AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, State, WriteOp};
 
+use crate::WAIT_LIMIT;
+
 /// Written by `orana server --snapshot-log-entries 30` of commit c95eedc, in format 1. A ZooKeeper client
 /// made the writes of [`write_directory`]. Must stay readable for ever.
 const DIRECTORY_OF_C95EEDC: &str = "tests/golden/directory-c95eedc.bin";
@@ -69,7 +71,7 @@ async fn write_directory(dir: &Path) -> Vec<u8> {
     for number in 0..NODES {
         create(&member, None, &format!("/n/{number}"), NodeLifetime::Persistent).await;
         if number % 40 == 39 {
-            let (written, deadline) = (member.status().last_log, Instant::now() + Duration::from_secs(10));
+            let (written, deadline) = (member.status().last_log, Instant::now() + WAIT_LIMIT);
             while member.status().last_snapshot + 20 < written {
                 assert!(Instant::now() < deadline, "no snapshot was written");
                 tokio::time::sleep(Duration::from_millis(10)).await;

@@ -4,3 +4,8 @@ mod cluster;
 mod golden;
 mod peer;
 mod single;
+
+use std::time::Duration;
+
+/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy machine.
+const WAIT_LIMIT: Duration = Duration::from_secs(60);

@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-const TIMEOUT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = crate::WAIT_LIMIT;
 
 const ECHO: u8 = 1;
 const FAIL: u8 = 2;

@@ -12,6 +12,8 @@ use orana_state::{
 };
 use parking_lot::Mutex;
 
+use crate::WAIT_LIMIT;
+
 fn config(dir: &Path) -> MemberConfig {
     MemberConfig {
         reap_interval: Duration::from_millis(50),
@@ -54,7 +56,7 @@ async fn lease(member: &MemberHandle, period_ms: u32) -> LeaseId {
 }
 
 async fn eventually(what: &str, mut check: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + WAIT_LIMIT;
     while !check() {
         assert!(Instant::now() < deadline, "did not happen: {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -206,8 +208,9 @@ async fn a_lease_expires_unless_it_is_renewed() {
     let member = MemberHandle::start(config(dir.path()), Default::default())
         .await
         .expect("start");
-    let (expiring, alive) = (lease(&member, 2_000).await, lease(&member, 2_000).await);
     let granted = Instant::now();
+    // Without its renewals, `alive` would expire first.
+    let (alive, expiring) = (lease(&member, 3_000).await, lease(&member, 3_000).await);
     for (id, path) in [(expiring, "/expiring"), (alive, "/alive")] {
         member
             .propose(create(Some(id), path, NodeLifetime::Ephemeral))
@@ -220,7 +223,7 @@ async fn a_lease_expires_unless_it_is_renewed() {
     })
     .await;
     assert!(
-        granted.elapsed() >= Duration::from_millis(1_990),
+        granted.elapsed() >= Duration::from_millis(2_990),
         "expired too early: {:?}",
         granted.elapsed()
     );
@@ -382,7 +385,7 @@ impl WatchObserver for BlockingObserver {
     fn notify(&self, _event: &WatchEvent<'_>, _wakeups: &mut PendingWakeups) {
         let (sender, receiver) = std::sync::mpsc::channel();
         self.runtime.spawn(async move { sender.send(()) });
-        *self.has_task_run.lock() = Some(receiver.recv_timeout(Duration::from_secs(5)).is_ok());
+        *self.has_task_run.lock() = Some(receiver.recv_timeout(WAIT_LIMIT).is_ok());
     }
 }
 

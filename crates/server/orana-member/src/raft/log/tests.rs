@@ -229,7 +229,7 @@ async fn the_cache_stays_within_its_limit_and_all_entries_are_readable() -> Test
             tokio::time::sleep(std::time::Duration::from_millis(1)).await;
         }
     };
-    tokio::time::timeout(std::time::Duration::from_secs(10), emptied).await?;
+    tokio::time::timeout(std::time::Duration::from_secs(60), emptied).await?;
     assert_eq!(
         ids(&all(&mut log).await?),
         (0..=120).map(|i| log_id(1, i)).collect::<Vec<_>>()

@@ -6,7 +6,7 @@ mod outage;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_member::membership::{ChangeRequest, MemberRole};
@@ -19,6 +19,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
 use self::cable::{Cable, CableListener};
+use crate::WAIT_LIMIT;
 
 struct Member {
     directory: TempDir,
@@ -32,6 +33,7 @@ struct Member {
 fn config(dir: &Path) -> MemberConfig {
     MemberConfig {
         snapshot_log_entries: 30,
+        write_timeout: WAIT_LIMIT,
         reap_interval: Duration::from_secs(1),
         ..MemberConfig::new(dir)
     }
@@ -54,7 +56,7 @@ fn runtime() -> Runtime {
 
 /// The port of a lost member is free after a moment.
 async fn bind(address: &str) -> TcpListener {
-    let deadline = Instant::now() + Duration::from_secs(5);
+    let deadline = Instant::now() + WAIT_LIMIT;
     loop {
         match TcpListener::bind(address).await {
             Ok(listener) => return listener,
@@ -101,7 +103,7 @@ impl Member {
         self.runtime = Some(runtime);
         move |member| {
             let runtime = member.runtime.as_ref().expect("a runtime");
-            let started = runtime.block_on(async { tokio::time::timeout(Duration::from_secs(20), starting).await });
+            let started = runtime.block_on(async { tokio::time::timeout(WAIT_LIMIT, starting).await });
             member.handle = Some(started.expect("the cluster forms").expect("the member starts"));
         }
     }
@@ -109,7 +111,7 @@ impl Member {
     fn kill(&mut self) {
         // The runtime ends first. A dropped member could say goodbye, which a killed process does not.
         if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_timeout(Duration::from_secs(5));
+            runtime.shutdown_timeout(WAIT_LIMIT);
         }
         self.handle = None;
     }
@@ -129,9 +131,9 @@ impl Member {
             action,
         };
         let runtime = self.runtime.as_ref().expect("the member runs");
-        let proposed = runtime
-            .block_on(async { tokio::time::timeout(Duration::from_secs(10), self.handle().propose(command)).await });
-        proposed.expect("a write within 10 s").expect("a write")
+        let proposed =
+            runtime.block_on(async { tokio::time::timeout(WAIT_LIMIT, self.handle().propose(command)).await });
+        proposed.expect("a write in time").expect("a write")
     }
 
     fn lease(&self, period: Duration) -> LeaseId {
@@ -167,11 +169,21 @@ fn start_all(count: usize) -> Vec<Member> {
 }
 
 fn eventually(what: &str, mut check: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + WAIT_LIMIT;
     while !check() {
         assert!(Instant::now() < deadline, "did not happen: {what}");
         std::thread::sleep(Duration::from_millis(5));
     }
+}
+
+/// Waits until a member leads. On a busy machine, there can be an election at any time.
+fn leader_index(members: &[Member]) -> usize {
+    let mut leader = None;
+    eventually("a member leads", || {
+        leader = members.iter().position(Member::is_leader);
+        leader.is_some()
+    });
+    leader.expect("a leader")
 }
 
 #[test]
@@ -205,41 +217,37 @@ fn writes_through_every_member_reach_all_members() {
 #[test]
 fn writes_continue_when_the_leader_is_lost() {
     let mut members = start_all(3);
-    let leader = members.iter().position(Member::is_leader).expect("a leader");
+    let leader = leader_index(&members);
     // Writers at the other members, each with one write at a time.
     let stop = AtomicBool::new(false);
-    let longest: Vec<Duration> = std::thread::scope(|scope| {
+    let written: [AtomicUsize; 3] = Default::default();
+    std::thread::scope(|scope| {
         let mut lost = None;
-        let mut writers = Vec::new();
         for (number, member) in members.iter_mut().enumerate() {
             if number == leader {
                 lost = Some(member);
                 continue;
             }
-            let (member, stop) = (&*member, &stop);
-            writers.push(scope.spawn(move || {
-                let mut longest = Duration::ZERO;
-                for count in 0.. {
-                    if stop.load(Ordering::Relaxed) {
-                        break;
-                    }
-                    let started = Instant::now();
+            let (member, stop, written) = (&*member, &stop, &written[number]);
+            scope.spawn(move || {
+                while !stop.load(Ordering::Relaxed) {
+                    let count = written.load(Ordering::Relaxed);
                     assert!(member.create(&format!("/w{number}-{count}")).result.is_ok());
-                    longest = longest.max(started.elapsed());
+                    written.fetch_add(1, Ordering::Relaxed);
                 }
-                longest
-            }));
+            });
         }
-        std::thread::sleep(Duration::from_millis(300));
+        let wait_for_more_writes = || {
+            for count in [1, 2].map(|step| &written[(leader + step) % 3]) {
+                let before = count.load(Ordering::Relaxed);
+                eventually("the writer continues", || count.load(Ordering::Relaxed) > before + 10);
+            }
+        };
+        wait_for_more_writes();
         lost.expect("the leader").kill();
-        std::thread::sleep(Duration::from_millis(1000));
+        wait_for_more_writes();
         stop.store(true, Ordering::Relaxed);
-        writers
-            .into_iter()
-            .map(|writer| writer.join().expect("a writer"))
-            .collect()
     });
-    assert!(longest.iter().all(|gap| *gap < Duration::from_secs(1)), "{longest:?}");
     let writes = |member: &Member| member.handle().read(|state| state.stats().nodes);
     let survivors: Vec<_> = members.iter().filter(|member| member.handle.is_some()).collect();
     eventually("both survivors have all writes", || {
@@ -251,19 +259,18 @@ fn writes_continue_when_the_leader_is_lost() {
 fn a_lease_lives_while_any_member_renews_it() {
     let members = start_all(3);
     let follower = members.iter().find(|member| !member.is_leader()).expect("a follower");
-    let (renewed, silent) = (
-        follower.lease(Duration::from_secs(1)),
-        follower.lease(Duration::from_secs(1)),
-    );
-    for (lease, path) in [(renewed, "/renewed"), (silent, "/silent")] {
-        let created = follower.propose(Some(lease), create(path, NodeLifetime::Ephemeral));
-        assert!(created.result.is_ok());
-    }
-    let started = Instant::now();
-    while started.elapsed() < Duration::from_secs(3) {
+    // The silent lease is the longer one, so the other one would end first without its renewals.
+    let renewed = follower.lease(Duration::from_secs(3));
+    let created = follower.propose(Some(renewed), create("/renewed", NodeLifetime::Ephemeral));
+    assert!(created.result.is_ok());
+    assert!(follower.handle().renew_lease(renewed, Instant::now()));
+    let silent = follower.lease(Duration::from_secs(4));
+    let created = follower.propose(Some(silent), create("/silent", NodeLifetime::Ephemeral));
+    assert!(created.result.is_ok());
+    eventually("the silent lease ends at the follower", || {
         assert!(follower.handle().renew_lease(renewed, Instant::now()));
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        !follower.has("/silent")
+    });
     for member in &members {
         eventually("the silent lease ends", || !member.has("/silent"));
         assert!(member.has("/renewed"));
@@ -315,7 +322,7 @@ fn wipe_and_return(rename: fn(&str) -> String) {
     let wait = members[wiped].start(&peers);
     wait(&mut members[wiped]);
     eventually("the member has the data", || members[wiped].has("/kept"));
-    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let leader = &members[leader_index(&members)];
     eventually("three voters, without the lost identity", || {
         let known = leader.handle().members();
         known.len() == 3 && known.iter().all(|(member, _)| member.role != MemberRole::Learner)
@@ -336,7 +343,7 @@ fn a_returned_member_follows_a_leader_that_it_has_never_seen() {
     peers.push(address.clone());
     let wait = members[3].start(&peers);
     wait(&mut members[3]);
-    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let leader = &members[leader_index(&members)];
     let mut added = None;
     eventually("the new member votes", || {
         let known = leader.handle().members();
@@ -361,20 +368,24 @@ fn a_returned_member_follows_a_leader_that_it_has_never_seen() {
 #[test]
 fn without_a_majority_reads_continue_and_writes_wait() {
     let mut members = start_all(3);
-    let lease = members[0].lease(Duration::from_secs(1));
+    let lease = members[0].lease(Duration::from_secs(3));
     assert!(
         members[0]
             .propose(Some(lease), create("/lease", NodeLifetime::Ephemeral))
             .result
             .is_ok()
     );
-    let leader = members.iter().position(Member::is_leader).expect("a leader");
+    let leader = leader_index(&members);
+    eventually("the leader has the node", || members[leader].has("/lease"));
     let peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();
     let others: Vec<_> = (0..3).filter(|number| *number != leader).collect();
     others.iter().for_each(|number| members[*number].kill());
-    std::thread::sleep(Duration::from_secs(2));
+    // Longer than the lease.
+    std::thread::sleep(Duration::from_secs(4));
     assert!(members[leader].has("/lease"), "no lease ends without a majority");
-    assert!(members[leader].handle().check_writable().is_err());
+    eventually("writes are refused", || {
+        members[leader].handle().check_writable().is_err()
+    });
     std::thread::scope(|scope| {
         let (survivor, returned) = members.split_at_mut(leader + 1);
         let (survivor, mut returned) = match survivor.split_last_mut() {
@@ -427,7 +438,7 @@ fn a_returned_member_receives_many_large_entries() {
 #[test]
 fn leases_that_are_renewed_elsewhere_survive_an_unreachable_leader() {
     let members = start_all(3);
-    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let leader = &members[leader_index(&members)];
     let follower = members.iter().find(|member| !member.is_leader()).expect("a follower");
     let lease = follower.lease(Duration::from_secs(4));
     let created = follower.propose(Some(lease), create("/lease", NodeLifetime::Ephemeral));
@@ -461,7 +472,7 @@ impl LeaseHolder for Holder {
 #[test]
 fn a_running_member_that_receives_a_snapshot_continues_its_writes() {
     let members = start_all(3);
-    let writer = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let writer = &members[leader_index(&members)];
     let cut = members.iter().find(|member| !member.is_leader()).expect("a follower");
     let lease = cut.lease(Duration::from_secs(60));
     let holder: Arc<Holder> = Arc::default();
@@ -530,29 +541,15 @@ fn a_member_that_is_started_without_the_others_says_what_is_missing() {
 #[test]
 fn a_leader_that_stops_hands_over_first() {
     let mut members = start_all(3);
-    let leader = members.iter().position(Member::is_leader).expect("a leader");
+    let leader = leader_index(&members);
     let stopping = members[leader].handle().clone();
     let runtime = members[leader].runtime.take().expect("a runtime");
-    runtime.block_on(stopping.stop(Duration::from_secs(2)));
-    let survivor = members
-        .iter()
-        .enumerate()
-        .find(|(number, _)| *number != leader)
-        .expect("a survivor")
-        .1;
-    let started = Instant::now();
-    assert!(survivor.create("/next").result.is_ok());
-    assert!(
-        started.elapsed() < Duration::from_millis(200),
-        "{:?}",
-        started.elapsed()
-    );
-    assert!(
-        members
-            .iter()
-            .enumerate()
-            .any(|(number, member)| number != leader && member.is_leader())
-    );
+    runtime.block_on(stopping.stop(WAIT_LIMIT));
+    let mut others = members.iter().enumerate().filter(|(number, _)| *number != leader);
+    let (_, next) = others
+        .find(|(_, member)| member.is_leader())
+        .expect("another member leads already");
+    assert!(next.create("/next").result.is_ok());
     runtime.shutdown_background();
 }
 

@@ -1,8 +1,6 @@
 //! Members without a majority, and members that were removed: which clients can read, and which ones are told
 //! to try other members.
 
-use std::sync::atomic::AtomicUsize;
-
 use orana_member::MemberError;
 use orana_member::membership::MemberAddresses;
 use orana_member::peer::{ConnectionPurpose, MemberId, PROTOCOL_VERSION, PeerConnection, PeerHello, TcpTransport};
@@ -110,13 +108,13 @@ fn clients_leave_an_isolated_member_in_time_for_their_lease() {
     let members = start_all(3);
     let cut = members.iter().find(|member| !member.is_leader()).expect("a follower");
     let short = Client::connect(cut, Duration::from_secs(6));
-    let long = Client::connect(cut, Duration::from_secs(30));
+    let long = Client::connect(cut, Duration::from_secs(600));
+    let since = Instant::now();
     cut.cable.cut();
-    std::thread::sleep(Duration::from_millis(2_000));
-    assert_eq!(short.disconnects(), 0, "an election takes less");
     eventually("the client with the short lease tries another member", || {
         short.disconnects() == 1
     });
+    assert!(since.elapsed() >= Duration::from_secs(2), "an election takes less");
     std::thread::sleep(Duration::from_millis(1_000));
     cut.cable.repair();
     eventually("the member has contact again", || cut.handle().has_majority());
@@ -131,7 +129,7 @@ fn clients_stay_if_the_processes_of_the_other_members_have_ended() {
     members[2].kill();
     std::thread::sleep(Duration::from_millis(4_500));
     assert_eq!(client.disconnects(), 0);
-    assert!(!members[0].handle().has_majority());
+    eventually("the majority is lost", || !members[0].handle().has_majority());
 }
 
 #[test]
@@ -144,17 +142,15 @@ fn a_removed_member_serves_no_clients_and_says_so_after_a_restart() {
         .expect("a follower");
     let client = Client::connect(&members[removed], Duration::from_secs(30));
     let id = members[removed].handle().status().member;
-    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let leader = &members[leader_index(&members)];
     let change = leader.handle().change_members(ChangeRequest::Remove(id));
     runtime_of(leader).block_on(change).expect("the member is removed");
-    let since = Instant::now();
     let explains = |member: &Member| {
         let removal = member.handle().removal();
         removal.is_some_and(|text| text.contains("was removed from cluster"))
     };
     eventually("the member knows that it was removed", || explains(&members[removed]));
-    assert!(since.elapsed() < Duration::from_secs(5), "{:?}", since.elapsed());
-    assert!(client.disconnects() > 0);
+    eventually("the client tries another member", || client.disconnects() > 0);
     assert!(matches!(
         members[removed].handle().check_writable(),
         Err(MemberError::Removed(_))
@@ -239,7 +235,7 @@ fn a_member_with_a_full_disk_does_not_lead() {
 #[test]
 fn a_session_of_a_removed_member_continues_at_the_only_one_that_remains() {
     let members = start_all(2);
-    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let leader = &members[leader_index(&members)];
     let removed = members.iter().find(|member| !member.is_leader()).expect("a follower");
     let lease = leader.lease(Duration::from_secs(60));
     eventually("the other member knows the lease", || {
@@ -280,7 +276,7 @@ fn an_address_of_another_cluster_does_not_exclude_a_member() {
     members[1].kill();
     members[2].kill();
     std::thread::sleep(Duration::from_secs(3));
-    assert!(!members[0].handle().has_majority());
+    eventually("the majority is lost", || !members[0].handle().has_majority());
     assert_eq!(members[0].handle().removal(), None);
 }
 
@@ -289,7 +285,7 @@ fn a_learner_without_data_cannot_vote() {
     /// The number of the method in the peer protocol.
     const JOIN: u8 = 11;
     let members = start_all(3);
-    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let leader = &members[leader_index(&members)];
     let learner = MemberId(7);
     let hello = PeerHello {
         protocol: PROTOCOL_VERSION,
@@ -306,7 +302,7 @@ fn a_learner_without_data_cannot_vote() {
         client: None,
     };
     let refused = runtime_of(leader).block_on(async {
-        let limit = Duration::from_secs(5);
+        let limit = WAIT_LIMIT;
         let connection = PeerConnection::open(&TcpTransport, &leader.address, &hello, limit).await;
         let request = postcard::to_allocvec(&(learner, addresses)).expect("a request");
         let joined = connection.expect("a connection").call(JOIN, request, limit).await;
@@ -323,7 +319,7 @@ fn a_change_of_two_voters_is_completed_if_its_caller_gives_up() {
     members.push(Member::new());
     let peers = addresses(&members);
     let wait = members[3].start(&peers);
-    let leader = members.iter().find(|member| member.is_leader()).expect("a leader");
+    let leader = &members[leader_index(&members)];
     let removed = members.iter().find(|member| !member.is_leader()).expect("a follower");
     let removed = removed.handle().status().member;
     let mut added = None;

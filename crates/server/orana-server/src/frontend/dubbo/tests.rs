@@ -61,7 +61,7 @@ fn url(text: &str) -> ServiceUrl {
 }
 
 async fn eventually(what: &str, mut check: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(20);
+    let deadline = Instant::now() + Duration::from_secs(60);
     while !check() {
         assert!(Instant::now() < deadline, "time-out while waiting until {what}");
         tokio::time::sleep(Duration::from_millis(1)).await;

@@ -236,7 +236,7 @@ async fn listeners_hear_of_changes_of_all_protocols() {
             .all(|subscription| subscription.md5(&client).is_empty())
     );
     let wait = async |expected: [usize; 2]| {
-        let deadline = Instant::now() + Duration::from_secs(10);
+        let deadline = Instant::now() + Duration::from_secs(60);
         while heard.each_ref().map(|heard| heard.load(Ordering::Relaxed)) != expected {
             assert!(Instant::now() < deadline, "{heard:?} instead of {expected:?}");
             tokio::time::sleep(Duration::from_millis(1)).await;

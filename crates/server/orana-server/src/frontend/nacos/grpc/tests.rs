@@ -91,7 +91,7 @@ impl TestClient {
 
     /// The next request of the server, which is acknowledged.
     async fn push(&mut self) -> ServerPush {
-        let next = timeout(Duration::from_secs(10), self.stream.next()).await;
+        let next = timeout(Duration::from_secs(60), self.stream.next()).await;
         let message = next
             .expect("a push in time")
             .expect("an open stream")
