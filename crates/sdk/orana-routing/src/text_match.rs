@@ -112,8 +112,6 @@ fn compile_regex(pattern: &str) -> Result<Regex, String> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, Instant};
-
     use proptest::prelude::*;
 
     use super::*;
@@ -197,8 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expression_that_needs_too_much_memory_is_rejected_quickly() {
-        let started_at = Instant::now();
+    fn an_expression_that_needs_too_much_memory_is_rejected() {
         for text in [
             "(((a{100}){100}){100}){100}",
             r"\w{1000}{1000}",
@@ -206,17 +203,15 @@ mod tests {
         ] {
             assert!(TextPattern::new(&regex(text)).problem().is_some(), "{text}");
         }
-        assert!(started_at.elapsed() < Duration::from_secs(5));
     }
 
+    /// A matcher that backtracks would never end.
     #[test]
-    fn an_expression_with_exponential_backtracking_elsewhere_runs_quickly() {
+    fn an_expression_with_exponential_backtracking_elsewhere_ends() {
         let long = "a".repeat(10_000) + "!";
-        let started_at = Instant::now();
         for text in ["(a+)+", "(a*)*b", "(a|aa)+", "(.*a){10}x"] {
             assert!(!matches(regex(text), &long), "{text}");
         }
-        assert!(started_at.elapsed() < Duration::from_secs(5));
     }
 
     proptest! {

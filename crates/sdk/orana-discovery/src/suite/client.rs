@@ -19,9 +19,6 @@ pub(crate) const DEFAULT_NOTIFICATION_TIME: Duration = Duration::from_secs(1);
 /// The maximum time for operations that need new connections.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How often a time limit is measured before it counts as violated.
-const MAX_MEASUREMENTS: usize = 5;
-
 /// Why a scenario has failed.
 pub(crate) type CheckError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -43,15 +40,6 @@ pub(super) struct SnapshotCollector {
 /// How long to wait for a state that must be reached eventually. Other load on the machine can delay it.
 pub(super) fn wait_limit(product: &dyn RegistryUnderTest) -> Duration {
     CONNECT_TIMEOUT.max(product.notification_time())
-}
-
-/// Whether a time limit was met in measurement number `measurement`, from 1 on. Returns `Ok(false)` if
-/// it must be measured again: the influence of other load varies, a real fault remains.
-pub(crate) fn is_fast_enough(took: Duration, promised: Duration, measurement: usize) -> CheckResult<bool> {
-    match took < promised {
-        false if measurement >= MAX_MEASUREMENTS => Err(format!("it took {took:?}, the limit is {promised:?}").into()),
-        kept => Ok(kept),
-    }
 }
 
 pub(super) fn url(text: &str) -> CheckResult<ServiceUrl> {

@@ -12,7 +12,7 @@ use super::{
 use crate::backend::{MemoryBackend, MemoryRegistry, RegistryBackend};
 use crate::error::RegistryError;
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_memory_registry_passes_the_suite() {
     let product = MemoryUnderTest(MemoryRegistry::named("the contract"));
     let mut foreign = Vec::new();

@@ -11,13 +11,14 @@ use tokio::time::{Instant, sleep};
 
 use crate::fixture::*;
 
-const SAVED: Duration = Duration::from_secs(3);
+/// The limit for a save. Only a fault reaches it.
+const SAVED: Duration = Duration::from_secs(60);
 
 fn parameters(file: &Path, more: &str) -> String {
     format!("file={}{more}", file.display())
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_starts_from_disk_within_a_second_and_is_updated_when_the_registry_returns() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("shop.cache");
@@ -130,7 +131,7 @@ async fn a_damaged_file_is_renamed_and_has_no_other_effect() {
     within(SAVED, "saved", || saved(&file) == [1]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_failed_save_is_retried() {
     let directory = tempfile::tempdir().unwrap();
     let blocked = directory.path().join("blocked");
@@ -155,7 +156,7 @@ async fn the_last_change_is_saved_at_shutdown() {
     assert_eq!(saved(&file), [1]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_failed_save_is_retried_at_shutdown() {
     let directory = tempfile::tempdir().unwrap();
     let blocked = directory.path().join("blocked");

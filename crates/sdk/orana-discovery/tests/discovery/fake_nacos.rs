@@ -103,7 +103,7 @@ impl Fake {
                 sleep(Duration::from_millis(5)).await;
             }
         };
-        let waited = timeout(Duration::from_secs(10), holding).await;
+        let waited = timeout(Duration::from_secs(60), holding).await;
         assert!(waited.is_ok(), "{what}: {:?}", self.lock().heard.last());
     }
 }

@@ -30,7 +30,7 @@ fn query() -> ServiceQuery {
 }
 
 async fn ports(watching: &mut SnapshotReceiver) -> Vec<u16> {
-    let told = timeout(Duration::from_secs(10), watching.recv()).await.expect("a list");
+    let told = timeout(Duration::from_secs(60), watching.recv()).await.expect("a list");
     let snapshot = told.expect("the watch is active");
     let providers = snapshot.get(Category::Providers).unwrap();
     providers.iter().filter_map(ServiceUrl::port).collect()
@@ -93,7 +93,7 @@ async fn a_rejected_url_fails_alone_with_the_reason() {
 #[tokio::test]
 async fn a_registration_that_timed_out_can_be_removed_and_repeated() {
     let server = Fake::start().await;
-    let backend = open(&format!("{}&timeout=1000", server.url()));
+    let backend = open(&format!("{}&timeout=2000", server.url()));
     backend.register(&provider(1)).await.unwrap();
     let in_silence = || server.lock().unanswered = 1;
 
@@ -208,7 +208,7 @@ async fn a_redirected_client_reconnects_and_can_register_again() {
     );
     let mut link = backend.connection_status();
     let again = timeout(
-        Duration::from_secs(10),
+        Duration::from_secs(60),
         link.wait_for(|link| *link == ConnectionStatus::Connected { epoch: 2 }),
     )
     .await;

@@ -17,7 +17,7 @@ use crate::fixture::*;
 
 const SOON: Duration = Duration::from_millis(100);
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_first_notification_is_available_when_subscribe_returns() {
     let (_centre, registry) = registry("first_notification", "");
     let _registration = registry.register(&provider(1)).await.unwrap();
@@ -36,7 +36,7 @@ async fn the_first_notification_is_available_when_subscribe_returns() {
     assert_eq!(first.list(Category::Consumers), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn subscribers_are_notified_until_the_registry_is_closed() {
     let (_centre, registry) = registry("told_until_closed", "");
     let mut subscription = registry.subscribe(&consumer()).await.unwrap();
@@ -51,7 +51,7 @@ async fn subscribers_are_notified_until_the_registry_is_closed() {
     assert_eq!(error.kind(), RegistryErrorKind::Closed);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dropping_the_last_registration_of_a_url_unregisters_it() {
     let (server, registry) = registry("somebody_else", "");
     let one = registry.register(&provider(1)).await.unwrap();
@@ -62,7 +62,7 @@ async fn dropping_the_last_registration_of_a_url_unregisters_it() {
     within(SOON, "withdrawn", || registered(&server).is_empty()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_last_handle_closes_the_connection_and_removes_dynamic_urls() {
     let (server, registry) = registry("last_handle", "");
     let registration = registry.register(&provider(1)).await.unwrap();
@@ -83,7 +83,7 @@ async fn the_last_handle_closes_the_connection_and_removes_dynamic_urls() {
     assert_eq!(server.sessions(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_watch_ends_with_the_last_subscription() {
     let (server, registry) = registry("last_subscription", "");
     let one = registry.subscribe(&consumer()).await.unwrap();
@@ -100,7 +100,7 @@ async fn the_watch_ends_with_the_last_subscription() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_is_registered_unless_its_url_disables_that() {
     let (server, registry) = registry("seen_by_others", "");
     let quiet = consumer().edit().set("register", "false").build();
@@ -114,7 +114,7 @@ async fn a_consumer_is_registered_unless_its_url_disables_that() {
     assert_eq!(own.parameter("check"), Some("false"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_subscription_can_be_for_all_interfaces() {
     let (_centre, registry) = registry("every_interface", "");
     let all = url("admin://127.0.0.1/*?interface=*&group=*&version=*&classifier=*&enabled=*&category=*&check=false");
@@ -164,7 +164,7 @@ async fn a_single_change_is_reported_immediately_and_a_burst_after_the_merge_win
     assert!(notifications <= 2, "{notifications}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_lookup_uses_the_last_known_list_during_an_outage() {
     let (server, registry) = registry("lookup", "");
     let _one = registry.register(&provider(1)).await.unwrap();
@@ -182,7 +182,7 @@ async fn a_lookup_uses_the_last_known_list_during_an_outage() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn registries_at_one_address_are_shared_while_in_use() {
     let server = MemoryRegistry::named("at_one_address");
     let registries = RegistryFactory::default();
@@ -202,7 +202,7 @@ async fn registries_at_one_address_are_shared_while_in_use() {
     again.register(&provider(1)).await.unwrap().unregister().await.unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_unknown_scheme_is_reported_with_the_supported_ones() {
     let error = Registry::builder(&url("etcd://h:2379"))
         .build()
@@ -274,7 +274,7 @@ async fn an_external_back_end_is_one_line_and_has_timeouts() {
     assert!(begun.elapsed() < Duration::from_secs(15), "{:?}", begun.elapsed());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_program_can_replace_a_built_in_back_end() {
     let server = MemoryRegistry::named("replaced");
     let table = RegistryBackends::built_in().with("zookeeper", |url| {
@@ -287,7 +287,7 @@ async fn a_program_can_replace_a_built_in_back_end() {
     assert_eq!(registered(&server), [1]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_thousand_services_are_registered_and_watched_together() {
     let (server, registry) = registry("a_thousand", "");
     let mut registrations = Vec::new();
@@ -325,7 +325,7 @@ async fn a_thousand_services_are_registered_and_watched_together() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_program_can_wait_until_registries_without_users_are_closed() {
     let server = MemoryRegistry::named("last_user");
     let registries = RegistryFactory::default();

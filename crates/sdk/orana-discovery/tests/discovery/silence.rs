@@ -15,7 +15,7 @@ use tracing::span;
 
 use crate::fixture::*;
 
-/// The maximum wait of an unchecked request, plus a tolerance for the machine.
+/// The maximum wait of an unchecked request, on the paused clock and with a tolerance.
 const MAX_WAIT: Duration = Duration::from_millis(600);
 const NO_WAIT: Duration = Duration::from_millis(50);
 
@@ -77,7 +77,7 @@ async fn many_services_together_wait_once_for_a_silent_registry() {
     drop((subscriptions, registration));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn cached_services_wait_once_for_a_silent_registry() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("shop.cache");
@@ -97,8 +97,7 @@ async fn cached_services_wait_once_for_a_silent_registry() {
         assert_eq!(subscription.current().freshness, Freshness::FromDisk);
         subscriptions.push(subscription);
     }
-    // One wait, plus the time to read a small file.
-    assert!(start.elapsed() < 2 * MAX_WAIT, "{:?}", start.elapsed());
+    assert!(start.elapsed() < MAX_WAIT, "{:?}", start.elapsed());
 }
 
 #[tokio::test(start_paused = true)]

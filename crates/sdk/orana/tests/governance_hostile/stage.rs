@@ -21,7 +21,7 @@ pub(crate) const CONFIGURATORS: &str = "org.example.Stock::.configurators";
 pub(crate) const TAGS: &str = "stock.tag-router";
 
 /// Time limit for every step, long enough for a debug build on a busy machine.
-pub(crate) const STEP_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[orana::service(interface = "org.example.Stock")]
 pub(crate) trait Stock {
@@ -38,7 +38,7 @@ impl Stock for Shelf {
     }
 }
 
-/// The tests measure memory and time of the process, so they run one after the other.
+/// The tests measure the memory of the process, so they run one after the other.
 static ALONE: Mutex<()> = Mutex::const_new(());
 
 /// Three providers of the application `stock`, and a consumer of the application `shop`.
@@ -70,7 +70,12 @@ impl Stage {
             providers.push(provider.start().await.unwrap());
         }
         let consumer = Application::new("shop").registry(&url).consumer();
-        let stock = consumer.refer::<StockClient>().retries(0).await.unwrap();
+        let stock = consumer
+            .refer::<StockClient>()
+            .retries(0)
+            .timeout(STEP_TIMEOUT)
+            .await
+            .unwrap();
         let stage = Stage {
             stock,
             rules,

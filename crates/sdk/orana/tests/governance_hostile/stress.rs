@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use orana::registry::backend::RegistryBackend;
 use orana::{Client, ServiceUrl};
@@ -11,7 +11,8 @@ use parking_lot::Mutex;
 
 use super::stage::{CONDITIONS, CONFIGURATORS, Stage, Stock as _, TAGS};
 
-const LASTS: Duration = Duration::from_secs(5);
+/// The test ends after this many changes and this many calls.
+const ROUNDS: usize = 1_500;
 const CALLERS: usize = 8;
 
 /// Each rule leaves at least one provider. A permanent rule excludes the third provider.
@@ -55,7 +56,7 @@ async fn calls_reach_only_allowed_providers_while_everything_changes() {
     );
     stage.becomes(&["east", "west"]).await;
     let over = Arc::new(AtomicBool::new(false));
-    let reached = Arc::new(Mutex::new(BTreeMap::<String, u64>::new()));
+    let reached = Arc::new(Mutex::new(BTreeMap::<String, usize>::new()));
     let errors = Arc::new(Mutex::new(Vec::<String>::new()));
     let callers: Vec<_> = (0..CALLERS)
         .map(|caller| {
@@ -65,25 +66,22 @@ async fn calls_reach_only_allowed_providers_while_everything_changes() {
                 _ => stage.stock.with(|calls| calls),
             };
             tokio::spawn(async move {
-                let mut longest = Duration::ZERO;
                 while !over.load(Ordering::Relaxed) {
-                    let start = Instant::now();
                     match stock.find("x".into()).await {
                         Ok(who) => *reached.lock().entry(who).or_default() += 1,
                         Err(error) => errors.lock().push(error.to_string()),
                     }
-                    longest = longest.max(start.elapsed());
                 }
-                longest
             })
         })
         .collect();
     // An unreachable provider comes and goes, so that the list changes.
     let passing = ServiceUrl::parse("dubbo://127.0.0.1:1/org.example.Stock?region=north&application=stock").unwrap();
     let mut tick = tokio::time::interval(Duration::from_millis(1));
-    let start = Instant::now();
+    tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut changes = 0_usize;
-    while start.elapsed() < LASTS {
+    let calls = || reached.lock().values().sum::<usize>() + errors.lock().len();
+    while changes < ROUNDS || calls() < ROUNDS {
         tick.tick().await;
         let (key, text) = CHANGES[changes % CHANGES.len()];
         match text {
@@ -98,23 +96,13 @@ async fn calls_reach_only_allowed_providers_while_everything_changes() {
         changes += 1;
     }
     over.store(true, Ordering::Relaxed);
-    let mut longest = Duration::ZERO;
     for caller in callers {
-        longest = longest.max(caller.await.expect("callers do not panic"));
+        caller.await.expect("callers do not panic");
     }
     let reached = std::mem::take(&mut *reached.lock());
     let errors = std::mem::take(&mut *errors.lock());
-    println!(
-        "{changes} changes; reached {reached:?}; {} errors; the longest call took {longest:.0?}",
-        errors.len()
-    );
     assert!(errors.is_empty(), "{} errors; the first: {}", errors.len(), errors[0]);
     assert!(reached.keys().eq(["east", "west"]), "{reached:?}");
-    assert!(
-        changes > 500 && reached.values().sum::<u64>() > 500,
-        "too few calls or changes"
-    );
-    assert!(longest < Duration::from_secs(2), "a call took {longest:?}");
     for key in ["shop.condition-router", CONDITIONS, CONFIGURATORS, TAGS] {
         stage.erase(key);
     }

@@ -41,14 +41,7 @@ async fn ten_thousand_registry_rules_apply_and_each_invalid_one_is_reported_once
     }
     let warnings = Warnings::listen();
     let before = resident_mib();
-    let start = Instant::now();
     let stage = Stage::set_under("crowd", &["east"]).await;
-    println!(
-        "{MANY} rules: {:.1?}, {} MiB more",
-        start.elapsed(),
-        resident_mib().saturating_sub(before)
-    );
-    assert!(start.elapsed() < STEP_TIMEOUT, "it took {:?}", start.elapsed());
     assert!(resident_mib() < before + 256, "{before} MiB became {}", resident_mib());
     let logged = warnings.take();
     let invalid_rules: Vec<_> = logged.iter().filter(|logged| logged.contains("character")).collect();

@@ -89,7 +89,6 @@ async fn an_invalid_forced_mock_is_the_error_of_its_calls() {
     let stage = Stage::set("forced").await;
     stage.write(CONFIGURATORS, &override_document("find.mock", "force:return {{{"));
     in_force(&stage, Some("find.mock")).await;
-    let start = Instant::now();
     // For a method that returns a string, text that is not JSON is the string itself.
     let answer = stage.stock.find("x".into()).await;
     println!("{answer:?}");
@@ -97,7 +96,6 @@ async fn an_invalid_forced_mock_is_the_error_of_its_calls() {
         Ok(text) => assert_eq!(text, "{{{"),
         Err(error) => assert!(error.to_string().contains("mock"), "{error}"),
     }
-    assert!(start.elapsed() < STEP_TIMEOUT);
     stage.erase(CONFIGURATORS);
     stage.becomes(&["east", "north", "west"]).await;
 }

@@ -1,11 +1,13 @@
 //! `Reference::explain` with rules and settings from all sources. Registry and configuration centre are
 //! in memory.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use orana::config::Layers;
 use orana::registry::config_center::MemoryConfigCenter;
 use orana::{Application, Error, ErrorCode, Explanation, Export, Provider, Reference, SourcedValue, Value};
+
+use crate::WAIT_LIMIT;
 
 #[orana::service(interface = "org.example.Stock")]
 trait Stock {
@@ -38,7 +40,8 @@ async fn fleet(registry: &str, regions: &[&str]) -> Vec<Provider> {
 
 /// The explanation of `find("x")`, as soon as `ready` accepts it.
 async fn once(reference: &Reference, ready: impl Fn(&Explanation) -> bool) -> Explanation {
-    for _ in 0..250 {
+    let start = Instant::now();
+    while start.elapsed() < WAIT_LIMIT {
         let explanation = reference.explain("find", &[Value::from("x")]).unwrap();
         if ready(&explanation) {
             return explanation;

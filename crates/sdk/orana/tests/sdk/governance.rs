@@ -1,10 +1,12 @@
 //! Rules that change while a consumer makes calls. Registry and configuration centre are in memory.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use orana::registry::config_center::MemoryConfigCenter;
 use orana::{Application, Client, Error, ErrorCode, Export, Provider, Reference, Value};
+
+use crate::WAIT_LIMIT;
 
 #[orana::service(interface = "org.example.Stock")]
 trait Stock {
@@ -71,7 +73,8 @@ fn set(names: &[&str]) -> BTreeSet<String> {
 /// Repeats the calls until the result is as expected, for at most a second.
 async fn becomes(reference: &Reference, item: &str, expected: Result<BTreeSet<String>, ErrorCode>) {
     let mut seen = None;
-    for _ in 0..50 {
+    let start = Instant::now();
+    while start.elapsed() < WAIT_LIMIT {
         let now = reached(reference, item).await;
         if now == expected {
             return;
@@ -204,7 +207,7 @@ async fn a_mock_of_the_program_answers_if_no_provider_does() {
 
 #[tokio::test]
 async fn all_groups_are_called_and_their_lists_merged() {
-    let registry = "memory://groups:1";
+    let registry = "memory://merged-groups:1";
     let mut providers = Vec::new();
     for (shelf, group) in [("one", "a"), ("two", "b")] {
         let provider = Application::new("stock")
@@ -315,7 +318,7 @@ async fn files_and_the_configuration_centre_apply_together_with_code() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    let again = tokio::time::timeout(Duration::from_secs(20), again)
+    let again = tokio::time::timeout(WAIT_LIMIT, again)
         .await
         .expect("the other document applies");
     assert_eq!(again.reference().url().parameter("actives"), None);
@@ -332,15 +335,11 @@ async fn files_and_the_configuration_centre_apply_together_with_code() {
 
 #[tokio::test]
 async fn an_unreachable_registry_does_not_delay_the_start() {
-    let application = Application::new("shop").registry("zookeeper://127.0.0.1:1?file-cache=false&check=false");
-    let began = std::time::Instant::now();
-    let stock = application
-        .consumer()
-        .refer::<StockClient>()
-        .check(false)
-        .await
-        .unwrap();
-    assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
+    let application =
+        Application::new("shop").registry("zookeeper://127.0.0.1:1?file-cache=false&check=false&timeout=3600000");
+    let referring = async { application.consumer().refer::<StockClient>().check(false).await };
+    let referred = tokio::time::timeout(WAIT_LIMIT, referring).await;
+    let stock = referred.expect("it does not wait for the time-out").unwrap();
     assert!(stock.find("x".into()).await.is_err());
 }
 

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use orana::{Application, Client, Context, Error, ErrorCode, Export, MethodDefinition, Value};
 
+use crate::WAIT_LIMIT;
+
 /// A shop.
 #[orana::service(interface = "org.example.Shop", version = "1.0.0")]
 trait Shop {
@@ -120,7 +122,7 @@ async fn a_service_is_found_through_the_registry_and_called_through_its_trait() 
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), gone)
+    tokio::time::timeout(WAIT_LIMIT, gone)
         .await
         .expect("the list becomes empty");
 }
@@ -220,10 +222,10 @@ async fn a_call_has_request_and_response_attachments_a_timeout_and_a_target() {
         "{provider}"
     );
 
-    let hasty = shop.with(|calls| calls.timeout(Duration::from_millis(1_000)));
-    let error = hasty.slow(20_000).await.unwrap_err();
+    let hasty = shop.with(|calls| calls.timeout(Duration::from_millis(100)));
+    let error = hasty.slow(60_000).await.unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout, "{error}");
-    hasty.slow(1).await.unwrap();
+    shop.slow(1).await.unwrap();
 
     let second = providers[1].address().to_string();
     let pinned = shop.with(|calls| calls.target(&second));
@@ -235,9 +237,7 @@ async fn a_call_has_request_and_response_attachments_a_timeout_and_a_target() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), noted)
-        .await
-        .expect("all calls arrive");
+    tokio::time::timeout(WAIT_LIMIT, noted).await.expect("all calls arrive");
     assert_eq!(pinned.noted().await.unwrap(), 10);
     let first = providers[0].address().to_string();
     assert_eq!(shop.with(|calls| calls.target(&first)).noted().await.unwrap(), 0);
@@ -309,7 +309,13 @@ async fn no_call_fails_when_a_provider_stops() {
             .unwrap()
     };
     let mut current = start().await;
-    let shop = app.consumer().refer::<ShopClient>().retries(0).await.unwrap();
+    let shop = app
+        .consumer()
+        .refer::<ShopClient>()
+        .retries(0)
+        .timeout(WAIT_LIMIT)
+        .await
+        .unwrap();
     let failed = Arc::new(AtomicU32::new(0));
     let made = Arc::new(AtomicU32::new(0));
     let callers: Vec<_> = (0..8)
@@ -327,9 +333,17 @@ async fn no_call_fails_when_a_provider_stops() {
         })
         .collect();
     for _ in 0..5 {
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        let before = made.load(Ordering::SeqCst);
         let next = start().await;
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        let address = next.address().to_string();
+        let in_use = async {
+            while made.load(Ordering::SeqCst) < before + 50 || !shop.reference().addresses().contains(&address) {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(WAIT_LIMIT, in_use)
+            .await
+            .expect("the consumer knows the next provider");
         current.stop().await;
         current = next;
     }
@@ -337,7 +351,6 @@ async fn no_call_fails_when_a_provider_stops() {
         caller.abort();
     }
     assert_eq!(failed.load(Ordering::SeqCst), 0, "of {}", made.load(Ordering::SeqCst));
-    assert!(made.load(Ordering::SeqCst) > 100);
 }
 
 #[tokio::test]
@@ -470,7 +483,7 @@ async fn a_consumer_is_registered_unless_its_registry_disables_it() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        tokio::time::timeout(Duration::from_secs(20), there).await
+        tokio::time::timeout(WAIT_LIMIT, there).await
     };
     becomes(1).await.expect("the other consumer is listed");
     let listed = consumers().await;

@@ -13,3 +13,8 @@ mod provider_settings;
 mod readme;
 mod register_modes;
 mod triple;
+
+use std::time::Duration;
+
+/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy machine.
+const WAIT_LIMIT: Duration = Duration::from_secs(60);

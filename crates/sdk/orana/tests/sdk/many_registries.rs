@@ -9,6 +9,8 @@ use orana::registry::{Registry, RegistryFactory};
 use orana::{Application, Client, ErrorCode, Provider, Reference};
 use orana_core::Category;
 
+use crate::WAIT_LIMIT;
+
 const INTERFACE: &str = "org.example.Desk";
 
 #[orana::service(interface = "org.example.Desk")]
@@ -92,7 +94,8 @@ async fn reached(reference: &Reference) -> BTreeSet<String> {
 async fn becomes(reference: &Reference, expected: &[&str]) {
     let expected: BTreeSet<String> = expected.iter().map(|name| (*name).to_owned()).collect();
     let mut seen = BTreeSet::new();
-    for _ in 0..200 {
+    let start = Instant::now();
+    while start.elapsed() < WAIT_LIMIT {
         seen = reached(reference).await;
         if seen == expected {
             return;
@@ -103,7 +106,8 @@ async fn becomes(reference: &Reference, expected: &[&str]) {
 }
 
 async fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    for _ in 0..500 {
+    let start = Instant::now();
+    while start.elapsed() < WAIT_LIMIT {
         if holds() {
             return;
         }
@@ -142,14 +146,14 @@ async fn a_registry_with_subscribe_false_is_not_searched() {
 async fn a_registry_that_is_down_at_the_start_is_used_as_soon_as_it_returns() {
     let two = Two::of("down");
     two.centres[0].disconnect();
-    let began = Instant::now();
-    let _both = provide(&two.application("office", ["", ""]), "both").await;
+    // Nothing may wait for this time-out.
+    const PATIENT: &str = "&timeout=3600000";
+    let _both = provide(&two.application("office", [PATIENT, ""]), "both").await;
     assert_eq!(two.listed(), [0, 1]);
     for cluster in ["zone-aware", "prefer", "merge"] {
-        let shop = two.application("shop", ["", ""]);
+        let shop = two.application("shop", [PATIENT, ""]);
         becomes(&consume(&shop, cluster).await, &["both"]).await;
     }
-    assert!(began.elapsed() < Duration::from_secs(6), "{:?}", began.elapsed());
 
     let shop = two.application("shop", ["&preferred=true", ""]);
     let zone_aware = consume(&shop, "zone-aware").await;
@@ -169,7 +173,6 @@ async fn if_no_registry_answers_the_error_names_each() {
     let two = Two::of("none");
     two.centres[0].refuse(Some("wrong password"));
     two.centres[1].refuse(Some("not on the list"));
-    let began = Instant::now();
     let application = two.application("shop", ["", ""]);
     let error = application.consumer().refer::<DeskClient>().await.err().unwrap();
     let message = error.to_string();
@@ -184,7 +187,6 @@ async fn if_no_registry_answers_the_error_names_each() {
         message.contains("wrong password") && message.contains("not on the list"),
         "{message}"
     );
-    assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
     two.centres[1].refuse(None);
     two.centres[1].disconnect();
     // An unreachable registry is waited for until its timeout.

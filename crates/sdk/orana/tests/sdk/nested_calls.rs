@@ -90,21 +90,21 @@ fn within(front: &FrontClient, time: Duration) -> FrontClient {
 
 #[tokio::test]
 async fn nested_calls_have_the_remaining_time_of_the_served_call() {
-    let chain = chain("budget", &[("timeout", "20000")]).await;
+    let chain = chain("budget", &[("timeout", "120000")]).await;
     let seen = chain.front.relay(1).await.unwrap();
     assert_eq!(seen.get("left"), None, "the caller has sent no deadline");
     // Longer than the deadline, so that only the deadline matters.
-    let patient = chain.front.with(|calls| calls.timeout(Duration::from_secs(20)));
-    let seen = within(&patient, Duration::from_secs(5)).relay(200).await.unwrap();
+    let patient = chain.front.with(|calls| calls.timeout(Duration::from_secs(120)));
+    let seen = within(&patient, Duration::from_secs(60)).relay(200).await.unwrap();
     let left: u64 = seen["left"].parse().unwrap();
-    assert!(left <= 4_800, "{left}");
+    assert!(left <= 59_800, "{left}");
 }
 
 #[tokio::test]
 async fn no_nested_call_is_made_after_the_deadline() {
     let mut chain = chain("over", &[]).await;
-    let error = within(&chain.front, Duration::from_millis(100))
-        .relay(200)
+    let error = within(&chain.front, Duration::from_secs(1))
+        .relay(1_100)
         .await
         .unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout, "{error}");
@@ -118,7 +118,7 @@ async fn no_nested_call_is_made_after_the_deadline() {
 #[tokio::test]
 async fn a_consumer_can_disable_the_countdown() {
     let chain = chain("countless", &[("enable-timeout-countdown", "false")]).await;
-    let seen = within(&chain.front, Duration::from_secs(5)).relay(1).await.unwrap();
+    let seen = within(&chain.front, Duration::from_secs(60)).relay(1).await.unwrap();
     assert_eq!(seen.get("left"), None);
 }
 

@@ -2,7 +2,7 @@
 //! memory.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use orana::registry::backend::MemoryRegistry;
 use orana::registry::config_center::MemoryConfigCenter;
@@ -10,6 +10,8 @@ use orana::registry::{Registration, Registry};
 use orana::{Application, Client, ErrorCode, Export, Provider, ServiceUrl};
 use orana_core::Category;
 use tokio::sync::Notify;
+
+use crate::WAIT_LIMIT;
 
 #[orana::service(interface = "org.example.Till")]
 trait Till {
@@ -93,9 +95,10 @@ impl Shop {
     }
 }
 
-/// Waits until the condition holds, for at most ten seconds.
+/// Waits until the condition holds.
 async fn until(what: &str, mut is: impl FnMut() -> bool) {
-    for _ in 0..1000 {
+    let start = Instant::now();
+    while start.elapsed() < WAIT_LIMIT {
         if is() {
             return;
         }
@@ -185,7 +188,7 @@ async fn running_calls_count_for_a_limit_after_any_rule_change() {
 
     shop.rule("weight: 7");
     until("the weight", || shop.values("weight") == ["7"]).await;
-    let refused = tokio::time::timeout(Duration::from_secs(5), till.hold()).await;
+    let refused = tokio::time::timeout(WAIT_LIMIT, till.hold()).await;
     let error = refused.expect("the call is refused at once").unwrap_err();
     assert!(error.to_string().contains("executes=\"1\""), "{error}");
 

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 use orana::Application;
 use orana::config::Layers;
 
+use crate::WAIT_LIMIT;
+
 #[orana::service(interface = "org.example.Scale")]
 trait Scale {
     async fn weigh(&self, load: String) -> orana::Result<i32>;
@@ -97,7 +99,13 @@ async fn the_payload_setting_limits_the_size_of_requests() {
     ]);
     let provider = office.provider().listen("127.0.0.1:0").export(ScaleService::new(Desk));
     let _provider = provider.start().await.unwrap();
-    let scale = office.consumer().refer::<ScaleClient>().retries(0).await.unwrap();
+    let scale = office
+        .consumer()
+        .refer::<ScaleClient>()
+        .retries(0)
+        .timeout(WAIT_LIMIT)
+        .await
+        .unwrap();
     assert_eq!(scale.weigh("x".repeat(10_000_000)).await.unwrap(), 10_000_000);
     assert!(scale.weigh("x".repeat(13_000_000)).await.is_err());
     assert_eq!(scale.weigh("x".into()).await.unwrap(), 1);
@@ -113,16 +121,25 @@ async fn a_service_with_a_delay_is_registered_later() {
     let provider = office.provider().listen("127.0.0.1:0");
     let provider = provider.export(ScaleService::new(Desk)).export(ClockService::new(Desk));
     let provider = provider.start().await.unwrap();
-    assert!(
-        started.elapsed() < Duration::from_millis(400),
-        "the start does not wait for the delay"
-    );
     let clock = office.consumer().refer::<ClockClient>().check(false).await.unwrap();
-    assert!(clock.now().await.is_err());
     while clock.now().await.is_err() {
-        assert!(started.elapsed() < Duration::from_secs(10));
+        assert!(started.elapsed() < WAIT_LIMIT);
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     assert!(started.elapsed() >= Duration::from_millis(400));
     assert_eq!(provider.stop().await.unfinished, 0);
+}
+
+#[tokio::test]
+async fn the_start_does_not_wait_for_a_service_with_a_delay() {
+    let office = configured(&[
+        "dubbo.registry.address=memory://delayed-for-an-hour:1",
+        "dubbo.service.org.example.Clock.delay=3600000",
+    ]);
+    let provider = office.provider().listen("127.0.0.1:0");
+    let provider = provider.export(ScaleService::new(Desk)).export(ClockService::new(Desk));
+    let started = tokio::time::timeout(WAIT_LIMIT, provider.start()).await;
+    let _provider = started.expect("it does not wait").unwrap();
+    let clock = office.consumer().refer::<ClockClient>().check(false).await.unwrap();
+    assert!(clock.now().await.is_err());
 }

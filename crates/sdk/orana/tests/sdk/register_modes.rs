@@ -1,10 +1,12 @@
 //! Registration of interfaces and of whole applications, with a registry in memory that also is the
 //! configuration centre.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use orana::registry::config_center::MemoryConfigCenter;
 use orana::{Application, Client, Provider, Reference, RegisterMode};
+
+use crate::WAIT_LIMIT;
 
 #[orana::service(interface = "org.example.Greeter", version = "1.0.0")]
 trait Greeter {
@@ -38,7 +40,8 @@ async fn wait_for(reference: &Reference, providers: &[&Provider]) {
         .collect();
     expected.sort();
     let mut actual = Vec::new();
-    for _ in 0..1000 {
+    let start = Instant::now();
+    while start.elapsed() < WAIT_LIMIT {
         actual = reference.addresses();
         actual.sort();
         if actual == expected {

@@ -11,6 +11,8 @@ use orana::tls::{
 use orana::{Application, ErrorCode, ProviderBuilder, Result, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use crate::WAIT_LIMIT;
+
 #[orana::service(interface = "org.example.Bank")]
 trait Bank {
     async fn balance(&self, delay: i32) -> Result<i32>;
@@ -101,11 +103,11 @@ async fn a_method_marked_once_is_not_repeated_after_a_timeout() -> Result<()> {
     let client = application
         .consumer()
         .refer::<BankClient>()
-        .timeout(Duration::from_millis(300))
+        .timeout(Duration::from_secs(1))
         .await?;
-    assert_eq!(client.balance(5000).await.unwrap_err().code(), ErrorCode::Timeout);
+    assert_eq!(client.balance(60_000).await.unwrap_err().code(), ErrorCode::Timeout);
     assert_eq!(calls.0.swap(0, Ordering::SeqCst), 3);
-    assert_eq!(client.pay(5000).await.unwrap_err().code(), ErrorCode::Timeout);
+    assert_eq!(client.pay(60_000).await.unwrap_err().code(), ErrorCode::Timeout);
     assert_eq!(calls.0.load(Ordering::SeqCst), 1);
     Ok(())
 }
@@ -122,9 +124,9 @@ async fn the_mock_answers_while_the_breaker_is_open() -> Result<()> {
     let client = consumer
         .refer::<BankClient>()
         .retries(0)
-        .timeout(Duration::from_millis(300))
+        .timeout(Duration::from_secs(1))
         .await?;
-    for delay in [5000, 5000, 0, 0] {
+    for delay in [60_000, 60_000, 0, 0] {
         assert_eq!(client.balance(delay).await?, 0);
     }
     assert_eq!(calls.0.load(Ordering::SeqCst), 2);
@@ -208,7 +210,7 @@ async fn calls_that_fail_at_once_leave_the_thread_to_other_tasks() -> Result<()>
     // A timer of the runtime could not end the loop.
     let start = std::time::Instant::now();
     while let Err(error) = client.balance(0).await {
-        assert!(start.elapsed() < Duration::from_secs(30), "{error}");
+        assert!(start.elapsed() < WAIT_LIMIT, "{error}");
     }
     Ok(())
 }

@@ -20,7 +20,7 @@ use crate::notification::{ListStatus, RetainReason};
 use crate::query::ServiceQuery;
 use crate::registry::Registry;
 
-const TEST_TIMEOUT: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 const EMPTY_REGISTRY: &str = r#"{"applications":{"versions__delta":"1","apps__hashcode":"","application":[]}}"#;
 

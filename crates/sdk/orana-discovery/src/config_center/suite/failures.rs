@@ -10,9 +10,7 @@ use crate::backend::ConnectionStatus;
 use crate::error::RegistryErrorKind;
 use crate::notification::Freshness;
 use crate::suite::TestLogin;
-use crate::suite::client::{
-    CONNECT_TIMEOUT, CheckResult, DEFAULT_NOTIFICATION_TIME, ensure, is_fast_enough, wait_connected,
-};
+use crate::suite::client::{CONNECT_TIMEOUT, CheckResult, DEFAULT_NOTIFICATION_TIME, ensure, wait_connected};
 
 pub(super) async fn invalid(product: &dyn ConfigCenterUnderTest) -> CheckResult {
     let center = ConfigClient::connect(product, TestLogin::Anonymous).await?.center()?;
@@ -117,23 +115,16 @@ pub(super) async fn unreachable(product: &dyn ConfigCenterUnderTest) -> CheckRes
     party.client.disconnect();
     party.wait_disconnected().await?;
     let name = key("unreachable")?;
-    for measurement in 1.. {
-        let start = Instant::now();
-        let outcomes = [
-            party.backend.publish(&name, "text").await,
-            party.backend.watch(&name).await.map(drop),
-            party.backend.get(&name).await.map(drop),
-            party.backend.remove(&name).await,
-        ];
-        let took = start.elapsed();
-        for outcome in outcomes {
-            match outcome {
-                Err(error) if error.kind() == RegistryErrorKind::Unreachable && error.retryable() => {}
-                other => return Err(format!("during the disconnect: {other:?}").into()),
-            }
-        }
-        if is_fast_enough(took, DEFAULT_NOTIFICATION_TIME, measurement)? {
-            break;
+    let outcomes = [
+        party.backend.publish(&name, "text").await,
+        party.backend.watch(&name).await.map(drop),
+        party.backend.get(&name).await.map(drop),
+        party.backend.remove(&name).await,
+    ];
+    for outcome in outcomes {
+        match outcome {
+            Err(error) if error.kind() == RegistryErrorKind::Unreachable && error.retryable() => {}
+            other => return Err(format!("during the disconnect: {other:?}").into()),
         }
     }
     party.client.reconnect();

@@ -9,7 +9,7 @@ use crate::config_center::{ConfigBackend, MemoryConfigBackend, MemoryConfigCente
 use crate::error::RegistryError;
 use crate::suite::{ScenarioResult, TestCapability, TestLogin};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_centre_inside_the_process_keeps_the_contract() {
     let product = Inside(MemoryConfigCenter::named("the contract of configuration centres"));
     let mut foreign = Vec::new();

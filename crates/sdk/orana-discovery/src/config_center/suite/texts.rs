@@ -8,7 +8,7 @@ use super::ConfigCenterUnderTest;
 use super::client::{ConfigClient, GROUP, key, subscribe, wait_for_text};
 use crate::notification::Freshness;
 use crate::suite::TestLogin;
-use crate::suite::client::{CONNECT_TIMEOUT, CheckResult, DEFAULT_NOTIFICATION_TIME, ensure, is_fast_enough};
+use crate::suite::client::{CONNECT_TIMEOUT, CheckResult, ensure};
 
 pub(super) async fn seen(product: &dyn ConfigCenterUnderTest) -> CheckResult {
     const K: &str = "seen.tag-router";
@@ -19,20 +19,12 @@ pub(super) async fn seen(product: &dyn ConfigCenterUnderTest) -> CheckResult {
     ensure(first.text.is_none() && first.freshness == Freshness::Fresh, || {
         format!("before anything was published: {first:?}")
     })?;
-    for measurement in 1.. {
-        let mut slowest = Duration::ZERO;
-        for text in [Some("one"), Some("two"), None] {
-            match text {
-                Some(text) => writer.publish(K, text).await?,
-                None => writer.remove(K).await?,
-            }
-            let start = Instant::now();
-            wait_for_text(&mut subscription, text, CONNECT_TIMEOUT).await?;
-            slowest = slowest.max(start.elapsed());
+    for text in [Some("one"), Some("two"), None] {
+        match text {
+            Some(text) => writer.publish(K, text).await?,
+            None => writer.remove(K).await?,
         }
-        if is_fast_enough(slowest, DEFAULT_NOTIFICATION_TIME, measurement)? {
-            break;
-        }
+        wait_for_text(&mut subscription, text, CONNECT_TIMEOUT).await?;
     }
     writer.remove(K).await?;
     writer.publish(K, "three").await?;

@@ -53,7 +53,7 @@ fn process(server: &MemoryDiscovery) -> ApplicationBackend {
     start_process(server, &Arc::default(), StorageType::Remote)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn application_level_discovery_passes_the_suite() {
     let product = DiscoveryUnderTest {
         server: MemoryDiscovery::named("discovery suite"),

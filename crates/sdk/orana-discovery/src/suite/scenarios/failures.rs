@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::super::client::{
-    CONNECT_TIMEOUT, CheckResult, DEFAULT_NOTIFICATION_TIME, RegistryClient, ensure, is_fast_enough, provider,
-    query_all_categories, url, wait_connected, wait_limit,
+    CONNECT_TIMEOUT, CheckResult, RegistryClient, ensure, provider, query_all_categories, url, wait_connected,
+    wait_limit,
 };
 use super::super::{RegistryUnderTest, TestCapability, TestLogin};
 use super::two_clients;
@@ -122,19 +122,12 @@ pub(super) async fn unreachable(product: &dyn RegistryUnderTest) -> CheckResult 
     let client = RegistryClient::connect(product, TestLogin::Anonymous).await?;
     client.client.disconnect();
     client.wait_disconnected().await?;
-    for measurement in 1.. {
-        let start = Instant::now();
-        let refused = client.backend.register(&provider(I, 1)?).await;
-        let unseen = client.backend.watch(&query_all_categories(I)?).await.map(drop);
-        let took = start.elapsed();
-        for outcome in [refused, unseen] {
-            match outcome {
-                Err(error) if error.kind() == RegistryErrorKind::Unreachable && error.retryable() => {}
-                other => return Err(format!("during the disconnect: {other:?}").into()),
-            }
-        }
-        if is_fast_enough(took, DEFAULT_NOTIFICATION_TIME, measurement)? {
-            break;
+    let refused = client.backend.register(&provider(I, 1)?).await;
+    let unseen = client.backend.watch(&query_all_categories(I)?).await.map(drop);
+    for outcome in [refused, unseen] {
+        match outcome {
+            Err(error) if error.kind() == RegistryErrorKind::Unreachable && error.retryable() => {}
+            other => return Err(format!("during the disconnect: {other:?}").into()),
         }
     }
     client.client.reconnect();

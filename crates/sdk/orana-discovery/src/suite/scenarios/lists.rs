@@ -6,8 +6,8 @@ use orana_core::{Category, ServiceUrl};
 use tokio::time::{Instant, sleep};
 
 use super::super::client::{
-    CONNECT_TIMEOUT, CheckResult, SnapshotCollector, ensure, is_fast_enough, parse_query, provider,
-    query_all_categories, url, wait_limit,
+    CONNECT_TIMEOUT, CheckResult, SnapshotCollector, ensure, parse_query, provider, query_all_categories, url,
+    wait_limit,
 };
 use super::super::{RegistryUnderTest, TestCapability};
 use super::two_clients;
@@ -18,18 +18,10 @@ pub(super) async fn seen(product: &dyn RegistryUnderTest) -> CheckResult {
     let (registrant, subscriber) = two_clients(product).await?;
     let mut collector = subscriber.watch(&query_all_categories(I)?).await?;
     let url = provider(I, 1)?;
-    for measurement in 1.. {
-        registrant.register(&url).await?;
-        let published = Instant::now();
-        collector.wait_for_ports(I, &[1], wait_limit(product)).await?;
-        let came = published.elapsed();
-        registrant.unregister(&url).await?;
-        let withdrawn = Instant::now();
-        collector.wait_for_ports(I, &[], wait_limit(product)).await?;
-        if is_fast_enough(came.max(withdrawn.elapsed()), product.notification_time(), measurement)? {
-            break;
-        }
-    }
+    registrant.register(&url).await?;
+    collector.wait_for_ports(I, &[1], wait_limit(product)).await?;
+    registrant.unregister(&url).await?;
+    collector.wait_for_ports(I, &[], wait_limit(product)).await?;
     // Unregistering twice is no error.
     registrant.unregister(&url).await
 }

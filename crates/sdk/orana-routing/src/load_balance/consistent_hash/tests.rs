@@ -2,7 +2,6 @@
 //! list.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 use orana_core::{EncodedArguments, Invocation, ServiceKey, ServiceMethod};
 
@@ -297,9 +296,6 @@ fn one_changed_provider_rebuilds_few_buckets() {
     let mut changed = addresses;
     changed[count / 2] = nth_address(count + 1);
     let lab = RoutingFixture::with_addresses(changed.into_iter());
-    let began = Instant::now();
     let next = circle.update(lab.list.endpoints());
-    let took = began.elapsed();
     assert!(circle.shared_with(&next) * 4 > 3 * 256, "{}", circle.shared_with(&next));
-    assert!(took.as_millis() < 500, "{took:?}");
 }

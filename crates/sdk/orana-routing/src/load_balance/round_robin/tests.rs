@@ -1,6 +1,6 @@
 //! The order of picks, compared with a simple implementation of Dubbo's algorithm.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use orana_core::Invocation;
 
@@ -153,18 +153,14 @@ fn ten_thousand_candidates_are_not_scanned() {
     let lab = RoutingFixture::with_size(10_000);
     let balance = RoundRobinLoadBalance::default();
     lab.picked_indices(&balance, &calls(2), NOW);
-    let began = Instant::now();
-    let places = {
-        let invocation = call_with("say", &[]);
-        let plan = lab.route(&RoutingCall::new(&invocation, &lab.consumer, NOW, 0));
-        let candidates = Candidates::from_subset(&lab.list, plan.subset(0).unwrap());
-        let call = RoutingCall::new(&invocation, &lab.consumer, NOW, 0);
-        let picks = 20_000;
-        (0..picks)
-            .filter(|_| balance.select(&call, &candidates).is_some())
-            .count()
-    };
-    assert_eq!(places, 20_000);
-    // A scan for each pick would take 200 million steps.
-    assert!(began.elapsed().as_secs() < 2, "{:?}", began.elapsed());
+    let invocation = call_with("say", &[]);
+    let call = RoutingCall::new(&invocation, &lab.consumer, NOW, 0);
+    let plan = lab.route(&call);
+    let candidates = Candidates::from_subset(&lab.list, plan.subset(0).unwrap());
+    // A scan for each pick would take a billion steps, which is several minutes without optimisation.
+    let deadline = Instant::now() + Duration::from_secs(60);
+    for pick in 0..100_000 {
+        assert!(balance.select(&call, &candidates).is_some());
+        assert!(Instant::now() < deadline, "only {pick} picks within a minute");
+    }
 }

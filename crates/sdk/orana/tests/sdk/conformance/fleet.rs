@@ -11,7 +11,7 @@ use orana::registry::config_center::MemoryConfigCenter;
 use orana::{Application, Error, ErrorCode, Export, Provider, Reference, ServiceUrl, Value};
 
 /// Time limit for every step, long enough for a debug build on a busy machine.
-pub(crate) const STEP_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const STEP_TIMEOUT: Duration = crate::WAIT_LIMIT;
 
 #[orana::service(interface = "org.example.Stock")]
 pub(crate) trait Stock {

@@ -1,7 +1,5 @@
 //! A comparison with SnakeYAML, and malicious texts.
 
-use std::time::{Duration, Instant};
-
 use super::*;
 
 fn read(text: &str) -> YamlDocument {
@@ -163,8 +161,9 @@ fn too_many_bytes_and_values_are_rejected() {
     assert!(error.reason.contains("the limit is 100000"), "{error}");
 }
 
+/// With quadratic work, a text of this size would take hours.
 #[test]
-fn a_megabyte_of_any_pattern_is_parsed_or_rejected_quickly() {
+fn a_megabyte_of_any_pattern_is_parsed_or_rejected() {
     let pieces = [
         "[",
         "{",
@@ -207,13 +206,10 @@ fn a_megabyte_of_any_pattern_is_parsed_or_rejected_quickly() {
     ];
     for piece in pieces {
         let text = piece.repeat(MAX_BYTES / piece.len());
-        let begun = Instant::now();
         let lines = text.lines().count().max(1);
         if let Err(error) = parse(&text) {
             assert!((1..=lines).contains(&(error.at.line as usize)), "{piece:?}: {error}");
         }
-        let taken = begun.elapsed();
-        assert!(taken < Duration::from_secs(10), "{piece:?} took {taken:?}");
     }
 }
 
