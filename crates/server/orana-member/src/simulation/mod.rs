@@ -12,7 +12,7 @@
 //! numbers.
 //!
 //! `cargo test` runs a few fixed seeds. `SEEDS=10000 cargo test --release -p orana-member --lib simulation`
-//! tries the seeds below 10,000. With `FIRST_SEED=4000`, it continues an earlier run or tries new seeds.
+//! tries 10,000 seeds, from 0 on. With `FIRST_SEED=4000`, it continues an earlier run or tries new seeds.
 //! `SEED=7 cargo test -p orana-member --lib one_world -- --nocapture` repeats one and prints its faults.
 
 mod clients;
@@ -204,8 +204,9 @@ fn one_world() {
 
 #[test]
 fn a_cluster_keeps_its_promises_in_every_world() {
-    let seeds = number("FIRST_SEED").unwrap_or(0)..number("SEEDS").unwrap_or(4);
-    assert!(!seeds.is_empty(), "`FIRST_SEED` must be below `SEEDS`");
+    let first = number("FIRST_SEED").unwrap_or(0);
+    let seeds = first..first + number("SEEDS").unwrap_or(4);
+    assert!(!seeds.is_empty(), "`SEEDS` must be at least 1");
     if let Some((seed, promise)) = find_failure(seeds, None) {
         panic!(
             "seed {seed}: {promise}\nrepeat it with: SEED={seed} cargo test -p orana-member --lib one_world -- --nocapture"
