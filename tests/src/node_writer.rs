@@ -38,6 +38,7 @@ pub struct NodeWriter {
     newest_zxid: i64,
     longest_wait: Duration,
     moves: usize,
+    expects_disconnects: bool,
 }
 
 /// Writers that run at the same time, each in a thread of its own.
@@ -64,11 +65,19 @@ impl NodeWriter {
             newest_zxid: 0,
             longest_wait: Duration::ZERO,
             moves: 0,
+            expects_disconnects: false,
         };
         writer.create(directory, NodeMode::Persistent)?;
         writer.create(&writer.session_node(), NodeMode::Ephemeral)?;
         writer.longest_wait = Duration::ZERO;
         Ok(writer)
+    }
+
+    /// Resumes the session at the same member if that closes the connection. The ephemeral node may be a lock, so a
+    /// member does that when it has had no leader for a third of the session's time-out.
+    pub fn expecting_disconnects(mut self) -> NodeWriter {
+        self.expects_disconnects = true;
+        self
     }
 
     /// The parent of the written nodes, which are named 0, 1, 2, …
@@ -146,6 +155,7 @@ impl NodeWriter {
                     return Ok((answer, is_repeated));
                 }
                 Err(RawError::Closed) if self.ports[self.at].may_disconnect(self.era) => self.resume()?,
+                Err(RawError::Closed) if self.expects_disconnects => drop(self.move_to(self.at)?),
                 Err(error) => {
                     let waited = started.elapsed();
                     return Err(error).with_context(|| {

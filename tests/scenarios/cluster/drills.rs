@@ -92,7 +92,8 @@ fn a_frozen_leader_is_replaced_and_returns() {
         // These sessions end if the new leader does not learn that their clients are alive.
         for at in &followers {
             let directory = format!("/short-{at}");
-            others.push(NodeWriter::start(cluster.ports(), *at, &directory, SHORT_SESSION_MS)?);
+            let writer = NodeWriter::start(cluster.ports(), *at, &directory, SHORT_SESSION_MS)?;
+            others.push(writer.expecting_disconnects());
         }
         let writing = WriterGroup::start(others);
         thread::sleep(WRITE_TIME);
