@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use orana_tests::{
-    ServerProduct, TestCluster,
+    PythonProgram, ServerProduct, TestCluster,
     cluster_drill::{SESSION_MS, run_cluster, run_cluster_with},
     peer_network::PeerNetwork,
     raw_client::{ConnectOptions, RawClient, RawError, ReceivedFrame, SessionKey, WAIT_TIMEOUT},
@@ -122,6 +122,33 @@ fn a_leader_whose_packets_are_dropped_does_not_serve_the_holder() {
 #[tier(quick)]
 fn a_leader_whose_packets_are_rejected_does_not_serve_the_holder() {
     cut_off_the_holder("lock-leader-reject", CutMember::Leader, CutKind::Reject);
+}
+
+#[tier(quick)]
+fn kazoo_is_suspended_before_another_client_gets_its_lock() {
+    run_cluster_with("lock-kazoo", PeerNetwork::start, |scenario, cluster, network| {
+        let program = PythonProgram {
+            project: "kazoo",
+            script: "lock.py",
+        };
+        let (followers, leader) = cluster.roles()?;
+        let mut address_of = |member| format!("127.0.0.1:{}", cluster.server(member).port());
+        let mut holder = scenario.start_peer(&program, "holder", &[address_of(followers[0])])?;
+        holder.wait_for("LOCKED", PATIENCE)?;
+        let mut successor = scenario.start_peer(&program, "successor", &[address_of(leader)])?;
+
+        network.drop_packets_of(followers[0])?;
+        successor.wait_for("LOCKED", PATIENCE)?;
+        let state = holder.request("state", "STATE ", PATIENCE)?;
+        ensure!(state == "SUSPENDED", "the first holder is {state}");
+
+        network.repair();
+        eventually(PATIENCE, || {
+            let state = holder.request("state", "STATE ", PATIENCE)?;
+            ensure!(state == "LOST", "the first holder is still {state}");
+            Ok(())
+        })
+    });
 }
 
 #[tier(quick)]
