@@ -8,7 +8,6 @@
 //
 //	greeter-provider, greeter-consumer [--name TEXT] [--calls N] [--rate N]
 //	corpus-provider, corpus-consumer [--only PREFIX,...] [--except PREFIX,...]
-//	echo-provider, echo-load
 package main
 
 import (
@@ -86,10 +85,6 @@ func main() {
 		handler = startCorpus(instance, flags)
 	case "corpus-consumer":
 		handler = callCorpus(instance, flags)
-	case "echo-provider":
-		handler = startEcho(instance, flags)
-	case "echo-load":
-		handler = startLoad(instance, flags)
 	default:
 		panic("unknown role " + role)
 	}

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Programs for rules on Dubbo 3.3: a consumer that reports the called providers, consistent hashing, and a benchmark. -->
+<!-- Programs for rules on Dubbo 3.3: a consumer that reports the called providers, and consistent hashing. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>org.orana.interop</groupId>

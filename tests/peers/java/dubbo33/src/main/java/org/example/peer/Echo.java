@@ -1,8 +1,6 @@
 package org.example.peer;
 
-/** The service for performance measurements. Both methods return their argument. */
+/** The service for performance measurements. Its method returns the argument. */
 public interface Echo {
     String text(String x);
-
-    Order order(Order x);
 }

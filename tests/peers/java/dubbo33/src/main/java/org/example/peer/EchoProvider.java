@@ -14,9 +14,4 @@ public final class EchoProvider implements Echo {
     public String text(String x) {
         return x;
     }
-
-    @Override
-    public Order order(Order x) {
-        return x;
-    }
 }
