@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use orana_member::unix_ms;
-use orana_state::audit::USER_SCHEME;
+use orana_state::audit::{USER_SCHEME, describe_client};
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
 use serde::{Deserialize, Serialize};
 
@@ -93,10 +93,6 @@ struct CallerState {
     role: Option<Role>,
     account: Option<Account>,
     identities: ClientIdentities,
-}
-
-tokio::task_local! {
-    static CURRENT: Caller;
 }
 
 impl Caller {
@@ -221,38 +217,33 @@ impl Caller {
         denial
     }
 
+    /// Whether the access lists of ZooKeeper clients are void for this client: an administrator who uses the API.
+    pub fn overrides_access_lists(&self) -> bool {
+        self.role() == Some(Role::Admin) && self.origin().frontend == Frontend::Http
+    }
+
+    /// The user or token, or else the address of the client.
+    pub fn name(&self) -> &str {
+        match describe_client(self.identities()) {
+            ["", _, address] => address,
+            [user, ..] => user,
+        }
+    }
+
     /// A command in the name of this client.
     pub fn command(&self, action: CommandAction) -> Command {
+        let mut identities = self.identities().clone();
+        if self.overrides_access_lists() {
+            let superuser = ClientIdentity {
+                scheme: "super".into(),
+                id: "".into(),
+            };
+            identities = identities.iter().cloned().chain([superuser]).collect();
+        }
         Command {
             issuer: None,
-            identities: self.identities().clone(),
+            identities,
             action,
         }
-    }
-
-    /// Makes this client [`Caller::current`] while `request` runs.
-    pub fn scope<F: Future>(self, request: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(self, request)
-    }
-
-    /// The client whose request this task serves; `None` in a task of the server itself.
-    pub fn current() -> Option<Caller> {
-        CURRENT.try_with(Caller::clone).ok()
-    }
-
-    /// A command in the name of the current client, or of the server.
-    pub fn current_command(action: CommandAction) -> Command {
-        match Caller::current() {
-            Some(caller) => caller.command(action),
-            None => Command::of_server(action),
-        }
-    }
-
-    /// Runs a check for the current client. The server itself may do everything.
-    ///
-    /// # Errors
-    /// The error of the check.
-    pub fn check_current(check: impl FnOnce(&Caller) -> Result<(), AccessDenied>) -> Result<(), AccessDenied> {
-        CURRENT.try_with(check).unwrap_or(Ok(()))
     }
 }

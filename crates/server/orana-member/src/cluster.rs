@@ -7,11 +7,12 @@ mod removal;
 mod report;
 mod upgrade;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::LeaseId;
@@ -95,7 +96,8 @@ pub(crate) struct ClusterMember {
     removal: OnceLock<HandshakeRefusal>,
     /// Set once the front-ends exist.
     pub(crate) connection_counter: OnceLock<ConnectionCounter>,
-    pub(crate) query_handler: OnceLock<std::sync::Weak<dyn MemberQueryHandler>>,
+    /// By their topics.
+    pub(crate) query_handlers: Mutex<BTreeMap<&'static str, Weak<dyn MemberQueryHandler>>>,
 }
 
 impl PeerService for ClusterMember {
@@ -176,7 +178,7 @@ impl ClusterMember {
         ClusterMember {
             removal: OnceLock::new(),
             connection_counter: OnceLock::new(),
-            query_handler: OnceLock::new(),
+            query_handlers: Mutex::default(),
             member,
             raft,
             proposer,

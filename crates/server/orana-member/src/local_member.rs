@@ -141,7 +141,9 @@ pub(crate) struct LocalMember {
 }
 
 /// The newest format of log entries that this version can read.
-const LOG_FORMAT: u32 = 1;
+const LOG_FORMAT: u32 = 2;
+/// The oldest format that this version can write. A member that cannot read it is refused from the start.
+pub(crate) const MIN_LOG_FORMAT: u32 = 2;
 
 /// Id of a member whose data directory is older than random ids.
 const FIRST_MEMBER: MemberId = MemberId(1);
@@ -170,7 +172,7 @@ impl LocalMember {
         let hello = PeerHello {
             protocol: PROTOCOL_VERSION,
             log_format: claimed_log_format.unwrap_or(LOG_FORMAT),
-            used_log_format: replica.state.read().log_format(),
+            used_log_format: replica.state.read().log_format().max(MIN_LOG_FORMAT),
             cluster: identity.cluster.filter(|_| has_log).map(ClusterId),
             member,
             incarnation: replica.incarnation(),

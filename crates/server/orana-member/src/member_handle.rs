@@ -234,19 +234,20 @@ impl MemberHandle {
         let _ = self.local.cluster.connection_counter.set(Box::new(count));
     }
 
-    /// Sets the observer of all later changes of instances. Only the first call has an effect.
-    pub fn set_instance_observer(&self, observer: Arc<dyn InstanceObserver>) {
-        let _ = self.local.replica.instance_observer.set(observer);
+    /// Adds an observer of all later changes of instances. It stays until the member stops.
+    pub fn add_instance_observer(&self, observer: Arc<dyn InstanceObserver>) {
+        self.local.replica.instance_observers.write().push(observer);
     }
 
-    /// Sets the handler for [`MemberHandle::query_members`]. Only the first call has an effect.
-    pub fn set_query_handler(&self, handler: Weak<dyn MemberQueryHandler>) {
-        let _ = self.local.cluster.query_handler.set(handler);
+    /// Sets the handler for the questions of [`MemberHandle::query_members`] about `topic`, which is one word.
+    pub fn set_query_handler(&self, topic: &'static str, handler: Weak<dyn MemberQueryHandler>) {
+        self.local.cluster.query_handlers.lock().insert(topic, handler);
     }
 
     /// Sends a question to all members, this one first. Returns the answer or the failure of each.
-    pub async fn query_members(&self, question: &[u8]) -> Vec<Result<Vec<u8>, String>> {
-        self.local.cluster.query_members(question).await
+    pub async fn query_members(&self, topic: &str, question: &[u8]) -> Vec<Result<Vec<u8>, String>> {
+        let message = [topic.as_bytes(), b" ", question].concat();
+        self.local.cluster.query_members(&message).await
     }
 
     /// Whether this member leads the cluster.

@@ -68,7 +68,8 @@ pub(crate) struct Replica {
     pub(crate) state: RwLock<State>,
     pub(crate) watches: Arc<WatchRegistry>,
     pub(crate) lease_deadlines: LeaseDeadlines,
-    pub(crate) instance_observer: std::sync::OnceLock<Arc<dyn orana_state::InstanceObserver>>,
+    /// Locked after `state`.
+    pub(crate) instance_observers: RwLock<Vec<Arc<dyn orana_state::InstanceObserver>>>,
     fan_out: FanOutPool,
     member_id: u64,
     incarnation: u64,
@@ -102,7 +103,7 @@ impl Replica {
     ) -> Replica {
         Replica {
             state: RwLock::new(state),
-            instance_observer: Default::default(),
+            instance_observers: Default::default(),
             watches,
             lease_deadlines,
             fan_out,
@@ -201,7 +202,7 @@ impl Replica {
             self.lease_deadlines.disconnect_holders(&current, now, &mut wakeups);
             // For observers without a client of their own.
             self.watches.report_all(current.zxid(), &mut wakeups);
-            if let Some(observer) = self.instance_observer.get() {
+            for observer in self.instance_observers.read().iter() {
                 observer.state_replaced();
             }
             previous
@@ -329,8 +330,7 @@ impl EntryApplier<'_> {
             };
             let is_long = can_take_long(&state, &command.action);
             let mut apply = || {
-                let observer = replica.instance_observer.get().map(Arc::as_ref);
-                let outcome = state.apply_observed(command, &mut changes, observer);
+                let outcome = state.apply_observed(command, &mut changes, &replica.instance_observers.read());
                 replica.watches.dispatch(&changes, now, &mut wakeups);
                 changes.clear();
                 outcome
@@ -427,6 +427,8 @@ fn can_take_long(state: &State, action: &CommandAction) -> bool {
         // A drain searches directories for its instances.
         CommandAction::Audited(change) if change.records.iter().any(is_drain) => usize::MAX,
         CommandAction::Audited(change) => change.writes.len(),
+        // A setting searches its directory for the instance.
+        CommandAction::SetInstance(_) => usize::MAX,
         _ => 1,
     };
     nodes > MAX_NODES_OF_SHORT_COMMAND

@@ -156,11 +156,14 @@ impl State {
     pub(crate) fn audit_command(&mut self, command: &Command, changes: &[TreeChange]) {
         let texts: Vec<_> = changes
             .iter()
-            .filter(|change| self.record_version(change))
-            .map(|change| change.path.clone())
+            .filter_map(|change| self.record_version(change))
             .collect();
         let note = match (&command.action, texts.first()) {
             (CommandAction::Audited(change), _) => change.note.clone(),
+            (CommandAction::SetInstance(write), _) => match &write.note {
+                Some(note) => note.clone(),
+                None => return,
+            },
             (_, None) => return,
             (_, Some(path)) => AuditNote {
                 action: if self.stored_text(path).is_empty() {
@@ -173,12 +176,13 @@ impl State {
                 ..AuditNote::default()
             },
         };
+        let [user, frontend, address] = describe_client(&command.identities).map(str::to_owned);
+        let is_from_operator = matches!(&*frontend, "" | "http");
         let (area, _) = match &command.action {
             _ if note.is_refusal => REFUSALS,
-            CommandAction::Audited(_) => CHANGES,
+            CommandAction::Audited(_) | CommandAction::SetInstance(_) if is_from_operator => CHANGES,
             _ => CLIENT_WRITES,
         };
-        let [user, frontend, address] = describe_client(&command.identities).map(str::to_owned);
         let entry = AuditEntry {
             zxid: self.zxid,
             at: self.at,

@@ -10,7 +10,9 @@ use crate::audit::AuditedChange;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::RefusalReason;
 use crate::registration::{Registration, RegistrationKey};
+use crate::setting::SettingWrite;
 use crate::shared_text;
+use crate::suspect::ServiceDirectory;
 use crate::system::RecordWrite;
 
 /// An entry of the replicated log: a batch of commands with one timestamp.
@@ -57,6 +59,10 @@ impl Command {
             CommandAction::UpdateRegistration { record, .. } => record.len(),
             CommandAction::WriteRecord(write) => write.data.as_ref().map_or(0, Vec::len),
             CommandAction::Audited(change) => change.data_len(),
+            CommandAction::SetInstance(write) => {
+                let metadata = write.setting.metadata.iter();
+                metadata.map(|(key, value)| key.len() + value.len()).sum()
+            }
             _ => 0,
         }
     }
@@ -135,7 +141,7 @@ pub enum CommandAction {
         /// Term of the leader.
         term: u64,
     },
-    /// Replaces the record of a registration and keeps its owner. For changes by the server itself.
+    /// Replaces the record of a registration and keeps its owner. Only logs of format 1 contain it.
     UpdateRegistration {
         /// Which one.
         key: RegistrationKey,
@@ -152,8 +158,12 @@ pub enum CommandAction {
         /// Term of the leader.
         term: u64,
     },
-    /// Writes of an operator, together with their entry in the audit log.
+    /// Several writes, together with their entry in the audit log.
     Audited(Box<AuditedChange>),
+    /// Writes the setting of an instance. Since log format 2.
+    SetInstance(Box<SettingWrite>),
+    /// Removes the directory of a service without instances. Since log format 2.
+    RemoveDirectory(ServiceDirectory),
 }
 
 /// A write operation on the tree.

@@ -34,13 +34,7 @@ pub struct DrainScope {
 
 /// Whether drains hide entries of this directory. Consumers are never hidden.
 pub fn applies_to(directory: &str) -> bool {
-    // Consumers that use Nacos register as the service `consumers:INTERFACE:VERSION:GROUP`.
-    directory.ends_with("/providers")
-        || (has_two_levels(directory)
-            && !directory
-                .split('/')
-                .skip(1)
-                .any(|name| name.starts_with("consumers:") || name.starts_with("consumers%3A")))
+    directory.ends_with("/providers") || has_two_levels(directory)
 }
 
 /// The address of the drain that a write starts or ends.
@@ -80,13 +74,20 @@ impl State {
         self.record_ref(find(&address.host).or_else(|| find(&address.to_string()))?)
     }
 
-    pub(crate) fn is_node_drained(&self, directory: &str, node: &NodeRef<'_>) -> bool {
+    /// Whether lists leave the node out, because it is drained or its setting says so.
+    pub(crate) fn is_node_hidden(&self, directory: &str, node: &NodeRef<'_>) -> bool {
         let name = node.name();
-        let address = match node.registration() {
+        let registration = node.registration();
+        let address = match &registration {
             Some(registration) => InstanceAddress::of_record(registration.record),
             None => InstanceAddress::of_node(directory, &name, node.data().unwrap_or_default()),
         };
-        address.is_some_and(|address| self.drain_of(&address).is_some())
+        let Some(address) = address else {
+            return false;
+        };
+        // A registration with such a setting is no node at all.
+        self.drain_of(&address).is_some()
+            || (registration.is_none() && self.is_node_switched_off(directory, node, &address))
     }
 
     /// Reports a change of the listed instances at `target`: called before a drain starts, and after its end.
@@ -110,7 +111,10 @@ impl State {
             let instances = self
                 .instances(&directory)
                 .filter(|instance| instance.address(&directory.path).is_some_and(is_affected));
-            for slot in instances.map(|instance| instance.slot).collect::<Vec<NodeSlot>>() {
+            for slot in instances
+                .map(|instance| instance.version.slot)
+                .collect::<Vec<NodeSlot>>()
+            {
                 let parent = self.tree.node_mut(self.tree.node(slot).parent);
                 // Curator's caches read a list again only if its `cversion` has changed.
                 (parent.pzxid, parent.created) = (self.zxid, parent.created.wrapping_add(1));
@@ -126,13 +130,13 @@ impl State {
                 .iter_mut()
                 .filter(|change| change.path.starts_with('/'));
             of_tree.for_each(|change| change.kind = kind);
-        } else if self.has_drains() {
+        } else if self.has_drains() || self.has_settings() {
             let is_hidden = |change: &mut TreeChange| {
                 let directory = path::parent(&change.path);
                 applies_to(directory)
                     && self
                         .node(&change.path)
-                        .is_some_and(|node| self.is_node_drained(directory, &node))
+                        .is_some_and(|node| self.is_node_hidden(directory, &node))
             };
             changes.extract_if(start.., is_hidden).for_each(drop);
         }

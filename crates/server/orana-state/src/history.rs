@@ -1,17 +1,27 @@
-//! Earlier versions of rules and configurations. They are recorded where writes are applied, so they include
-//! the writes of all protocols.
+//! Earlier versions of configurations. They are recorded where writes are applied, so they include the writes
+//! of all protocols. The state does not interpret texts, records or attributes.
+
+use std::sync::Arc;
 
 use crate::change::{ChangeKind, TreeChange};
 use crate::id::Zxid;
-use crate::node::NodeOwner;
+use crate::node::{NodeOwner, NodeSlot};
 use crate::state::State;
+use crate::system::RecordWrite;
 
 /// The area of the system part with the configurations of other namespaces than `public`: `NAMESPACE`,
-/// `GROUP`, `KEY`. Each record is a JSON object with the field `content`.
+/// `GROUP`, `KEY`. Each record is a whole version.
 pub const CONFIG_AREA: &str = "nacos-configs";
 /// The beginning of the paths in [`CONFIG_AREA`].
 pub const CONFIG_AREA_PATH: &str = "\0/nacos-configs/";
+/// The area with the attributes of the configurations that are nodes, by the path of the node. They are a part
+/// of each version, and end with the text.
+pub const ATTRIBUTE_AREA: &str = "config-attributes";
+/// The beginning of the paths in [`ATTRIBUTE_AREA`].
+pub const ATTRIBUTE_AREA_PATH: &str = "\0/config-attributes/";
 
+/// The name of the record below a version that has its attributes.
+const VERSION_ATTRIBUTES: &str = "attributes";
 const AREA: &str = "history";
 /// Limits for one text. The two newest versions stay in any case, so that the last change can be undone.
 const MAX_VERSIONS: usize = 100;
@@ -29,6 +39,16 @@ pub struct TextVersion<'s> {
     pub at: i64,
     /// Empty if the text was deleted.
     pub data: &'s [u8],
+    /// The record in [`ATTRIBUTE_AREA`]; empty if there was none.
+    pub attributes: &'s [u8],
+}
+
+/// The write that gives attributes to a version that was recorded without them.
+pub fn attribute_write(path: &str, version: u64, attributes: Vec<u8>) -> RecordWrite {
+    RecordWrite::new(
+        &[AREA, path, &version.to_string(), VERSION_ATTRIBUTES],
+        Some(attributes),
+    )
 }
 
 /// Whether the path is `/dubbo/config/…`, or a configuration of another namespace.
@@ -42,11 +62,19 @@ fn is_text(path: &str) -> bool {
 impl State {
     /// The versions of the text at `path`, the newest one first.
     pub fn versions(&self, path: &str) -> impl Iterator<Item = TextVersion<'_>> + use<'_> {
-        self.newest_records(&[AREA, path]).map(|record| TextVersion {
-            number: record.name.parse().unwrap_or_default(),
-            zxid: record.created,
-            at: record.changed_at,
-            data: record.data,
+        let versions = self.system_node(&[AREA, path]);
+        let newest = versions.and_then(|versions| self.tree.node(versions).last_child.some());
+        let slots = std::iter::successors(newest, |slot| self.tree.node(*slot).previous.some());
+        slots.map(|slot| {
+            let node = self.tree.node(slot);
+            let attributes = node.first_child.some().and_then(|slot| self.tree.node(slot).data());
+            TextVersion {
+                number: node.system_name().parse().unwrap_or_default(),
+                zxid: node.czxid,
+                at: node.mtime,
+                data: node.data().unwrap_or_default(),
+                attributes: attributes.unwrap_or_default(),
+            }
         })
     }
 
@@ -64,50 +92,67 @@ impl State {
         slot.and_then(|slot| self.tree.node(slot).data()).unwrap_or_default()
     }
 
-    /// Returns whether the change has made a new version of a text.
-    pub(crate) fn record_version(&mut self, change: &TreeChange) -> bool {
-        if !is_text(&change.path) {
-            return false;
+    /// Returns the path of the text, if the change has made a new version of it.
+    pub(crate) fn record_version(&mut self, change: &TreeChange) -> Option<Arc<str>> {
+        let of_attributes = change.path.strip_prefix(ATTRIBUTE_AREA_PATH);
+        let path = of_attributes.unwrap_or(&change.path);
+        if !is_text(path) {
+            return None;
         }
-        let text = self.stored_text(&change.path).to_vec();
-        let newest = self.versions(&change.path).next();
-        let before = match (newest, change.kind) {
-            (Some(newest), _) => newest.data,
-            (None, ChangeKind::Created) => &[],
-            (None, _) => change.data(),
-        };
-        if before == text {
-            return false;
-        }
-        let (number, is_unrecorded) = (
-            newest.map_or(1, |newest| newest.number + 1),
-            newest.is_none() && !before.is_empty(),
-        );
-        let versions = self.create_system_node(&[AREA, &change.path]);
-        self.tree.node_mut(versions).aversion |= i32::from(change.acl.is_some());
-        for (number, data) in is_unrecorded
-            .then_some((0, change.data()))
-            .into_iter()
-            .chain([(number, &text[..])])
+        let text = self.stored_text(path).to_vec();
+        if text.is_empty()
+            && let Some(slot) = self.system_node(&[ATTRIBUTE_AREA, path])
         {
-            self.insert_system_node(
-                versions,
-                &number.to_string(),
-                data,
-                NodeOwner::Persistent,
-                &mut Vec::new(),
-            );
+            self.forget_system_node(slot);
+        }
+        let attributes = self.record(&[ATTRIBUTE_AREA, path]).map(|record| record.data.to_vec());
+        let newest = self.versions(path).next();
+        let before = match newest {
+            Some(newest) => newest.data,
+            None if of_attributes.is_some() => &text,
+            None if change.kind == ChangeKind::Created => &[],
+            None => change.data(),
+        };
+        let attributes_before = newest.map_or(&[][..], |newest| newest.attributes);
+        if before == text && attributes_before == attributes.as_deref().unwrap_or_default() {
+            return None;
+        }
+        let number = newest.map_or(1, |newest| newest.number + 1);
+        let unrecorded = (newest.is_none() && !before.is_empty()).then(|| before.to_vec());
+        let versions = self.create_system_node(&[AREA, path]);
+        self.tree.node_mut(versions).aversion |= i32::from(change.acl.is_some());
+        if let Some(unrecorded) = unrecorded {
+            self.insert_system_node(versions, "0", &unrecorded, NodeOwner::Persistent, &mut Vec::new());
+        }
+        self.insert_system_node(
+            versions,
+            &number.to_string(),
+            &text,
+            NodeOwner::Persistent,
+            &mut Vec::new(),
+        );
+        if let Some(attributes) = attributes {
+            let version = self.tree.node(versions).last_child;
+            let owner = NodeOwner::Persistent;
+            self.insert_system_node(version, VERSION_ATTRIBUTES, &attributes, owner, &mut Vec::new());
         }
         let mut bytes = 0;
-        let excess = self.versions(&change.path).enumerate().find(|(position, version)| {
-            bytes += version.data.len();
+        let excess = self.versions(path).enumerate().find(|(position, version)| {
+            bytes += version.data.len() + version.attributes.len();
             *position >= 2 && (*position >= MAX_VERSIONS || bytes > MAX_BYTES || self.at - version.at > RETENTION_MS)
         });
         let kept = excess.map_or(usize::MAX, |(position, _)| position);
         while self.tree.node(versions).children as usize > kept {
-            self.forget_system_node(self.tree.node(versions).first_child);
+            self.forget_version(self.tree.node(versions).first_child);
         }
-        true
+        Some(path.into())
+    }
+
+    fn forget_version(&mut self, version: NodeSlot) {
+        if let Some(attributes) = self.tree.node(version).first_child.some() {
+            self.forget_system_node(attributes);
+        }
+        self.forget_system_node(version);
     }
 
     /// Removes the versions that were written up to the command `through`. The last change of a text that
@@ -121,7 +166,7 @@ impl State {
             && self.tree.node(oldest).czxid <= through
             && self.tree.node(versions).children > kept
         {
-            self.forget_system_node(oldest);
+            self.forget_version(oldest);
         }
         self.forget_system_node(versions);
     }

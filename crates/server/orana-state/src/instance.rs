@@ -7,15 +7,18 @@ use orana_core::registry::tree;
 use orana_core::{Category, percent};
 use serde::Deserialize;
 
-use crate::id::LeaseId;
+use crate::acl::Permission;
+use crate::id::{LeaseId, Zxid};
 use crate::instance_record::InstanceRecord;
-use crate::node::{NodeOwner, NodeSlot};
-use crate::registration::{ClientProtocol, PUBLIC_NAMESPACE};
+use crate::node::{ArcBytes, NodeOwner, NodeSlot};
+use crate::query::NodeRef;
+use crate::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, RegistrationName};
 use crate::state::State;
 use crate::suspect::ServiceDirectory;
+use crate::tree::StoredName;
 
 /// The address of an instance, or all addresses of a host.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct InstanceAddress<'a> {
     /// Name or IP address, without brackets.
     pub host: Cow<'a, str>,
@@ -32,11 +35,52 @@ pub struct InstanceRef<'s> {
     pub data: &'s [u8],
     /// `None` for ZooKeeper and `dubbo://`.
     pub protocol: Option<ClientProtocol>,
+    /// Known if there is a `protocol`.
+    pub kind: Option<InstanceKind>,
+    /// As in [`RegistrationKey::client`](crate::RegistrationKey::client).
+    pub client: Option<LeaseId>,
     /// `None` if the registration is persistent.
     pub lease: Option<LeaseId>,
     /// Milliseconds since 1970.
     pub registered_at: i64,
+    /// The last change of the data, in milliseconds since 1970.
+    pub changed_at: i64,
+    /// Differs after each change of the name or the data.
+    pub version: EntryVersion,
+    pub(crate) state: &'s State,
+}
+
+/// Identifies the name and the data of an entry, so that a reader can keep what it has derived from them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct EntryVersion {
+    /// The command that has last changed the entry.
+    pub changed: Zxid,
     pub(crate) slot: NodeSlot,
+}
+
+/// The name and the data of an entry. It shares their memory with the state.
+#[derive(Clone, Debug)]
+pub struct StoredEntry {
+    name: StoredName,
+    data: Option<ArcBytes>,
+    is_registration: bool,
+}
+
+impl StoredEntry {
+    /// As in [`InstanceRef::name`].
+    pub fn name(&self) -> Cow<'_, str> {
+        let name = self.name.expand();
+        if self.is_registration {
+            RegistrationName::parse(name).map_or(Cow::Borrowed(""), |parsed| parsed.name)
+        } else {
+            name
+        }
+    }
+
+    /// As in [`InstanceRef::data`].
+    pub fn data(&self) -> &[u8] {
+        self.data.as_deref().unwrap_or_default()
+    }
 }
 
 impl<'a> InstanceAddress<'a> {
@@ -158,15 +202,41 @@ impl InstanceRef<'_> {
             None => InstanceAddress::of_node(directory, &self.name, self.data),
         }
     }
+
+    /// Name and data, for a reader that keeps them.
+    pub fn stored(&self) -> StoredEntry {
+        let tree = &self.state.tree;
+        StoredEntry {
+            name: tree.stored_name(self.version.slot),
+            data: tree.node(self.version.slot).data.clone(),
+            is_registration: self.protocol.is_some(),
+        }
+    }
+
+    /// Whether an access list hides the data from a client without a password.
+    pub fn is_protected(&self) -> bool {
+        !NodeRef::new(self.state, self.version.slot).permits(Permission::Read, &[])
+    }
 }
 
 impl State {
+    /// The number of [`State::instances`], without reading them.
+    pub fn entry_count(&self, directory: &ServiceDirectory) -> usize {
+        let registered = self.registration_directory(&directory.namespace, &directory.path);
+        let parents = self.directory_in_tree(directory).into_iter().chain(registered);
+        parents.map(|slot| self.tree.node(slot).children as usize).sum()
+    }
+
+    /// The last command that has added or removed an entry of a directory, or has changed a registration in it.
+    /// `None` if the directory does not exist.
+    pub fn directory_changed(&self, directory: &ServiceDirectory) -> Option<Zxid> {
+        let in_tree = self.directory_in_tree(directory).map(|slot| self.tree.node(slot).pzxid);
+        in_tree.max(self.registrations_changed(&directory.namespace, &directory.path))
+    }
+
     /// All entries of a directory: those of all protocols, and drained ones, too.
     pub fn instances<'s>(&'s self, directory: &ServiceDirectory) -> impl Iterator<Item = InstanceRef<'s>> + use<'s> {
-        let in_tree = self
-            .tree
-            .find(&directory.path)
-            .filter(|_| *directory.namespace == *PUBLIC_NAMESPACE);
+        let in_tree = self.directory_in_tree(directory);
         let registered = self.registration_directory(&directory.namespace, &directory.path);
         let slots = in_tree
             .into_iter()
@@ -178,15 +248,22 @@ impl State {
                 .filter(|parent| *parent == node.parent)
                 .and_then(|_| self.registration_ref(slot));
             InstanceRef {
-                name: registration.map_or_else(|| self.tree.name(slot), |registration| registration.name.into()),
+                protocol: registration.as_ref().map(|registration| registration.protocol),
+                kind: registration.as_ref().map(|registration| registration.kind),
+                client: registration.as_ref().and_then(|registration| registration.client),
+                name: registration.map_or_else(|| self.tree.name(slot), |registration| registration.name),
                 data: node.data().unwrap_or_default(),
-                protocol: registration.map(|registration| registration.protocol),
                 lease: match node.owner {
                     NodeOwner::Lease(lease) => Some(lease),
                     _ => None,
                 },
                 registered_at: node.ctime,
-                slot,
+                changed_at: node.mtime,
+                version: EntryVersion {
+                    changed: node.mzxid,
+                    slot,
+                },
+                state: self,
             }
         })
     }
@@ -224,7 +301,7 @@ impl State {
 }
 
 /// Whether the path alone says that the directory lists providers, consumers or instances.
-pub(crate) fn is_service_directory(path: &str) -> bool {
+pub fn is_service_directory(path: &str) -> bool {
     (path.ends_with("/providers") || path.ends_with("/consumers")) && tree::category_of_directory(path).is_some()
         || tree::is_application_directory(path)
 }

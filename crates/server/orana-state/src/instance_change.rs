@@ -1,16 +1,18 @@
 //! Tells an observer when and why instances come, change and go.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 use crate::acl::ClientIdentity;
 use crate::change::{ChangeKind, TreeChange};
-use crate::command::{Command, CommandAction};
+use crate::command::{Command, CommandAction, WriteOp};
 use crate::drain;
 use crate::id::Zxid;
-use crate::instance::{InstanceAddress, is_service_directory};
+use crate::instance::InstanceAddress;
 use crate::outcome::CommandEffect;
 use crate::path;
-use crate::registration::PUBLIC_NAMESPACE;
+use crate::registration::{PUBLIC_NAMESPACE, directory_of_change};
 use crate::state::State;
 
 /// The reason of a change. Stored by position: add new variants at the end.
@@ -19,7 +21,7 @@ use crate::state::State;
 pub enum InstanceEvent {
     /// A client has registered the instance.
     Registered,
-    /// A client or a health check has changed its data.
+    /// A client, an operator or a health check has changed it.
     Changed,
     /// A client has removed it.
     Removed,
@@ -61,10 +63,10 @@ pub struct InstanceChange<'a> {
 pub trait InstanceObserver: Send + Sync {
     /// An instance has changed.
     fn instance_changed(&self, change: &InstanceChange<'_>);
-    /// The directory of a service, or Dubbo's mapping of an interface to applications, has changed.
-    fn directory_changed(&self, path: &str);
+    /// A node or record that is no instance has changed, or the access list of any node.
+    fn path_changed(&self, _path: &str) {}
     /// A snapshot has replaced the whole state.
-    fn state_replaced(&self);
+    fn state_replaced(&self) {}
 }
 
 impl State {
@@ -73,8 +75,21 @@ impl State {
         command: &Command,
         effect: &CommandEffect,
         changes: &[TreeChange],
-        observer: &dyn InstanceObserver,
+        observers: &[Arc<dyn InstanceObserver>],
     ) {
+        let report = |namespace: &str, directory: &str, address: InstanceAddress<'_>, event| {
+            let change = InstanceChange {
+                zxid: self.zxid,
+                at: self.at,
+                namespace,
+                directory,
+                address,
+                event,
+                identities: &command.identities,
+            };
+            observers.iter().for_each(|observer| observer.instance_changed(&change));
+        };
+        let report_path = |path: &str| observers.iter().for_each(|observer| observer.path_changed(path));
         let touched: Vec<TreeChange>;
         // These commands leave the nodes of ZooKeeper clients as they are.
         let changes = match (&command.action, effect) {
@@ -85,30 +100,31 @@ impl State {
                     .collect();
                 &touched
             }
+            (CommandAction::Write(WriteOp::SetAcl { path, .. }), _) => return report_path(path),
+            (CommandAction::SetInstance(write), _) => {
+                // The removal of a setting that has outlived its instance changes nothing.
+                if self.has_instance(&write.directory, &write.instance) {
+                    let directory = &write.directory;
+                    let address = write.instance.address();
+                    report(&directory.namespace, &directory.path, address, InstanceEvent::Changed);
+                }
+                return;
+            }
             _ => changes,
         };
         for change in changes {
             match locate(change) {
-                Some((namespace, directory, address)) => observer.instance_changed(&InstanceChange {
-                    zxid: self.zxid,
-                    at: self.at,
-                    namespace,
-                    directory,
-                    address,
-                    event: event_of(command, change.kind),
-                    identities: &command.identities,
-                }),
-                None if is_service_directory(&change.path) || change.path.starts_with("/dubbo/mapping/") => {
-                    observer.directory_changed(&change.path);
+                Some((namespace, directory, address)) => {
+                    report(namespace, directory, address, event_of(command, change.kind));
                 }
-                None => {}
+                None => report_path(&change.path),
             }
         }
     }
 }
 
 /// Namespace, directory and address of a changed instance.
-fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress<'_>)> {
+pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress<'_>)> {
     let (parent, name) = path::split(&change.path)?;
     if parent.starts_with('/') {
         return Some((
@@ -117,8 +133,7 @@ fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress<'_>)> {
             InstanceAddress::of_node(parent, name, change.data())?,
         ));
     }
-    let place = parent.strip_prefix("\0/registrations/")?;
-    let (namespace, directory) = place.split_at(place.find('/')?);
+    let (namespace, directory) = directory_of_change(parent)?;
     Some((namespace, directory, InstanceAddress::of_record(change.data())?))
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::registration::InstanceKind;
 
-/// An instance as its client has registered it. The fields are encoded by position: add new ones only with a
+/// An instance as its client has registered it. The fields are encoded by position: add new ones at the end, with a
 /// new format.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InstanceRecord {
@@ -18,12 +18,21 @@ pub struct InstanceRecord {
     pub metadata: BTreeMap<String, String>,
     /// Share of the traffic compared with the other instances. 100 is the default, and 1 for Nacos clients.
     pub weight: f64,
-    /// Whether an operator lets the instance receive traffic.
+    /// Whether the client wants traffic for the instance.
     pub enabled: bool,
-    /// Whether the client or a health check reports that the instance works.
+    /// Whether the client reports that the instance works.
     pub healthy: bool,
-    /// A JSON object with the fields that only clients of the same protocol see.
+    /// What only clients of the same protocol see. Their front-end defines the format.
     pub details: Option<String>,
+    /// The port with TLS. Equal to `port` if the instance has no other one.
+    pub tls_port: Option<u16>,
+    /// The zone or cluster, if the protocol has a field for it.
+    pub zone: Option<String>,
+    /// Whether an instance that is not healthy is starting.
+    pub is_starting: bool,
+    /// Whether the parameters of the URL in the name of the registration are metadata, too. They are not
+    /// repeated in `metadata`.
+    pub has_url_metadata: bool,
 }
 
 /// Metadata that only instances of Dubbo 3 have.
@@ -35,14 +44,26 @@ const DUBBO_APPLICATION_KEYS: [&str; 3] = [
 
 /// The kind of an instance with these metadata.
 pub fn kind_of_metadata(metadata: &BTreeMap<String, String>) -> InstanceKind {
-    match DUBBO_APPLICATION_KEYS.iter().any(|key| metadata.contains_key(*key)) {
-        true => InstanceKind::DubboApplication,
-        false => InstanceKind::Plain,
+    if DUBBO_APPLICATION_KEYS.iter().any(|key| metadata.contains_key(*key)) {
+        InstanceKind::DubboApplication
+    } else {
+        InstanceKind::Plain
     }
 }
 
 /// The first byte of an encoded record.
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
+/// Ends after `details`.
+const FIRST_FORMAT: u8 = 1;
+/// The encoded defaults of the fields that the first format lacks.
+const ADDED_FIELDS: [u8; 4] = [0; 4];
+
+/// What a client says about its instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReportedStatus {
+    pub(crate) enabled: bool,
+    pub(crate) healthy: bool,
+}
 
 impl InstanceRecord {
     /// An instance with default weight, enabled and healthy.
@@ -55,6 +76,10 @@ impl InstanceRecord {
             enabled: true,
             healthy: true,
             details: None,
+            tls_port: None,
+            zone: None,
+            is_starting: false,
+            has_url_metadata: false,
         }
     }
 
@@ -64,81 +89,83 @@ impl InstanceRecord {
         postcard::to_extend(&(FORMAT, self), Vec::with_capacity(96)).unwrap_or_default()
     }
 
-    /// `None` if a newer version has written the record.
+    /// `None` if the record is damaged, or if a newer version has written it.
     pub fn decode(bytes: &[u8]) -> Option<InstanceRecord> {
-        let (format, record) = bytes.split_first()?;
-        (*format == FORMAT).then(|| postcard::from_bytes(record).ok()).flatten()
+        match bytes.split_first()? {
+            (&FORMAT, fields) => postcard::from_bytes(fields).ok(),
+            (&FIRST_FORMAT, fields) => postcard::from_bytes(&[fields, &ADDED_FIELDS].concat()).ok(),
+            _ => None,
+        }
+    }
+
+    /// Whether an encoded record has the present format.
+    pub(crate) fn has_present_format(bytes: &[u8]) -> bool {
+        bytes.first() == Some(&FORMAT)
     }
 
     /// Host and port of an encoded record, without the cost of the other fields.
     pub(crate) fn decode_address(bytes: &[u8]) -> Option<(&str, u16)> {
-        postcard::from_bytes(bytes.strip_prefix(&[FORMAT])?).ok()
+        postcard::from_bytes(fields_of(bytes)?).ok()
     }
 
-    /// Whether an encoded record is enabled and healthy. Faster than [`InstanceRecord::decode`].
-    pub fn takes_calls(bytes: &[u8]) -> bool {
-        let fields = visit_metadata(bytes, |_| {}).and_then(|rest| postcard::from_bytes(rest).ok());
-        matches!(fields, Some::<(f64, _, _)>((_, true, true)))
-    }
-
-    /// [`kind_of_metadata`] of an encoded record. Faster than [`InstanceRecord::decode`].
-    pub fn decode_kind(bytes: &[u8]) -> Option<InstanceKind> {
-        let mut kind = InstanceKind::Plain;
-        visit_metadata(bytes, |key| {
-            if DUBBO_APPLICATION_KEYS.iter().any(|dubbo| dubbo.as_bytes() == key) {
-                kind = InstanceKind::DubboApplication;
-            }
-        })?;
-        Some(kind)
+    /// The status in an encoded record, without the cost of the other fields.
+    pub(crate) fn decode_status(bytes: &[u8]) -> Option<ReportedStatus> {
+        let (head, mut rest) = postcard::take_from_bytes::<(&[u8], u16, usize)>(fields_of(bytes)?).ok()?;
+        let (_host, _port, metadata_entries) = head;
+        for _ in 0..metadata_entries {
+            (_, rest) = postcard::take_from_bytes::<(&[u8], &[u8])>(rest).ok()?;
+        }
+        let (_weight, enabled, healthy): (f64, bool, bool) = postcard::from_bytes(rest).ok()?;
+        Some(ReportedStatus { enabled, healthy })
     }
 
     /// `HOST:PORT`, with brackets around IPv6 addresses.
     pub fn address(&self) -> String {
-        match self.host.contains(':') {
-            true => format!("[{}]:{}", self.host, self.port),
-            false => format!("{}:{}", self.host, self.port),
+        if self.host.contains(':') {
+            format!("[{}]:{}", self.host, self.port)
+        } else {
+            format!("{}:{}", self.host, self.port)
         }
     }
 }
 
-/// Passes each key of the metadata of an encoded record to `visit`. Returns the fields after the metadata.
-fn visit_metadata(record: &[u8], mut visit: impl FnMut(&[u8])) -> Option<&[u8]> {
-    let fields = record.strip_prefix(&[FORMAT])?;
-    let ((_host, _port, entries), mut rest) = postcard::take_from_bytes::<(&[u8], u16, usize)>(fields).ok()?;
-    for _ in 0..entries {
-        let entry: (&[u8], &[u8]);
-        (entry, rest) = postcard::take_from_bytes(rest).ok()?;
-        visit(entry.0);
-    }
-    Some(rest)
+/// The fields of a record whose format is known. All formats begin with the same fields.
+fn fields_of(record: &[u8]) -> Option<&[u8]> {
+    let (format, fields) = record.split_first()?;
+    (FIRST_FORMAT..=FORMAT).contains(format).then_some(fields)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_small_record_takes_little_memory() {
+    fn record() -> InstanceRecord {
         let metadata = [("zone", "a"), ("version", "1.0")].map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let record = InstanceRecord::new("10.0.0.1", 8080, metadata.into());
-        let bytes = record.encode();
+        InstanceRecord {
+            healthy: false,
+            ..InstanceRecord::new("10.0.0.1", 8080, metadata.into())
+        }
+    }
+
+    #[test]
+    fn single_fields_are_read_without_the_others() {
+        let bytes = record().encode();
         assert_eq!(InstanceRecord::decode_address(&bytes), Some(("10.0.0.1", 8080)));
-        assert!(InstanceRecord::takes_calls(&bytes));
-        assert!(!InstanceRecord::takes_calls(
-            &InstanceRecord {
-                healthy: false,
-                ..record.clone()
-            }
-            .encode()
-        ));
-        let mut dubbo = record.clone();
-        dubbo.metadata.insert("dubbo.endpoints".to_owned(), "[]".to_owned());
-        assert_eq!(
-            [&bytes, &dubbo.encode(), &bytes[..20]].map(InstanceRecord::decode_kind),
-            [Some(InstanceKind::Plain), Some(InstanceKind::DubboApplication), None]
-        );
-        assert_eq!(InstanceRecord::decode(&bytes), Some(record));
-        assert!(bytes.len() <= 48, "{}", bytes.len());
+        let status = ReportedStatus {
+            enabled: true,
+            healthy: false,
+        };
+        assert_eq!(InstanceRecord::decode_status(&bytes), Some(status));
+        assert_eq!(InstanceRecord::decode(&bytes), Some(record()));
+        assert!(bytes.len() <= 52, "{}", bytes.len());
+    }
+
+    #[test]
+    fn the_first_format_is_read_and_an_unknown_one_is_not() {
+        let mut first = record().encode();
+        first.truncate(first.len() - ADDED_FIELDS.len());
+        first[0] = FIRST_FORMAT;
+        assert_eq!(InstanceRecord::decode(&first), Some(record()));
         assert_eq!(InstanceRecord::decode(&[FORMAT + 1, 0]), None);
         assert_eq!(InstanceRecord::decode(&[]), None);
     }

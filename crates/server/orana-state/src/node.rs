@@ -138,7 +138,7 @@ impl TreeNode {
         &self.name
     }
 
-    /// The name of a node of the system part. Other nodes need `NodeTree::name`.
+    /// The name of a record or directory of the system part. Other nodes need `NodeTree::name`.
     pub(crate) fn system_name(&self) -> &str {
         // Always valid: names come from `&str` paths or from snapshots, whose names are checked.
         std::str::from_utf8(&self.name).unwrap_or_default()

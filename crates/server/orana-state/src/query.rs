@@ -119,7 +119,7 @@ impl<'s> NodeRef<'s> {
         children(self.slot) + self.registrations().map_or(0, children)
     }
 
-    /// The direct children in the order of creation, without drained instances.
+    /// The direct children in the order of creation, without instances that are drained or switched off.
     pub fn children(&self) -> impl Iterator<Item = NodeRef<'s>> + use<'s> {
         let (state, tree) = (self.state, self.slot);
         let registrations = self.registrations().into_iter();
@@ -130,23 +130,25 @@ impl<'s> NodeRef<'s> {
         children.filter(move |child| {
             directory
                 .as_ref()
-                .is_none_or(|directory| !state.is_node_drained(directory, child))
+                .is_none_or(|directory| !state.is_node_hidden(directory, child))
         })
     }
 
-    /// The path of this node, if a drain could hide some of its children.
+    /// The path of this node, if a drain or a setting could hide some of its children.
     fn drainable_path(&self) -> Option<std::sync::Arc<str>> {
-        let path = self
-            .state
-            .has_drains()
-            .then(|| PathBuilder::new().of(&self.state.tree, self.slot))?;
-        crate::drain::applies_to(&path).then_some(path)
+        let has_drains = self.state.has_drains();
+        if !has_drains && !self.state.has_settings() {
+            return None;
+        }
+        let path = PathBuilder::new().of(&self.state.tree, self.slot);
+        let may_hide = has_drains || self.state.settings_directory(PUBLIC_NAMESPACE, &path).is_some();
+        (may_hide && crate::drain::applies_to(&path)).then_some(path)
     }
 
     /// The last component of the path; empty for the root.
     pub fn name(&self) -> Cow<'s, str> {
         match self.registration() {
-            Some(registration) => registration.name.into(),
+            Some(registration) => registration.name,
             None => self.state.tree.name(self.slot),
         }
     }

@@ -3,7 +3,7 @@
 //! Each registration is a node in the system part of the tree, owned by the lease of its client. It contains
 //! the record of its protocol. ZooKeeper clients see a registration as
 //! an ephemeral node of its directory, unless a ZooKeeper client has created a node of this name itself: one
-//! instance can be registered through several protocols, and each one has its own lease.
+//! instance can be registered by several clients, and each one has its own registration and lease.
 //!
 //! ```text
 //!  system part: registrations / NAMESPACE / "services/shop" / "ep" "a1"      record, Eureka lease
@@ -15,9 +15,13 @@
 //! **Kinds do not mix.** A service name can belong to Dubbo instances, with the port of Dubbo, and to plain
 //! ones. Clients fail if they get both, so [`KindSet::visible`] decides which ones a protocol sees.
 
+mod node_name;
+mod removal;
 mod visibility;
 mod write;
 
+use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -28,6 +32,8 @@ use crate::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::query::NodeRef;
 use crate::state::State;
 use crate::system::SYSTEM_PREFIX;
+
+pub(crate) use node_name::{RegistrationName, instance_name};
 
 /// The namespace whose registrations ZooKeeper clients see.
 pub const PUBLIC_NAMESPACE: &str = "public";
@@ -55,21 +61,9 @@ pub enum InstanceKind {
     Plain,
     /// Consumers of Dubbo 3, which look for applications.
     DubboApplication,
-    /// Consumers that look for one interface. Its directory contains no other kind.
+    /// Consumers that look for one interface. Its name is a URL, and its directory contains no other kind.
     DubboProvider,
 }
-
-const PROTOCOLS: [(ClientProtocol, char); 4] = [
-    (ClientProtocol::Http, 'h'),
-    (ClientProtocol::Nacos, 'n'),
-    (ClientProtocol::Eureka, 'e'),
-    (ClientProtocol::Import, 'i'),
-];
-const KINDS: [(InstanceKind, char); 3] = [
-    (InstanceKind::Plain, 'p'),
-    (InstanceKind::DubboApplication, 'd'),
-    (InstanceKind::DubboProvider, 'i'),
-];
 
 impl ClientProtocol {
     /// The name in answers of the API.
@@ -88,9 +82,10 @@ impl InstanceKind {
     /// class of its payload.
     pub fn of_curator_data(data: Option<&[u8]>) -> InstanceKind {
         let text = std::str::from_utf8(data.unwrap_or_default()).unwrap_or_default();
-        match text.contains("org.apache.dubbo") {
-            true => InstanceKind::DubboApplication,
-            false => InstanceKind::Plain,
+        if text.contains("org.apache.dubbo") {
+            InstanceKind::DubboApplication
+        } else {
+            InstanceKind::Plain
         }
     }
 }
@@ -131,14 +126,14 @@ impl FromIterator<InstanceKind> for KindSet {
     }
 }
 
-/// Registers an instance, or replaces its registration through the same protocol.
+/// Registers an instance, or replaces its registration by the same client.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Registration {
     /// Which registration.
     pub key: RegistrationKey,
     /// The clients that can call the instance.
     pub kind: InstanceKind,
-    /// The record of the protocol. Its front-end defines the format.
+    /// An encoded [`InstanceRecord`](crate::InstanceRecord).
     #[serde(with = "serde_bytes")]
     pub record: Vec<u8>,
     /// How long the registration lasts.
@@ -147,6 +142,7 @@ pub struct Registration {
 
 /// Identifies a registration.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(from = "node_name::LoggedKey", into = "node_name::LoggedKey")]
 pub struct RegistrationKey {
     /// [`PUBLIC_NAMESPACE`], or the id of a namespace that only its own clients see.
     pub namespace: Arc<str>,
@@ -156,6 +152,9 @@ pub struct RegistrationKey {
     pub name: Arc<str>,
     /// The protocol of the client.
     pub protocol: ClientProtocol,
+    /// The lease that identifies the client, if it has one for all its instances. Without one, the name
+    /// identifies the client.
+    pub client: Option<LeaseId>,
 }
 
 /// Decides how long a registration lasts.
@@ -200,14 +199,16 @@ impl RegistrationOwner {
 }
 
 /// Read access to one registration.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct RegistrationRef<'s> {
     /// The protocol of the client.
     pub protocol: ClientProtocol,
     /// The clients that can call the instance.
     pub kind: InstanceKind,
     /// As in [`RegistrationKey::name`].
-    pub name: &'s str,
+    pub name: Cow<'s, str>,
+    /// As in [`RegistrationKey::client`].
+    pub client: Option<LeaseId>,
     /// As in [`Registration::record`].
     pub record: &'s [u8],
     /// `None` if the registration is persistent.
@@ -262,32 +263,10 @@ pub fn change_directory(namespace: &str, directory: &str) -> String {
     format!("{SYSTEM_PREFIX}/{AREA}/{namespace}{directory}")
 }
 
-/// The name of the node of a registration: protocol, kind, and name of the instance.
-fn node_name(protocol: ClientProtocol, kind: InstanceKind, name: &str) -> String {
-    let symbols = [PROTOCOLS[protocol as usize].1, KINDS[kind as usize].1];
-    let mut node = String::with_capacity(symbols.len() + name.len());
-    node.extend(symbols);
-    node + name
-}
-
-/// A name without the symbols of protocol and kind, if it starts with such.
-pub(crate) fn without_symbols(name: &[u8]) -> &[u8] {
-    match name {
-        [protocol, kind, rest @ ..]
-            if PROTOCOLS.iter().any(|(_, symbol)| *symbol == char::from(*protocol))
-                && KINDS.iter().any(|(_, symbol)| *symbol == char::from(*kind)) =>
-        {
-            rest
-        }
-        _ => name,
-    }
-}
-
-fn parse_node_name(name: &str) -> Option<(ClientProtocol, InstanceKind, &str)> {
-    let (symbols, name) = name.split_at_checked(2)?;
-    let (protocol, _) = *PROTOCOLS.iter().find(|(_, symbol)| symbols.starts_with(*symbol))?;
-    let (kind, _) = *KINDS.iter().find(|(_, symbol)| symbols.ends_with(*symbol))?;
-    Some((protocol, kind, name))
+/// The namespace and the rest of a path that begins with a [`change_directory`].
+pub fn directory_of_change(path: &str) -> Option<(&str, &str)> {
+    let place = path.strip_prefix("\0/registrations/")?;
+    Some(place.split_at(place.find('/')?))
 }
 
 impl State {
@@ -301,7 +280,19 @@ impl State {
     /// One registration, if it exists.
     pub fn registration(&self, key: &RegistrationKey) -> Option<RegistrationRef<'_>> {
         let directory = self.registration_directory(&key.namespace, &key.directory)?;
-        self.registration_ref(self.find_registration(directory, key.protocol, &key.name)?)
+        self.registration_ref(self.find_registration(directory, key)?)
+    }
+
+    /// The registrations of all clients that have the name and the protocol of `key`, the oldest one first.
+    pub fn registrations_like(&self, key: &RegistrationKey) -> Vec<RegistrationRef<'_>> {
+        let Some(directory) = self.registration_directory(&key.namespace, &key.directory) else {
+            return Vec::new();
+        };
+        let named = self.tree.registrations_named(directory, &key.name);
+        let mut found: Vec<_> = named.filter_map(|slot| self.registration_ref(slot)).collect();
+        found.retain(|registration| registration.protocol == key.protocol);
+        found.sort_by_key(|registration| registration.changed);
+        found
     }
 
     /// The command that has last changed the registrations of a service; `None` if it never had any.
@@ -326,11 +317,17 @@ impl State {
 
     pub(crate) fn registration_ref(&self, slot: NodeSlot) -> Option<RegistrationRef<'_>> {
         let node = self.tree.node(slot);
-        let (protocol, kind, name) = parse_node_name(node.system_name())?;
+        let RegistrationName {
+            protocol,
+            kind,
+            name,
+            client,
+        } = RegistrationName::parse(self.tree.name(slot))?;
         Some(RegistrationRef {
             protocol,
             kind,
             name,
+            client,
             record: node.data().unwrap_or_default(),
             lease: match node.owner {
                 NodeOwner::Lease(lease) => Some(lease),
@@ -357,20 +354,22 @@ impl State {
         directory.is_some_and(|slot| self.tree.node(slot).children > 0)
     }
 
-    fn find_registration(&self, directory: NodeSlot, protocol: ClientProtocol, name: &str) -> Option<NodeSlot> {
-        self.first_registration(directory, name, |found, _, _| found == protocol)
+    fn find_registration(&self, directory: NodeSlot, key: &RegistrationKey) -> Option<NodeSlot> {
+        self.first_registration(directory, &key.name, |found, _| {
+            found.protocol == key.protocol && found.client == key.client
+        })
     }
 
-    /// The first wanted registration of an instance, in the order of protocols and kinds.
+    /// The first wanted registration of an instance: in the order of protocols and kinds, then the newest one.
     fn first_registration(
         &self,
         directory: NodeSlot,
         name: &str,
-        is_wanted: impl Fn(ClientProtocol, InstanceKind, NodeSlot) -> bool,
+        is_wanted: impl Fn(&RegistrationRef<'_>, NodeSlot) -> bool,
     ) -> Option<NodeSlot> {
         let wanted = self.tree.registrations_named(directory, name).filter_map(|slot| {
-            let (protocol, kind, _) = parse_node_name(self.tree.node(slot).system_name())?;
-            is_wanted(protocol, kind, slot).then_some((protocol, kind, slot))
+            let found = self.registration_ref(slot)?;
+            is_wanted(&found, slot).then_some((found.protocol, found.kind, Reverse(found.changed), slot))
         });
         wanted.min().map(|(.., slot)| slot)
     }

@@ -125,15 +125,15 @@ impl State {
 
     /// Applies one command of the current log entry and appends the changes to `changes`.
     pub fn apply_command(&mut self, command: &Command, changes: &mut Vec<TreeChange>) -> CommandOutcome {
-        self.apply_observed(command, changes, None)
+        self.apply_observed(command, changes, &[])
     }
 
-    /// Like [`State::apply_command`], and tells `observer` how the command has changed instances.
+    /// Like [`State::apply_command`], and tells `observers` how the command has changed instances.
     pub fn apply_observed(
         &mut self,
         command: &Command,
         changes: &mut Vec<TreeChange>,
-        observer: Option<&dyn InstanceObserver>,
+        observers: &[Arc<dyn InstanceObserver>],
     ) -> CommandOutcome {
         self.zxid = self.zxid.next();
         let start = changes.len();
@@ -145,13 +145,20 @@ impl State {
         };
         if let Ok(effect) = &result {
             self.audit_command(command, &changes[start..]);
-            if let Some(observer) = observer {
-                self.report_instances(command, effect, &changes[start..], observer);
+            if !observers.is_empty() {
+                self.report_instances(command, effect, &changes[start..], observers);
             }
         }
-        if self.system_root != NodeSlot::NONE {
+        // The changes of a setting are those that clients see already.
+        if self.system_root != NodeSlot::NONE && !matches!(command.action, CommandAction::SetInstance(_)) {
+            let departures = if self.has_settings() {
+                self.follow_arrivals(&changes[start..])
+            } else {
+                Vec::new()
+            };
             self.publish_registrations(changes, start);
             self.hide_drained(command, changes, start);
+            self.follow_departures(departures, changes);
         }
         CommandOutcome {
             zxid: self.zxid,
@@ -191,6 +198,8 @@ impl State {
             CommandAction::Register(registration) => self.register(command, registration, changes),
             CommandAction::Deregister { key, ends_lease } => self.deregister(key, *ends_lease, changes),
             CommandAction::Audited(change) => self.apply_audited(command, change, changes),
+            CommandAction::SetInstance(write) => self.set_instance(command, write, changes),
+            CommandAction::RemoveDirectory(directory) => self.remove_directory(directory, changes),
             CommandAction::WriteRecord(write) => self.write_record(write, changes),
             CommandAction::ReportSilence { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
             CommandAction::ReportSilence { lease, is_silent, .. } => self.report_silence(*lease, *is_silent, changes),

@@ -10,7 +10,7 @@ use crate::change::{ChangeKind, TreeChange};
 use crate::id::LeaseId;
 use crate::node::{NodeOwner, NodeSlot};
 use crate::outcome::{CommandEffect, RefusalReason};
-use crate::registration::{self, ClientProtocol, PUBLIC_NAMESPACE, RegistrationRef};
+use crate::registration::{self, ClientProtocol, PUBLIC_NAMESPACE, RegistrationKey, RegistrationRef};
 use crate::state::State;
 use crate::tree::PathBuilder;
 
@@ -47,6 +47,27 @@ impl State {
     /// The service of each registration that a lease owns. Locks and imported copies are no registrations.
     pub fn registered_services(&self, lease: LeaseId) -> impl Iterator<Item = ServiceDirectory> + '_ {
         self.owned_slots(lease).filter_map(|slot| self.service_of(slot))
+    }
+
+    /// The registrations that a lease owns, apart from nodes of the tree; only those in `within` if it is given.
+    pub fn registration_keys(&self, lease: LeaseId, within: Option<&ServiceDirectory>) -> Vec<RegistrationKey> {
+        let wanted = within.map(|directory| self.registration_directory(&directory.namespace, &directory.path));
+        let key = |slot: NodeSlot| {
+            let directory = self.tree.node(slot).parent;
+            if wanted.is_some_and(|wanted| wanted != Some(directory)) {
+                return None;
+            }
+            let namespace = self.namespace_of(slot)?;
+            let registration = self.registration_ref(slot)?;
+            Some(RegistrationKey {
+                namespace: namespace.into(),
+                directory: format!("/{}", self.tree.node(directory).system_name()).into(),
+                name: registration.name.into(),
+                protocol: registration.protocol,
+                client: registration.client,
+            })
+        };
+        self.owned_slots(lease).filter_map(key).collect()
     }
 
     /// Whether a lease owns an ephemeral node of the tree that is no registration. Such a node can be a lock or

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::change::{ChangeKind, TreeChange};
 use crate::id::Zxid;
-use crate::node::{ArcBytes, NodeOwner, NodeSlot};
+use crate::node::{ArcBytes, NodeOwner, NodeSlot, TreeNode};
 use crate::outcome::{CommandEffect, RefusalReason};
 use crate::registration::system_tree_node;
 use crate::state::State;
@@ -184,11 +184,23 @@ impl State {
         changes: &mut Vec<TreeChange>,
     ) {
         let node = system_tree_node(name, data, owner, self.zxid, self.at);
+        self.attach_system_node(parent, name, node, changes);
+    }
+
+    /// `name` is the whole name of `node`.
+    pub(crate) fn attach_system_node(
+        &mut self,
+        parent: NodeSlot,
+        name: &str,
+        node: TreeNode,
+        changes: &mut Vec<TreeChange>,
+    ) {
+        let data_bytes = node.data().map_or(0, <[u8]>::len);
         let slot = self.tree.insert(self.tree.index_key(parent, name.as_bytes()), node);
         self.tree.node_mut(parent).pzxid = self.zxid;
         self.add_to_owner(slot);
         let change = self.change_of(slot, ChangeKind::Created);
-        self.bytes += (change.path.len() + data.len()) as u64;
+        self.bytes += (change.path.len() + data_bytes) as u64;
         changes.push(change);
     }
 

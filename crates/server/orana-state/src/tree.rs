@@ -14,7 +14,7 @@ use hashbrown::HashTable;
 use triomphe::Arc;
 
 use crate::node::{NodeSlot, TreeNode};
-use crate::registration::without_symbols;
+use crate::registration::instance_name;
 
 mod name_delta;
 mod path;
@@ -26,6 +26,7 @@ pub(crate) use path::PathBuilder;
 pub(crate) use recent_data::RecentData;
 pub(crate) use restore::{Inconsistency, TreeBuilder};
 use templates::NameTemplates;
+pub(crate) use templates::StoredName;
 
 const CHUNK_NODES: usize = 64;
 const INDEX_SHARDS: usize = 256;
@@ -152,9 +153,9 @@ impl NodeTree {
         *node.name == *name || (templates::split(&node.name).is_some() && self.templates.expand(&node.name) == name)
     }
 
-    /// The registrations of one instance have one key, whichever protocol and kind they have.
+    /// The registrations of one instance have one key, whichever client and kind they have.
     pub(crate) fn index_key(&self, parent: NodeSlot, name: &[u8]) -> IndexKey {
-        self.key_of_stem(parent, without_symbols(name))
+        self.key_of_stem(parent, instance_name(name))
     }
 
     fn key_of_stem(&self, parent: NodeSlot, stem: &[u8]) -> IndexKey {
@@ -186,7 +187,7 @@ impl NodeTree {
     /// members.
     pub(crate) fn registrations_named(&self, directory: NodeSlot, name: &str) -> impl Iterator<Item = NodeSlot> {
         let key = self.key_of_stem(directory, name.as_bytes());
-        let has_name = |node: &TreeNode| without_symbols(&node.name) == name.as_bytes();
+        let has_name = |node: &TreeNode| instance_name(&self.templates.expand(&node.name)) == name.as_bytes();
         let entries = self.index[key.shard].iter_hash(spread(key.hash));
         let entries = entries.filter(move |entry| self.candidate(key, entry).is_some_and(has_name));
         entries.map(|entry| entry.slot)

@@ -66,12 +66,19 @@ pub trait MemberQueryHandler: Send + Sync {
 }
 
 impl ClusterMember {
-    pub(super) async fn answer_query(&self, question: Vec<u8>) -> Result<Vec<u8>, String> {
+    /// `question` begins with its topic and a space.
+    pub(super) async fn answer_query(&self, mut question: Vec<u8>) -> Result<Vec<u8>, String> {
+        let topic_bytes = question.iter().position(|byte| *byte == b' ');
+        let topic: Vec<u8> = question
+            .drain(..=topic_bytes.ok_or("the question has no topic")?)
+            .collect();
+        let topic = String::from_utf8_lossy(&topic);
         let handler = self
-            .query_handler
-            .get()
-            .and_then(std::sync::Weak::upgrade)
-            .ok_or("the member is starting")?;
+            .query_handlers
+            .lock()
+            .get(topic.trim_end())
+            .and_then(std::sync::Weak::upgrade);
+        let handler = handler.ok_or("the member is starting")?;
         let answer = crate::blocking::spawn_blocking(move || handler.answer(&question)).await;
         answer.map_err(|error| error.to_string())?
     }

@@ -9,7 +9,8 @@ impl ClusterMember {
     /// member is not connected, because it could have an older version when it returns.
     pub(crate) fn next_log_format(&self) -> Option<u32> {
         let used = self.replica.state.read().log_format();
-        self.links.set_used_log_format(used);
+        self.links
+            .set_used_log_format(used.max(crate::local_member::MIN_LOG_FORMAT));
         let mut newest = self.links.hello().log_format;
         if newest <= used {
             return None;

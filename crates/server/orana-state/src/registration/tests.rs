@@ -114,6 +114,7 @@ fn key(protocol: ClientProtocol, name: &str) -> RegistrationKey {
         directory: "/services/shop".into(),
         name: name.into(),
         protocol,
+        client: None,
     }
 }
 

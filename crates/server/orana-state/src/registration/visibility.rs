@@ -1,7 +1,7 @@
 //! Decides which registrations of other protocols ZooKeeper clients see, and turns their changes into changes
 //! of the tree.
 
-use super::{DirectorySummary, InstanceKind, KindSet, PUBLIC_NAMESPACE, parse_node_name};
+use super::{DirectorySummary, InstanceKind, KindSet, PUBLIC_NAMESPACE, RegistrationName};
 use crate::acl::AclTable;
 use crate::change::{ChangeKind, TreeChange};
 use crate::instance_record::InstanceRecord;
@@ -20,11 +20,11 @@ impl State {
     ) -> impl Iterator<Item = NodeSlot> + '_ {
         let kinds = DirectorySummary::decode(self.tree.node(directory).data()).visible();
         self.tree.children(directory).filter(move |slot| {
-            let Some((_, _, name)) = parse_node_name(self.tree.node(*slot).system_name()) else {
+            let Some(RegistrationName { name, .. }) = RegistrationName::parse(self.tree.name(*slot)) else {
                 return false;
             };
             self.tree.child(tree, name.as_bytes()).is_none()
-                && self.first_visible(directory, kinds, name, None) == Some(*slot)
+                && self.first_visible(directory, kinds, &name, None) == Some(*slot)
         })
     }
 
@@ -38,16 +38,24 @@ impl State {
 
     /// A node cannot say that its instance is disabled or unhealthy, so ZooKeeper clients do not see it.
     pub(super) fn takes_calls(&self, registration: NodeSlot) -> bool {
-        let record = self.tree.node(registration).data().unwrap_or_default();
-        // A record in an unknown format stays listed.
-        InstanceRecord::takes_calls(record) || InstanceRecord::decode_address(record).is_none()
+        let node = self.tree.node(registration);
+        let Some(reported) = InstanceRecord::decode_status(node.data().unwrap_or_default()) else {
+            // A record in an unknown format stays listed.
+            return true;
+        };
+        self.takes_calls_with_setting(registration, reported)
     }
 
     /// The first registration with this name and one of these kinds. `except` does not count.
-    fn first_visible(&self, directory: NodeSlot, kinds: KindSet, name: &str, except: Option<&str>) -> Option<NodeSlot> {
-        let except = except.and_then(parse_node_name);
-        self.first_registration(directory, name, |protocol, kind, slot| {
-            kinds.contains(kind) && except != Some((protocol, kind, name)) && self.takes_calls(slot)
+    fn first_visible(
+        &self,
+        directory: NodeSlot,
+        kinds: KindSet,
+        name: &str,
+        except: Option<NodeSlot>,
+    ) -> Option<NodeSlot> {
+        self.first_registration(directory, name, |registration, slot| {
+            kinds.contains(registration.kind) && except != Some(slot) && self.takes_calls(slot)
         })
     }
 
@@ -83,9 +91,11 @@ impl State {
         let Some(slot) = self.registration_directory(PUBLIC_NAMESPACE, directory) else {
             return;
         };
-        let Some((_, instance, name)) = parse_node_name(node) else {
+        let Some(parsed) = RegistrationName::parse(node.into()) else {
             return;
         };
+        let instance = parsed.kind;
+        let name = &*parsed.name;
         let mut summary = DirectorySummary::decode(self.tree.node(slot).data());
         let before = summary.visible();
         if instance == InstanceKind::DubboApplication {
@@ -99,11 +109,11 @@ impl State {
         let after = summary.visible();
         let in_tree = self.tree.find(directory);
         if in_tree.is_none_or(|parent| self.tree.child(parent, name.as_bytes()).is_none()) {
-            let other = |kinds| self.first_visible(slot, kinds, name, Some(node)).is_some();
             let own = self
                 .tree
                 .child(slot, node.as_bytes())
                 .filter(|_| kind != ChangeKind::Deleted);
+            let other = |kinds| self.first_visible(slot, kinds, name, own).is_some();
             let takes_calls = own.is_some_and(|own| self.takes_calls(own));
             // The record of a removed registration is gone. A needless event does no harm.
             let took_calls = kind != ChangeKind::Created
@@ -173,10 +183,10 @@ impl State {
         if before == after {
             return;
         }
-        let nodes = self.tree.children(slot).map(|slot| self.tree.node(slot).system_name());
+        let nodes = self.tree.children(slot).map(|slot| self.tree.name(slot));
         let mut names: Vec<String> = nodes
-            .filter_map(parse_node_name)
-            .map(|(_, _, name)| name.to_owned())
+            .filter_map(RegistrationName::parse)
+            .map(|parsed| parsed.name.into_owned())
             .filter(|name| name != except)
             .collect();
         names.sort_unstable();
@@ -194,7 +204,7 @@ impl State {
     }
 
     /// `in_tree` is the node of the directory.
-    fn publish_visibility(
+    pub(crate) fn publish_visibility(
         &self,
         [directory, name]: [&str; 2],
         in_tree: Option<NodeSlot>,

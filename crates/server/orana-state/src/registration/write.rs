@@ -2,12 +2,13 @@
 
 use super::{
     AREA, ClientProtocol, DirectorySummary, InstanceKind, KindSet, PUBLIC_NAMESPACE, Registration, RegistrationKey,
-    RegistrationOwner, node_name,
+    RegistrationName, RegistrationOwner, RegistrationRef, system_tree_node,
 };
 use crate::acl::{AclEntry, Permission};
 use crate::change::{ChangeKind, TreeChange};
 use crate::command::Command;
 use crate::id::{LeaseId, Zxid};
+use crate::instance_record::InstanceRecord;
 use crate::node::{ArcBytes, NodeOwner, NodeSlot};
 use crate::outcome::{CommandEffect, RefusalReason};
 use crate::path;
@@ -46,7 +47,7 @@ impl State {
             }
         }
         let directory = self.create_registration_directory(&key.namespace, &key.directory);
-        let found = self.find_registration(directory, key.protocol, &key.name);
+        let found = self.find_registration(directory, key);
         let previous = found.map(|slot| self.tree.node(slot).owner);
         let owner = match (registration.owner.own_lease(), &registration.owner) {
             (None, RegistrationOwner::Lease(lease)) => NodeOwner::Lease(*lease),
@@ -67,8 +68,8 @@ impl State {
                 NodeOwner::Lease(lease)
             }
         };
-        let name = node_name(key.protocol, *kind, &key.name);
-        let same_kind = found.filter(|slot| self.tree.node(*slot).stored_name() == name.as_bytes());
+        let name = RegistrationName::encode(key, *kind);
+        let same_kind = found.filter(|slot| self.tree.name(*slot) == name);
         match (found, same_kind) {
             (_, Some(slot)) => {
                 self.change_owner(slot, owner);
@@ -81,7 +82,7 @@ impl State {
                 if let Some(slot) = found {
                     self.remove_system_node(slot, changes);
                 }
-                self.insert_system_node(directory, &name, record, owner, changes);
+                self.insert_registration(directory, &name, record, owner, changes);
             }
         }
         if key.protocol != ClientProtocol::Import {
@@ -96,18 +97,36 @@ impl State {
         })
     }
 
+    /// The URLs of providers are long and alike, so their nodes share a template. Registrations of the first
+    /// format never did, and their commands must have the same result whenever they are applied.
+    fn insert_registration(
+        &mut self,
+        directory: NodeSlot,
+        name: &str,
+        record: &[u8],
+        owner: NodeOwner,
+        changes: &mut Vec<TreeChange>,
+    ) {
+        let mut node = system_tree_node(name, record, owner, self.zxid, self.at);
+        if InstanceRecord::has_present_format(record) {
+            node.name = (*self.tree.share_name(directory, name.as_bytes())).into();
+        }
+        self.attach_system_node(directory, name, node, changes);
+    }
+
     /// Whether the client of an instance has registered it here, through any protocol.
     fn is_registered_by_client(&self, key: &RegistrationKey) -> bool {
         let is_public = *key.namespace == *PUBLIC_NAMESPACE;
         let directory = self.registration_directory(&key.namespace, &key.directory);
-        let is_own = |protocol, _, _| protocol != ClientProtocol::Import;
+        let is_own = |found: &RegistrationRef<'_>, _| found.protocol != ClientProtocol::Import;
         (is_public && self.tree_child(&key.directory, &key.name).is_some())
             || directory.is_some_and(|slot| self.first_registration(slot, &key.name, is_own).is_some())
     }
 
     /// Removes the copy of an instance that its client has registered now.
     pub(super) fn remove_copy(&mut self, directory: NodeSlot, name: &str, changes: &mut Vec<TreeChange>) {
-        if let Some(slot) = self.find_registration(directory, ClientProtocol::Import, name) {
+        let copy = self.first_registration(directory, name, |found, _| found.protocol == ClientProtocol::Import);
+        if let Some(slot) = copy {
             self.remove_system_node(slot, changes);
         }
     }
@@ -121,7 +140,7 @@ impl State {
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RefusalReason> {
         let directory = self.registration_directory(&key.namespace, &key.directory);
-        let slot = directory.and_then(|directory| self.find_registration(directory, key.protocol, &key.name));
+        let slot = directory.and_then(|directory| self.find_registration(directory, key));
         let slot = slot.ok_or(RefusalReason::NoNode)?;
         if self.tree.node(slot).mzxid != expected {
             return Err(RefusalReason::BadVersion);
@@ -138,7 +157,7 @@ impl State {
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RefusalReason> {
         let directory = self.registration_directory(&key.namespace, &key.directory);
-        let slot = directory.and_then(|directory| self.find_registration(directory, key.protocol, &key.name));
+        let slot = directory.and_then(|directory| self.find_registration(directory, key));
         let slot = slot.ok_or(RefusalReason::NoNode)?;
         let owner = self.tree.node(slot).owner;
         self.remove_system_node(slot, changes);
@@ -159,9 +178,10 @@ impl State {
         }
         let slot = self.create_system_node(&[AREA, namespace, name]);
         let summary = DirectorySummary {
-            tree_kinds: match *namespace == *PUBLIC_NAMESPACE {
-                true => self.tree_kinds(directory),
-                false => KindSet::default(),
+            tree_kinds: if namespace == PUBLIC_NAMESPACE {
+                self.tree_kinds(directory)
+            } else {
+                KindSet::default()
             },
             dubbo_applications: 0,
         };

@@ -9,6 +9,7 @@ use triomphe::Arc;
 
 use crate::node::{NodeSlot, TreeNode};
 use crate::path;
+use crate::registration::instance_name;
 use crate::tree::{CHUNK_NODES, INDEX_SHARDS, NameTemplates, NodeTree, SlabChunk, SlabEntry};
 
 /// A description of the problem, and the slot where it was found.
@@ -189,7 +190,7 @@ impl NodeTree {
                 continue;
             };
             let name = self.templates.expand(&found.name);
-            if matches!(name, Cow::Owned(_)) && !str::from_utf8(&name).is_ok_and(path::is_valid_name) {
+            if matches!(name, Cow::Owned(_)) && !str::from_utf8(instance_name(&name)).is_ok_and(path::is_valid_name) {
                 return Err(Inconsistency("the name is invalid", slot));
             }
             let key = self.index_key(found.parent, &name);

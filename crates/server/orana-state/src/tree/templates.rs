@@ -92,9 +92,32 @@ impl NameTemplates {
     }
 }
 
+/// The name of a node, which can outlive the node without a copy.
+#[derive(Clone, Debug)]
+pub(crate) struct StoredName {
+    stored: ArcBytes,
+    template: Option<ArcBytes>,
+}
+
+impl StoredName {
+    pub(crate) fn expand(&self) -> Cow<'_, str> {
+        let (Some(template), Some((_, delta))) = (&self.template, split(&self.stored)) else {
+            return String::from_utf8_lossy(&self.stored);
+        };
+        let name = name_delta::decode(template, delta).unwrap_or_default();
+        String::from_utf8(name).unwrap_or_default().into()
+    }
+}
+
 impl NodeTree {
-    /// The form in which a new child of `parent` stores its name. The caller must insert that child. Names in
-    /// the system part are borrowed by their readers, and must not be shared.
+    pub(crate) fn stored_name(&self, slot: NodeSlot) -> StoredName {
+        let stored = self.node(slot).name.clone();
+        let template = split(&stored).and_then(|(id, _)| self.templates.get(id)).cloned();
+        StoredName { stored, template }
+    }
+
+    /// The form in which a new child of `parent` stores its name. The caller must insert that child. In the
+    /// system part, only registrations share names: the readers of other records borrow them.
     pub(crate) fn share_name<'n>(&mut self, parent: NodeSlot, name: &'n [u8]) -> Cow<'n, [u8]> {
         let mut sibling = self.node(parent).last_child;
         for _ in 0..COMPARED_SIBLINGS {

@@ -266,6 +266,7 @@ fn registration_key(protocol: ClientProtocol) -> RegistrationKey {
         directory: "/services/shop".into(),
         name: "a1".into(),
         protocol,
+        client: None,
     }
 }
 

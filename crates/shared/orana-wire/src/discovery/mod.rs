@@ -20,6 +20,7 @@ pub use instance::{
 pub use mapping::ApplicationNames;
 pub use metadata_info::{MetadataInfo, MetadataInfoError, NO_SERVICES, ServiceInfo};
 pub use metadata_service::{MetadataInfoV2, MetadataRequest, ServiceInfoV2};
+pub use plain_instance::{CuratorNode, PayloadKind, tls_port_of_node};
 
 /// Parses a JSON object. For a Rust struct, `serde` would accept an array, too.
 fn parse_object<'t, T: serde::Deserialize<'t>>(text: &'t [u8]) -> Result<T, String> {

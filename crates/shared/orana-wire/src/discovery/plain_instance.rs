@@ -18,6 +18,67 @@ struct PlainInstance {
     payload: Option<Value>,
 }
 
+/// The payload of Spring Cloud Zookeeper.
+const SPRING_CLASS: &str = "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance";
+
+/// The payload that the readers of a service expect. Curator fails for the whole service if one instance has
+/// another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PayloadKind {
+    /// An object without a class.
+    Metadata,
+    /// Spring Cloud's `ZookeeperInstance`.
+    Spring,
+    /// Any other class, or none at all. Only `null` suits each of them.
+    Other,
+}
+
+/// What a node of Curator has besides a [`ServiceInstance`].
+#[derive(Clone, Copy, Debug)]
+pub struct CuratorNode<'a> {
+    /// The name of the node.
+    pub id: &'a str,
+    /// Milliseconds since 1970.
+    pub registered_at: i64,
+    /// `sslPort`.
+    pub tls_port: Option<u16>,
+    /// The payload to write.
+    pub payload: PayloadKind,
+}
+
+impl PayloadKind {
+    /// The kind in the data of a node. `None` if the node is no instance.
+    pub fn of_node(data: &[u8]) -> Option<PayloadKind> {
+        let instance: PlainInstance = serde_json::from_slice(data).ok()?;
+        let Some(Value::Object(payload)) = instance.payload else {
+            return Some(PayloadKind::Other);
+        };
+        Some(match payload.get("@class") {
+            None => PayloadKind::Metadata,
+            Some(class) if class == SPRING_CLASS => PayloadKind::Spring,
+            Some(_) => PayloadKind::Other,
+        })
+    }
+}
+
+/// `sslPort` in the data of a node.
+pub fn tls_port_of_node(data: &[u8]) -> Option<u16> {
+    serde_json::from_slice::<PlainInstance>(data).ok()?.ssl_port
+}
+
+/// The template from which Spring Cloud builds the URI of an instance.
+fn uri_spec(has_tls: bool) -> Value {
+    let port = if has_tls { "ssl-port" } else { "port" };
+    let parts = [
+        ("scheme", true),
+        ("://", false),
+        ("address", true),
+        (":", false),
+        (port, true),
+    ];
+    json!({"parts": parts.map(|(value, variable)| json!({"value": value, "variable": variable}))})
+}
+
 impl ServiceInstance {
     /// An instance without metadata. `host` has no brackets.
     pub fn new(application: &str, host: &str, port: u16) -> ServiceInstance {
@@ -39,18 +100,35 @@ impl ServiceInstance {
 
     /// The data of a node with the metadata as payload. `registered_at` is in milliseconds since 1970.
     pub fn to_plain_json(&self, id: &str, registered_at: i64) -> String {
+        self.to_node_json(&CuratorNode {
+            id,
+            registered_at,
+            tls_port: None,
+            payload: PayloadKind::Metadata,
+        })
+    }
+
+    /// The data of a node for readers that expect a certain payload.
+    pub fn to_node_json(&self, node: &CuratorNode<'_>) -> String {
         // Java would load the class that this key names.
-        let payload: BTreeMap<_, _> = self.metadata.iter().filter(|(key, _)| *key != "@class").collect();
+        let metadata: BTreeMap<_, _> = self.metadata.iter().filter(|(key, _)| *key != "@class").collect();
+        let payload = match node.payload {
+            PayloadKind::Metadata => json!(metadata),
+            PayloadKind::Spring => {
+                json!({"@class": SPRING_CLASS, "id": node.id, "name": self.application, "metadata": metadata})
+            }
+            PayloadKind::Other => Value::Null,
+        };
         let fields = json!({
             "name": self.application,
-            "id": id,
+            "id": node.id,
             "address": self.host,
             "port": self.port,
-            "sslPort": null,
+            "sslPort": node.tls_port,
             "payload": payload,
-            "registrationTimeUTC": registered_at,
+            "registrationTimeUTC": node.registered_at,
             "serviceType": "DYNAMIC",
-            "uriSpec": null,
+            "uriSpec": (node.payload == PayloadKind::Spring).then(|| uri_spec(node.tls_port.is_some())),
         });
         fields.to_string()
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::de::{IgnoredAny, MapAccess};
 
 use super::document::{DocumentFormat, InstanceDetail};
-use crate::lenient_json::{JsonScalar, LenientObject, ObjectFields};
+use crate::lenient_json::{JsonScalar, LenientObject, LenientReader, LenientVisitor, ObjectFields, read_fields};
 
 /// Maximum number of metadata entries. An instance with more is skipped.
 pub const MAX_METADATA_ENTRIES: usize = 10_000;
@@ -191,6 +191,8 @@ pub(super) struct InstanceFields {
     instance: InstanceInfo,
     /// Whether metadata entries above the limit were skipped.
     too_many_entries: bool,
+    /// Whether an enabled port is no number from 0 to 65535.
+    has_unreadable_port: bool,
     data_center: Option<DataCenterFields>,
 }
 
@@ -198,6 +200,7 @@ impl InstanceFields {
     /// The instance as a client registers it. Servers refuse incomplete ones with these words, in this order.
     pub(super) fn build_registration(self) -> Result<InstanceInfo, &'static str> {
         let data_center_name = self.data_center.as_ref().map(|data_center| data_center.name.is_some());
+        let has_unreadable_port = self.has_unreadable_port;
         let instance = self.build().map_err(|reason| match reason {
             NO_INSTANCE_ID => "Missing instanceId",
             other => other,
@@ -208,6 +211,7 @@ impl InstanceFields {
             (is_blank(&instance.app), "Missing appName"),
             (data_center_name.is_none(), "Missing dataCenterInfo"),
             (data_center_name == Some(false), "Missing dataCenterInfo Name"),
+            (has_unreadable_port, "Invalid port, expecting a number from 0 to 65535"),
         ];
         match checks.into_iter().find(|(is_missing, _)| *is_missing) {
             Some((_, reason)) => Err(reason),
@@ -246,8 +250,8 @@ impl ObjectFields for InstanceFields {
             "app" => read.app = text(map)?.unwrap_or_default().to_uppercase(),
             "hostName" => read.host_name = text(map)?.unwrap_or_default(),
             "ipAddr" => read.ip_addr = text(map)?.unwrap_or_default(),
-            "port" => read.port = port(map, true)?,
-            "securePort" => read.secure_port = port(map, false)?,
+            "port" => read.port = port(map, true, &mut self.has_unreadable_port)?,
+            "securePort" => read.secure_port = port(map, false, &mut self.has_unreadable_port)?,
             "status" => read.status = status(text(map)?),
             "overriddenStatus" | "overriddenstatus" => read.overridden_status = status(text(map)?),
             "leaseInfo" => read.lease = map.next_value::<LenientObject<LeaseInfo>>()?.0,
@@ -307,18 +311,42 @@ fn action(name: Option<String>) -> ActionType {
 }
 
 /// Reads a port. `enabled` is the default of `@enabled`, which differs for the plain and the secure port.
-fn port<'de, A: MapAccess<'de>>(fields: &mut A, enabled: bool) -> Result<InstancePort, A::Error> {
-    let LenientObject(port) = fields.next_value::<LenientObject<PortFields>>()?;
+fn port<'de, A: MapAccess<'de>>(
+    fields: &mut A,
+    enabled: bool,
+    is_unreadable: &mut bool,
+) -> Result<InstancePort, A::Error> {
+    let port = fields.next_value_seed(LenientVisitor(PortFields::default()))?;
+    let enabled = port.enabled.unwrap_or(enabled);
+    *is_unreadable |= enabled && port.number.is_none() && !port.is_null;
     Ok(InstancePort {
         number: port.number.unwrap_or_default(),
-        enabled: port.enabled.unwrap_or(enabled),
+        enabled,
     })
 }
 
+/// `{"$": 8080, "@enabled": "true"}`, or only the number.
 #[derive(Default)]
 struct PortFields {
     number: Option<u16>,
     enabled: Option<bool>,
+    is_null: bool,
+}
+
+impl<'de> LenientReader<'de> for PortFields {
+    type Value = PortFields;
+
+    fn read_scalar(self, scalar: JsonScalar) -> PortFields {
+        PortFields {
+            is_null: matches!(scalar, JsonScalar::Other),
+            number: scalar.integer(),
+            enabled: None,
+        }
+    }
+
+    fn read_object<A: MapAccess<'de>>(self, map: A) -> Result<PortFields, A::Error> {
+        read_fields(map)
+    }
 }
 
 #[derive(Default)]

@@ -1,0 +1,166 @@
+//! The parts of the catalog of one member, the way of its commands, and its background work.
+
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use orana_access::Caller;
+use orana_member::panic_policy::{Mutex, spawn_blocking};
+use orana_member::{MemberHandle, MemberQueryHandler};
+use orana_state::{Command, CommandAction, CommandEffect, RefusalReason, Zxid};
+use tokio::sync::watch;
+
+use crate::CatalogError;
+use crate::feed::ChangeFeed;
+use crate::index::{DirectoryIndex, ListCache};
+use crate::service::ServiceCache;
+use crate::subscriber::{self, ListReads, SubscriberSource};
+
+/// Maximum number of attempts of a write if other clients change the same record.
+pub(crate) const MAX_ATTEMPTS: usize = 16;
+
+/// The shortest time between two rounds of the index, and the longest time of one round.
+const INDEX_INTERVAL: Duration = Duration::from_millis(50);
+/// After a round, the index rests this many times as long as the round took. So it has a tenth of one thread,
+/// however many writes arrive. A request updates what it needs at once.
+const INDEX_REST_FACTOR: u32 = 9;
+
+/// The settings of the catalog.
+#[derive(Clone, Debug)]
+pub struct CatalogConfig {
+    /// The maximum size of all encoded lists that are kept for further readers, in bytes.
+    pub list_cache_bytes: usize,
+    /// Time after which a service without instances, subscribers and settings is removed. Zero keeps it.
+    pub empty_service_timeout: Duration,
+}
+
+/// The catalog of one member.
+pub struct Catalog {
+    pub(crate) member: MemberHandle,
+    pub(crate) config: CatalogConfig,
+    pub(crate) feed: Arc<ChangeFeed>,
+    pub(crate) index: DirectoryIndex,
+    pub(crate) lists: ListCache,
+    pub(crate) services: Mutex<ServiceCache>,
+    pub(crate) sources: Mutex<Vec<Weak<dyn SubscriberSource>>>,
+    /// The HTTP clients that follow lists.
+    pub list_reads: ListReads,
+}
+
+/// The party in whose name a write is made.
+#[derive(Clone, Copy)]
+pub enum Author<'c> {
+    /// A client, whose rights are checked.
+    Client(&'c Caller),
+    /// The server itself, for example when the time of a temporary change is over.
+    Server,
+}
+
+/// A command that was applied.
+pub(crate) struct Applied {
+    pub(crate) zxid: Zxid,
+    pub(crate) effect: CommandEffect,
+}
+
+impl Catalog {
+    /// The caller must run [`Catalog::run`].
+    pub fn new(member: MemberHandle, config: CatalogConfig) -> Arc<Catalog> {
+        let feed = Arc::new(ChangeFeed::default());
+        member.add_instance_observer(feed.clone());
+        let catalog = Arc::new(Catalog {
+            index: DirectoryIndex::new(member.clone(), feed.clone()),
+            lists: ListCache::new(config.list_cache_bytes),
+            services: Mutex::default(),
+            sources: Mutex::default(),
+            list_reads: ListReads::default(),
+            member,
+            config,
+            feed,
+        });
+        let handler = Arc::downgrade(&catalog) as Weak<dyn MemberQueryHandler>;
+        catalog.member.set_query_handler(subscriber::TOPIC, handler);
+        catalog
+    }
+
+    /// The member whose state this catalog shows.
+    pub fn member(&self) -> &MemberHandle {
+        &self.member
+    }
+
+    /// The number of the latest command that this member has applied.
+    pub fn revision(&self) -> i64 {
+        self.member.read(|state| state.zxid().0)
+    }
+
+    /// Tells subscribers and listeners of changes, checks persistent instances, and removes what has outlived
+    /// its use. Runs until the server stops.
+    pub async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
+        tokio::select! {
+            () = self.follow_directories() => {}
+            () = self.follow_configs() => {}
+            () = self.update_index() => {}
+            () = self.check_instances() => {}
+            () = self.maintain() => {}
+            () = self.upgrade_when_leading() => {}
+            _ = stopping.wait_for(|stopping| *stopping) => {}
+        }
+    }
+
+    async fn follow_directories(&self) {
+        loop {
+            self.feed.has_marks.notified().await;
+            self.index.apply_marks();
+        }
+    }
+
+    /// Reads changed directories before a request needs them.
+    async fn update_index(self: &Arc<Self>) {
+        loop {
+            tokio::time::sleep(INDEX_INTERVAL).await;
+            if self.index.is_current() {
+                continue;
+            }
+            let started = Instant::now();
+            let round = self.blocking(move |catalog| catalog.index.update(Some(started + INDEX_INTERVAL)));
+            if round.await.is_err() {
+                return;
+            }
+            tokio::time::sleep(started.elapsed() * INDEX_REST_FACTOR).await;
+        }
+    }
+
+    /// Runs work that takes longer than a task may block its thread.
+    ///
+    /// # Errors
+    /// If the server stops.
+    pub async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Catalog) -> T + Send + 'static,
+    ) -> Result<T, CatalogError> {
+        let catalog = self.clone();
+        let done = spawn_blocking(move || work(&catalog)).await;
+        done.map_err(|_| CatalogError::Overloaded("the server stops"))
+    }
+
+    /// Executes a command. `subject` names the path in a refusal by an access list.
+    pub(crate) async fn execute(
+        &self,
+        author: Author<'_>,
+        subject: &str,
+        action: CommandAction,
+    ) -> Result<Applied, CatalogError> {
+        let command = match author {
+            Author::Client(caller) => caller.command(action),
+            Author::Server => Command::of_server(action),
+        };
+        self.member.wait_for_capacity().await;
+        let outcome = self.member.propose(command).await?;
+        match outcome.result {
+            Ok(effect) => Ok(Applied {
+                zxid: outcome.zxid,
+                effect,
+            }),
+            Err(RefusalReason::NoAuth) => Err(CatalogError::Protected(subject.to_owned())),
+            Err(refusal) => Err(CatalogError::Refused(refusal)),
+        }
+    }
+}

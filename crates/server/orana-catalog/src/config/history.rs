@@ -1,0 +1,98 @@
+//! The one history of configurations. The state records it; this file decodes it.
+
+use orana_state::audit::AuditEntry;
+use orana_state::history::{CONFIG_AREA_PATH, TextVersion};
+use orana_state::{State, Zxid};
+
+use super::stored::VersionRecord;
+use super::{ConfigAttributes, ConfigId, Version};
+use crate::{DamagedRecord, record};
+
+/// One change of a configuration.
+#[derive(Clone, Debug)]
+pub struct HistoryEntry {
+    /// Counts the versions from 1. What the configuration was before its first recorded change has 0.
+    pub number: u64,
+    /// The command that has made the change.
+    pub zxid: Zxid,
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// `None` if the change has deleted the configuration.
+    pub version: Option<Version>,
+    /// Which client has made it, and why; `None` if that is no longer known.
+    pub audit: Option<AuditEntry>,
+}
+
+/// What one command has done to one configuration.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RecordedWrite {
+    /// The configuration.
+    pub id: ConfigId,
+    /// `None` if the command has created it.
+    pub before: Option<Version>,
+    /// `None` if the command has deleted it.
+    pub after: Option<Version>,
+}
+
+/// The kept versions of a configuration, the newest one first. No rights are checked.
+///
+/// # Errors
+/// If a version cannot be read.
+pub fn history(state: &State, id: &ConfigId) -> Result<Vec<HistoryEntry>, DamagedRecord> {
+    let path = id.history_path(state);
+    let entry = |stored: TextVersion<'_>| {
+        Ok(HistoryEntry {
+            number: stored.number,
+            zxid: stored.zxid,
+            at: stored.at,
+            version: decode(&path, &stored)?,
+            audit: state.audit_entry(stored.zxid).filter(|_| stored.number > 0),
+        })
+    };
+    state.versions(&path).map(entry).collect()
+}
+
+/// The writes of an audited command. Leaves out those whose versions are no longer kept.
+///
+/// # Errors
+/// If a version cannot be read.
+pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<RecordedWrite>, DamagedRecord> {
+    let mut writes = Vec::new();
+    for path in &entry.texts {
+        let mut versions = state.versions(path).skip_while(|version| version.zxid != entry.zxid);
+        let (Some(id), Some(after)) = (ConfigId::of_path(path), versions.next()) else {
+            continue;
+        };
+        let before = match versions.next() {
+            Some(before) => decode(path, &before)?,
+            None if after.number == 1 => None,
+            None => continue,
+        };
+        let after = decode(path, &after)?;
+        writes.push(RecordedWrite { id, before, after });
+    }
+    Ok(writes)
+}
+
+fn decode(path: &str, stored: &TextVersion<'_>) -> Result<Option<Version>, DamagedRecord> {
+    if stored.data.is_empty() {
+        return Ok(None);
+    }
+    let names = [
+        "history",
+        path.trim_start_matches(['\0', '/']),
+        &stored.number.to_string(),
+    ];
+    if path.starts_with(CONFIG_AREA_PATH) {
+        return Ok(Some(
+            record::decode::<VersionRecord>(&names, stored.data)?.into_version(),
+        ));
+    }
+    let attributes = if stored.attributes.is_empty() {
+        ConfigAttributes::default()
+    } else {
+        record::decode(&names, stored.attributes)?
+    };
+    let text = String::from_utf8_lossy(stored.data).into_owned();
+    Ok(Some(Version { text, attributes }))
+}

@@ -1,0 +1,408 @@
+//! The identity of a configuration, and where it is stored. Those of the namespace `public` are nodes of the
+//! tree. The first matching line wins:
+//!
+//! | configuration | node |
+//! |---|---|
+//! | group `mapping` | `/dubbo/mapping/KEY` |
+//! | group `dubbo`, key `INTERFACE:VERSION:GROUP:SIDE:APP` | the service definition in `/dubbo/metadata` |
+//! | any that has a text in this node | `/dubbo/config/GROUP/KEY` |
+//! | Dubbo's metadata document: its `app` is the key, its `revision` the group | `/dubbo/metadata/KEY/GROUP` |
+//! | any other | `/dubbo/config/GROUP/KEY` |
+//!
+//! Dubbo writes `$` as `___` in Nacos, so both spellings name one configuration. What cannot be a node, and all
+//! other namespaces, are records of the system part.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use orana_access::subject_of_key;
+use orana_state::history::{ATTRIBUTE_AREA_PATH, CONFIG_AREA, CONFIG_AREA_PATH};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{State, path};
+use serde::{Deserialize, Serialize};
+
+use crate::CatalogError;
+
+const CONFIG_ROOT: &str = "/dubbo/config";
+const MAPPING_ROOT: &str = "/dubbo/mapping";
+const METADATA_ROOT: &str = "/dubbo/metadata";
+/// The area of the gray releases: `NAMESPACE`, `GROUP`, `KEY`, and the name of the release.
+pub(super) const GRAY_AREA: &str = "nacos-config-releases";
+const GRAY_AREA_PATH: &str = "\0/nacos-config-releases/";
+
+/// The group of the mapping from interfaces to applications.
+pub(super) const MAPPING_GROUP: &str = "mapping";
+/// The group of rules and of the definitions of services.
+const DUBBO_GROUP: &str = "dubbo";
+const MIGRATION_GROUP: &str = "DUBBO_SERVICEDISCOVERY_MIGRATION";
+
+const MAX_NAME_BYTES: usize = 512;
+
+/// Identifies a configuration. It displays as `NAMESPACE/GROUP/KEY`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ConfigId {
+    /// `public` by default.
+    pub namespace: Arc<str>,
+    /// With `___` for `$`.
+    pub group: Arc<str>,
+    /// With `___` for `$`.
+    pub key: Arc<str>,
+}
+
+/// Where a configuration can be.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum ConfigPlace {
+    /// In this node, which Dubbo applications write by themselves.
+    Generated(String),
+    /// In a node below [`CONFIG_ROOT`].
+    Node,
+    /// In a record of the system part.
+    Record,
+}
+
+impl ConfigId {
+    /// Checks the names. Each protocol has further rules for its clients.
+    ///
+    /// # Errors
+    /// If a name is empty, has more than 512 bytes, or contains a slash or a control character.
+    pub fn new(namespace: &str, group: &str, key: &str) -> Result<ConfigId, CatalogError> {
+        for (field, name) in [("namespace", namespace), ("group", group), ("key", key)] {
+            let is_name = matches!(name, "." | "..") || path::is_valid_name(name);
+            if !is_name || name.contains('/') || name.len() > MAX_NAME_BYTES {
+                return Err(CatalogError::Invalid(format!(
+                    "`{field}`: expected a name of 1 to {MAX_NAME_BYTES} bytes, without `/` and control characters"
+                )));
+            }
+        }
+        Ok(ConfigId::of_names(namespace, group, key))
+    }
+
+    pub(crate) fn of_names(namespace: &str, group: &str, key: &str) -> ConfigId {
+        ConfigId {
+            namespace: namespace.into(),
+            group: to_config_name(group).into(),
+            key: to_config_name(key).into(),
+        }
+    }
+
+    /// The rule with this key, in the group where Dubbo reads it.
+    ///
+    /// # Errors
+    /// As [`ConfigId::new`].
+    pub fn of_rule(namespace: &str, key: &str) -> Result<ConfigId, CatalogError> {
+        ConfigId::new(namespace, rule_group(key), key)
+    }
+
+    /// Whether Dubbo reads this configuration as a rule.
+    pub fn is_rule(&self) -> bool {
+        subject_of_key(&self.key) != &*self.key && *self.group == *rule_group(&self.key)
+    }
+
+    /// The key as Dubbo spells it, with `$`.
+    pub fn dubbo_key(&self) -> String {
+        to_node_name(&self.key)
+    }
+
+    /// The key as its clients spell it: that of a rule as in Dubbo, any other as in Nacos.
+    pub fn shown_key(&self) -> String {
+        if self.is_rule() {
+            self.dubbo_key()
+        } else {
+            self.key.to_string()
+        }
+    }
+
+    /// The path that the patterns of accounts use, in every namespace. In `public`, it is the usual node.
+    pub fn path(&self) -> String {
+        self.generated_path()
+            .unwrap_or_else(|| format!("{CONFIG_ROOT}/{}/{}", to_node_name(&self.group), self.dubbo_key()))
+    }
+
+    fn generated_path(&self) -> Option<String> {
+        if *self.group == *MAPPING_GROUP {
+            return Some(format!("{MAPPING_ROOT}/{}", self.dubbo_key()));
+        }
+        definition_path(&self.group, &self.dubbo_key())
+    }
+
+    pub(super) fn place(&self) -> ConfigPlace {
+        if *self.namespace != *PUBLIC_NAMESPACE || !path::is_valid(&self.path()) {
+            return ConfigPlace::Record;
+        }
+        self.generated_path().map_or(ConfigPlace::Node, ConfigPlace::Generated)
+    }
+
+    /// The node of a configuration at [`ConfigPlace::Node`]. A ZooKeeper client may have spelled it with `___`.
+    pub(crate) fn node_path(&self, state: &State) -> String {
+        let usual = self.path();
+        let literal = self.literal_path();
+        let is_used = |path: &str| state.node(path).is_some() || state.versions(path).next().is_some();
+        if usual != literal && !is_used(&usual) && is_used(&literal) {
+            literal
+        } else {
+            usual
+        }
+    }
+
+    fn literal_path(&self) -> String {
+        format!("{CONFIG_ROOT}/{}/{}", self.group, self.key)
+    }
+
+    /// The node of the metadata document that has this key and group, if there can be one.
+    pub(super) fn document_path(&self) -> Option<String> {
+        self.may_be_metadata_document()
+            .then(|| format!("{METADATA_ROOT}/{}/{}", self.dubbo_key(), self.group))
+    }
+
+    /// Dubbo's revisions are hashes.
+    pub(crate) fn may_be_metadata_document(&self) -> bool {
+        self.group.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
+    pub(crate) fn record_names(&self) -> [&str; 4] {
+        [CONFIG_AREA, &self.namespace, &self.group, &self.key]
+    }
+
+    /// The path under which the state keeps its versions, and which the audit log names.
+    pub fn history_path(&self, state: &State) -> String {
+        match self.place() {
+            ConfigPlace::Record => format!("{CONFIG_AREA_PATH}{self}"),
+            ConfigPlace::Generated(path) => path,
+            ConfigPlace::Node => self.node_path(state),
+        }
+    }
+
+    /// The nodes and records whose changes belong to it. Its gray releases are below the last one.
+    pub(super) fn watched_paths(&self) -> Vec<String> {
+        let mut paths = match self.place() {
+            ConfigPlace::Record => vec![format!("{CONFIG_AREA_PATH}{self}")],
+            ConfigPlace::Generated(path) => vec![path],
+            ConfigPlace::Node => [self.path(), self.literal_path()]
+                .into_iter()
+                .chain(self.document_path())
+                .collect(),
+        };
+        paths.dedup();
+        paths.push(format!("{GRAY_AREA_PATH}{self}"));
+        paths
+    }
+
+    /// Whether a change at `path` can belong to a configuration.
+    pub(crate) fn may_be_at(path: &str) -> bool {
+        let is_below = |root: &str| path.strip_prefix(root).is_some_and(|rest| rest.starts_with('/'));
+        [CONFIG_ROOT, MAPPING_ROOT, METADATA_ROOT].into_iter().any(is_below)
+            || [CONFIG_AREA_PATH, GRAY_AREA_PATH, ATTRIBUTE_AREA_PATH]
+                .iter()
+                .any(|area| path.starts_with(area))
+    }
+
+    /// The configuration at a path of the tree or of its history.
+    pub fn of_path(path: &str) -> Option<ConfigId> {
+        if let Some(names) = path.strip_prefix(CONFIG_AREA_PATH) {
+            let [namespace, group, key] = names.split('/').collect::<Vec<_>>()[..] else {
+                return None;
+            };
+            return Some(ConfigId::of_names(namespace, group, key));
+        }
+        let (group, key) = match path.split('/').collect::<Vec<_>>()[..] {
+            ["", "dubbo", "mapping", key] => (MAPPING_GROUP, key),
+            ["", "dubbo", "config", group, key] | ["", "dubbo", "metadata", key, group] => (group, key),
+            _ => return None,
+        };
+        Some(ConfigId::of_names(PUBLIC_NAMESPACE, group, key))
+    }
+
+    /// The configurations that people write, in one namespace or in all, sorted. Their texts are not read.
+    pub fn all(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
+        let mut ids = BTreeSet::new();
+        let is_wanted = |name: &str| namespace.is_none_or(|wanted| wanted == name);
+        for namespace in state.record_names(&[CONFIG_AREA]).filter(|name| is_wanted(name)) {
+            for group in state.record_names(&[CONFIG_AREA, namespace]) {
+                let records = state.records(&[CONFIG_AREA, namespace, group]);
+                let found = records.map(|record| ConfigId::of_names(namespace, group, record.name));
+                ids.extend(found.filter(|id| id.place() == ConfigPlace::Record));
+            }
+        }
+        if is_wanted(PUBLIC_NAMESPACE) {
+            for group in child_names(state, CONFIG_ROOT) {
+                let keys = names_with_text(state, &format!("{CONFIG_ROOT}/{group}"));
+                let found = keys.iter().map(|key| ConfigId::of_names(PUBLIC_NAMESPACE, &group, key));
+                ids.extend(found.filter(|id| id.place() == ConfigPlace::Node));
+            }
+        }
+        ids.into_iter().collect()
+    }
+
+    /// The mappings and metadata documents in the tree. Dubbo applications write them, and Nacos clients list
+    /// them as configurations.
+    pub fn generated(state: &State) -> Vec<ConfigId> {
+        let mut ids = ConfigId::mappings(state);
+        ids.retain(|id| *id.namespace == *PUBLIC_NAMESPACE);
+        for key in child_names(state, METADATA_ROOT) {
+            let revisions = names_with_text(state, &format!("{METADATA_ROOT}/{key}"));
+            let found = revisions
+                .iter()
+                .map(|group| ConfigId::of_names(PUBLIC_NAMESPACE, group, &key));
+            ids.extend(found.filter(ConfigId::may_be_metadata_document));
+        }
+        ids
+    }
+
+    /// The keys of the texts directly below `/dubbo/config`. Some versions of dubbo-admin write rules there,
+    /// where Dubbo does not look.
+    pub fn misplaced_keys(state: &State) -> Vec<String> {
+        child_names(state, CONFIG_ROOT)
+    }
+
+    /// Dubbo's mappings of interfaces to applications, in all namespaces.
+    pub(crate) fn mappings(state: &State) -> Vec<ConfigId> {
+        let keys = names_with_text(state, MAPPING_ROOT);
+        let mut ids: Vec<_> = keys
+            .iter()
+            .map(|key| ConfigId::of_names(PUBLIC_NAMESPACE, MAPPING_GROUP, key))
+            .collect();
+        for namespace in state.record_names(&[CONFIG_AREA]) {
+            let records = state.records(&[CONFIG_AREA, namespace, MAPPING_GROUP]);
+            ids.extend(records.map(|record| ConfigId::of_names(namespace, MAPPING_GROUP, record.name)));
+        }
+        ids
+    }
+
+    /// The interface, if this is its mapping.
+    pub(crate) fn mapped_interface(&self) -> Option<String> {
+        (*self.group == *MAPPING_GROUP).then(|| self.dubbo_key())
+    }
+}
+
+impl fmt::Display for ConfigId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}/{}", self.namespace, self.group, self.key)
+    }
+}
+
+fn child_names(state: &State, path: &str) -> Vec<String> {
+    let children = state.node(path).into_iter().flat_map(|node| node.children());
+    children.map(|child| child.name().into_owned()).collect()
+}
+
+fn names_with_text(state: &State, path: &str) -> Vec<String> {
+    let children = state.node(path).into_iter().flat_map(|node| node.children());
+    let with_text = children.filter(|child| child.data().is_some_and(|data| !data.is_empty()));
+    with_text.map(|child| child.name().into_owned()).collect()
+}
+
+fn rule_group(key: &str) -> &'static str {
+    if key.ends_with(".migration") {
+        MIGRATION_GROUP
+    } else {
+        DUBBO_GROUP
+    }
+}
+
+/// A name that has a `$` already is the name of a node.
+fn to_node_name(name: &str) -> String {
+    if name.contains('$') {
+        name.to_owned()
+    } else {
+        name.replace("___", "$")
+    }
+}
+
+/// A name such as `_$` stays as it is, because its other spelling would mean `$_`.
+fn to_config_name(name: &str) -> String {
+    let spelled = name.replace('$', "___");
+    if to_node_name(&spelled) == name {
+        spelled
+    } else {
+        name.to_owned()
+    }
+}
+
+/// The node in which Dubbo stores the definition of a service.
+fn definition_path(group: &str, key: &str) -> Option<String> {
+    let parts: Vec<&str> = key.split(':').collect();
+    let [interface, _, _, "provider" | "consumer", application] = *parts else {
+        return None;
+    };
+    if group != DUBBO_GROUP || interface.is_empty() || application.is_empty() {
+        return None;
+    }
+    let mut path = METADATA_ROOT.to_owned();
+    let mut seen: Vec<&str> = vec!["metadata"];
+    for part in parts {
+        if !part.is_empty() && !seen.contains(&part) {
+            seen.push(part);
+            path = format!("{path}/{part}");
+        }
+    }
+    Some(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn id(group: &str, key: &str) -> ConfigId {
+        ConfigId::new(PUBLIC_NAMESPACE, group, key).expect("a valid id")
+    }
+
+    #[test]
+    fn configurations_are_where_dubbo_looks_for_them_in_zookeeper() {
+        for (group, key, path) in [
+            ("mapping", "com.a.B___C", "/dubbo/mapping/com.a.B$C"),
+            (
+                "dubbo",
+                "com.a.B:1.0:g.condition-router",
+                "/dubbo/config/dubbo/com.a.B:1.0:g.condition-router",
+            ),
+            (
+                "dubbo",
+                "com.a.B:::provider:shop",
+                "/dubbo/metadata/com.a.B/provider/shop",
+            ),
+            (
+                "dubbo",
+                "com.a.B:1:1:consumer:shop",
+                "/dubbo/metadata/com.a.B/1/consumer/shop",
+            ),
+            (
+                "other",
+                "com.a.B:::provider:shop",
+                "/dubbo/config/other/com.a.B:::provider:shop",
+            ),
+        ] {
+            assert_eq!(id(group, key).path(), path);
+        }
+        assert_eq!(
+            id("dubbo", "..").place(),
+            ConfigPlace::Record,
+            "no node can have this name"
+        );
+        assert_eq!(id("g", "a$b"), id("g", "a___b"));
+        assert_eq!(
+            id("dubbo", "a.B___C::.configurators").shown_key(),
+            "a.B$C::.configurators"
+        );
+    }
+
+    /// All names of up to two parts from a small set, which contains each special case.
+    #[test]
+    fn the_mapping_is_reversible() {
+        let parts = [
+            "", "a", "_", "___", "____", ":", "mapping", "dubbo", "provider", ".", "$",
+        ];
+        let pairs = parts
+            .iter()
+            .flat_map(|one| parts.iter().map(move |other| format!("{one}{other}")));
+        let names: Vec<String> = pairs.filter(|name| !name.is_empty()).collect();
+        for group in &names {
+            for key in &names {
+                let id = id(group, key);
+                if id.place() != ConfigPlace::Record {
+                    assert_eq!(ConfigId::of_path(&id.path()), Some(id));
+                }
+            }
+        }
+    }
+}

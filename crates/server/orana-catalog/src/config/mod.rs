@@ -1,0 +1,114 @@
+//! Configurations. A rule is a configuration that Dubbo reads.
+//!
+//! ```text
+//!  id.rs ─▶ stored.rs: Config ─▶ plan.rs: rights, limit, ConfigPlan ─▶ one audited command ─▶ history.rs
+//!                                                                      state ─▶ watches.rs ─▶ listeners
+//! ```
+//!
+//! The configurations of the namespace `public` are nodes of the tree, which ZooKeeper clients read and write
+//! directly. The state records their versions and audits their changes, whichever protocol has made them.
+
+mod dubbo;
+mod history;
+mod id;
+mod plan;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod watches;
+
+use serde::{Deserialize, Serialize};
+
+pub(crate) use dubbo::{mapped_applications, provided_services};
+pub use history::{HistoryEntry, RecordedWrite, history, recorded_writes};
+pub use id::ConfigId;
+pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_rights};
+pub(crate) use stored::VersionRecord;
+pub use stored::{Config, GrayRelease, Release, StoredVersion};
+pub use watches::ConfigSubscription;
+pub(crate) use watches::ConfigWatches;
+
+/// The maximum size of a text in bytes, through every protocol. It is that of Nacos.
+pub const MAX_CONFIG_BYTES: usize = 10 << 20;
+
+/// A text with all its attributes. They change together.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Version {
+    /// Never empty: an empty text is a missing configuration.
+    pub text: String,
+    /// What describes the text.
+    pub attributes: ConfigAttributes,
+}
+
+/// What clients store besides the text. Stored as JSON; absent attributes are empty.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ConfigAttributes {
+    /// For example `yaml`.
+    #[serde(rename = "type", skip_serializing_if = "String::is_empty")]
+    pub format: String,
+    /// The application that owns it.
+    #[serde(rename = "appName", skip_serializing_if = "String::is_empty")]
+    pub application: String,
+    /// Separated by commas.
+    #[serde(rename = "configTags", skip_serializing_if = "String::is_empty")]
+    pub tags: String,
+    /// Any text.
+    #[serde(rename = "desc", skip_serializing_if = "String::is_empty")]
+    pub description: String,
+    /// Only stored, for Nacos clients.
+    #[serde(rename = "use", skip_serializing_if = "String::is_empty")]
+    pub usage: String,
+    /// Only stored, for Nacos clients.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub effect: String,
+    /// Only stored, for Nacos clients.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub schema: String,
+    /// Set if the client has encrypted the text.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub encrypted_data_key: String,
+    /// The name that the publishing Nacos client has given for itself. Nothing has checked it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub claimed_user: String,
+}
+
+/// The clients that get a gray release.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Audience {
+    /// Those with one of these IP addresses. A configuration has one such release.
+    Addresses(Vec<String>),
+    /// Those with this tag.
+    Tag(String),
+}
+
+/// A client, as far as it decides which version it gets.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConfigClient {
+    /// Its IP address.
+    pub address: String,
+    /// The tag from its settings; empty for none.
+    pub tag: String,
+}
+
+impl Version {
+    /// Whether both differ at most in the user that has published them.
+    pub fn has_same_content(&self, other: &Version) -> bool {
+        let content = |version: &Version| ConfigAttributes {
+            claimed_user: String::new(),
+            ..version.attributes.clone()
+        };
+        self.text == other.text && content(self) == content(other)
+    }
+}
+
+/// The entry that a client gets: the one for its address, else the one for its tag, else the one without an
+/// audience.
+fn select<'a, T>(entries: impl Iterator<Item = (Option<&'a Audience>, T)>, client: &ConfigClient) -> Option<T> {
+    let ranked = entries.filter_map(|(audience, entry)| match audience {
+        Some(Audience::Addresses(addresses)) => addresses.contains(&client.address).then_some((0, entry)),
+        Some(Audience::Tag(tag)) => (*tag == client.tag).then_some((1, entry)),
+        None => Some((2, entry)),
+    });
+    ranked.min_by_key(|(rank, _)| *rank).map(|(_, entry)| entry)
+}

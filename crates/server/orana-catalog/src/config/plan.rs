@@ -1,0 +1,400 @@
+//! The one path that writes configurations: rights, access lists, the limit of size, and one command with its
+//! entry in the audit log. It does not look at the syntax of a text.
+
+use std::sync::Arc;
+
+use orana_access::{AccessDenied, Caller, Role};
+use orana_state::audit::{AuditNote, AuditedChange};
+use orana_state::history::ATTRIBUTE_AREA;
+use orana_state::{
+    AclEntry, CommandAction, CommandEffect, NodeLifetime, Permission, RecordWrite, RefusalReason, State, WriteOp, Zxid,
+    path,
+};
+use orana_wire::nacos::content_md5;
+
+use super::dubbo::is_metadata_document;
+use super::id::{ConfigPlace, GRAY_AREA};
+use super::stored::{VersionRecord, holds_document};
+use super::{Audience, Config, ConfigAttributes, ConfigId, MAX_CONFIG_BYTES, Version};
+use crate::catalog::MAX_ATTEMPTS;
+use crate::{Author, Catalog, CatalogError, Service, record};
+
+/// In commands, the version that matches every node.
+const ANY_VERSION: i32 = -1;
+/// Maximum size of all attributes of a version, in bytes.
+const MAX_ATTRIBUTE_BYTES: usize = 64 << 10;
+
+/// What a client wants to do with a configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Read it or its history.
+    Read,
+    /// Change it or one of its gray releases.
+    Write,
+}
+
+/// One write of one configuration.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ConfigWrite {
+    /// The configuration.
+    pub id: ConfigId,
+    /// The clients of a gray release; `None` for all clients.
+    pub audience: Option<Audience>,
+    /// `None` deletes the configuration or ends the gray release.
+    pub version: Option<Version>,
+    /// The write is refused unless [`Config::changed`], or that of the gray release, still has this value.
+    pub expected: Option<Zxid>,
+}
+
+/// A write by a client of a protocol.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Publication {
+    /// As in [`ConfigWrite::audience`].
+    pub audience: Option<Audience>,
+    /// As in [`ConfigWrite::version`].
+    pub version: Option<Version>,
+    /// The checksum of the text that it replaces; `None` for any. A missing text is replaced in any case.
+    pub replaced_md5: Option<String>,
+}
+
+/// Writes that are applied completely or not at all.
+#[derive(Clone, Debug, Default)]
+pub struct ConfigPlan {
+    /// The command. The planner can add other writes to it.
+    pub change: AuditedChange,
+    /// Whether people have written any of the configurations.
+    needs_audit: bool,
+}
+
+/// Checks the patterns of a caller, and the access lists of the configuration and its history. An account that
+/// sees one of `services` may also use the rules of that service.
+///
+/// # Errors
+/// [`CatalogError::Denied`]. The refusal is audited.
+pub fn check_rights(
+    state: &State,
+    services: &[Arc<Service>],
+    caller: &Caller,
+    id: &ConfigId,
+    access: Access,
+) -> Result<(), CatalogError> {
+    if !is_rule_of_visible_service(services, caller, id) {
+        match access {
+            Access::Read => caller.check_reading(&id.namespace, &id.path())?,
+            Access::Write => caller.check_path(&id.namespace, &id.path())?,
+        }
+    }
+    if !caller.overrides_access_lists() && !is_permitted_by_access_lists(state, id, access) {
+        let denial = AccessDenied::Forbidden(CatalogError::Protected(id.shown_key()).to_string());
+        return Err(caller.refuse("access", &id.key, denial).into());
+    }
+    Ok(())
+}
+
+fn is_rule_of_visible_service(services: &[Arc<Service>], caller: &Caller, id: &ConfigId) -> bool {
+    if caller.patterns().is_none() || !id.is_rule() {
+        return false;
+    }
+    let key = id.dubbo_key();
+    let (subject, _) = key.rsplit_once('.').unwrap_or_default();
+    let is_governed = |service: &Service| {
+        service.id.namespace == id.namespace
+            && *service.id.group == *crate::DEFAULT_GROUP
+            && service.id.short_name() == subject
+    };
+    services
+        .iter()
+        .any(|service| is_governed(service) && service.is_visible(caller))
+}
+
+/// Clients of other protocols than ZooKeeper's have the rights of a client without a password. The lists are
+/// those of the node that readers see, wherever a write goes.
+fn is_permitted_by_access_lists(state: &State, id: &ConfigId, access: Access) -> bool {
+    if id.place() == ConfigPlace::Record {
+        return true;
+    }
+    let path = id.history_path(state);
+    match (state.node(&path), access) {
+        (Some(node), _) if !node.permits(Permission::Read, &[]) => false,
+        (_, Access::Read) => !state.has_protected_versions(&path),
+        (Some(node), Access::Write) => node.permits(Permission::Write, &[]),
+        (None, Access::Write) => {
+            let mut above = std::iter::successors(Some(path::parent(&path)), |one| {
+                (*one != "/").then(|| path::parent(one))
+            });
+            let nearest = above.find_map(|directory| state.node(directory));
+            nearest.is_none_or(|directory| directory.permits(Permission::Create, &[]))
+        }
+    }
+}
+
+impl ConfigId {
+    /// Whether the patterns of a caller include the configuration. Nothing is audited. `services` is as in
+    /// [`check_rights`].
+    pub fn is_visible(&self, services: &[Arc<Service>], caller: &Caller) -> bool {
+        caller.sees(&self.namespace, &self.path()) || is_rule_of_visible_service(services, caller, self)
+    }
+
+    /// Whether an access list hides the configuration or one of its versions.
+    pub fn is_protected(&self, state: &State) -> bool {
+        !is_permitted_by_access_lists(state, self, Access::Read)
+    }
+}
+
+impl ConfigPlan {
+    /// Checks a write and adds it. `services` is as in [`check_rights`]. The role is the business of the route,
+    /// because a viewer may plan a write for a dry run.
+    ///
+    /// # Errors
+    /// If the author may not write the configuration, or the version is too large.
+    pub fn add(
+        &mut self,
+        state: &State,
+        services: &[Arc<Service>],
+        author: Author<'_>,
+        write: &ConfigWrite,
+    ) -> Result<(), CatalogError> {
+        if let Author::Client(caller) = author {
+            check_rights(state, services, caller, &write.id, Access::Write)?;
+        }
+        let version = write.version.as_ref().filter(|version| !version.text.is_empty());
+        version.map_or(Ok(()), check_size)?;
+        let id = &write.id;
+        if let Some(audience) = &write.audience {
+            let names = [GRAY_AREA, &id.namespace, &id.group, &id.key, &audience.record_name()];
+            let data = version.map(|version| VersionRecord::encode(version, Some(audience)));
+            self.write_record(state, &names, data, write.expected);
+            return Ok(());
+        }
+        match id.place() {
+            ConfigPlace::Record => {
+                let data = version.map(|version| VersionRecord::encode(version, None));
+                self.write_record(state, &id.record_names(), data, write.expected);
+            }
+            ConfigPlace::Generated(path) => self.write_node(state, path, version, write.expected),
+            ConfigPlace::Node => self.write_in_tree(state, id, version, write.expected),
+        }
+        Ok(())
+    }
+
+    /// Whether the plan changes nothing.
+    pub fn is_empty(&self) -> bool {
+        self.change.writes.is_empty() && self.change.records.is_empty()
+    }
+
+    fn write_record(&mut self, state: &State, names: &[&str], data: Option<Vec<u8>>, expected: Option<Zxid>) {
+        self.needs_audit = true;
+        if data.is_some() || state.record(names).is_some() {
+            self.change.records.push(RecordWrite {
+                expected,
+                ..RecordWrite::new(names, data)
+            });
+        }
+    }
+
+    fn write_in_tree(&mut self, state: &State, id: &ConfigId, version: Option<&Version>, expected: Option<Zxid>) {
+        let path = id.node_path(state);
+        let node = state.node(&path);
+        let has_text = node.is_some_and(|node| node.data().is_some_and(|data| !data.is_empty()));
+        if let Some(document) = id.document_path().filter(|_| !has_text) {
+            let is_shown = state.node(&document).is_some_and(|node| holds_document(id, &node));
+            if version.map_or(is_shown, |version| is_metadata_document(id, &version.text)) {
+                return self.write_node(state, document, version, expected.filter(|_| is_shown));
+            }
+            if is_shown {
+                // The new configuration hides the document from Nacos clients. `expected` belongs to the document.
+                self.change
+                    .expected
+                    .extend(expected.map(|expected| (document.into(), expected)));
+                return self.write_config_node(state, path, version, None);
+            }
+        }
+        self.write_config_node(state, path, version, expected);
+    }
+
+    fn write_config_node(&mut self, state: &State, path: String, version: Option<&Version>, expected: Option<Zxid>) {
+        // The state removes the attributes with the text.
+        if let Some(Version { attributes, .. }) = version {
+            let data = (*attributes != ConfigAttributes::default()).then(|| record::encode(attributes));
+            self.write_record(state, &[ATTRIBUTE_AREA, &path], data, None);
+        }
+        self.needs_audit = true;
+        self.write_node(state, path, version, expected);
+    }
+
+    fn write_node(&mut self, state: &State, path: String, version: Option<&Version>, expected: Option<Zxid>) {
+        let node = state.node(&path);
+        let path = Arc::<str>::from(path);
+        self.change
+            .expected
+            .extend(expected.map(|expected| (path.clone(), expected)));
+        let data = version.map(|version| version.text.clone().into_bytes());
+        let write = match node {
+            None if data.is_none() => return,
+            None => WriteOp::CreateWithParents {
+                path,
+                data,
+                acl: vec![AclEntry::open()],
+                lifetime: NodeLifetime::Persistent,
+                siblings: Vec::new(),
+            },
+            // ZooKeeper clients use a node with children as a directory.
+            Some(node) if data.is_some() || node.child_count() > 0 => WriteOp::SetData {
+                path,
+                data,
+                version: ANY_VERSION,
+            },
+            Some(_) => WriteOp::Delete {
+                path,
+                version: ANY_VERSION,
+            },
+        };
+        self.change.writes.push(write);
+    }
+}
+
+fn check_size(version: &Version) -> Result<(), CatalogError> {
+    if version.text.len() > MAX_CONFIG_BYTES {
+        return Err(CatalogError::TooLarge(version.text.len()));
+    }
+    if record::encode(&version.attributes).len() > MAX_ATTRIBUTE_BYTES {
+        let reason = format!("description, tags and the other attributes may have {MAX_ATTRIBUTE_BYTES} bytes in all");
+        return Err(CatalogError::Invalid(reason));
+    }
+    Ok(())
+}
+
+impl Publication {
+    /// The write that this publication means for `config`; `None` if it changes nothing.
+    pub(super) fn to_write(&self, config: &Config) -> Result<Option<ConfigWrite>, CatalogError> {
+        let (present, changed) = match &self.audience {
+            Some(audience) => {
+                let gray = config.gray_like(audience);
+                (
+                    gray.map(|gray| &gray.stored.version),
+                    gray.map_or(Zxid(0), |gray| gray.changed),
+                )
+            }
+            None => (config.version(), config.changed),
+        };
+        if let (Some(md5), Some(present)) = (&self.replaced_md5, present)
+            && content_md5(&present.text) != *md5
+        {
+            return Err(CatalogError::Replaced(config.id.key.to_string()));
+        }
+        let has_audience = |audience: &Audience| config.gray.iter().any(|gray| gray.audience == *audience);
+        let is_same = match (present, &self.version) {
+            (None, None) => true,
+            (Some(present), Some(wanted)) if config.is_generated && self.audience.is_none() => {
+                present.text == wanted.text
+            }
+            (Some(present), Some(wanted)) => {
+                present.has_same_content(wanted) && self.audience.as_ref().is_none_or(has_audience)
+            }
+            _ => false,
+        };
+        Ok((!is_same).then(|| ConfigWrite {
+            id: config.id.clone(),
+            audience: self.audience.clone(),
+            version: self.version.clone(),
+            expected: self.replaced_md5.as_ref().map(|_| changed),
+        }))
+    }
+
+    /// The verb for the audit log.
+    fn action(&self) -> &'static str {
+        match (&self.audience, &self.version) {
+            (None, Some(_)) => "write",
+            (None, None) => "delete",
+            (Some(_), Some(_)) => "gray release",
+            (Some(_), None) => "end gray release",
+        }
+    }
+}
+
+impl Catalog {
+    /// Publishes or deletes a configuration for a client of a protocol. The same version again changes nothing.
+    ///
+    /// # Errors
+    /// If the caller may not write it, the version is too large, the text is not the one to replace, or this
+    /// member cannot write.
+    pub async fn publish(&self, caller: &Caller, id: &ConfigId, publication: &Publication) -> Result<(), CatalogError> {
+        caller.require(Role::Client, publication.action(), &id.key)?;
+        for _ in 0..MAX_ATTEMPTS {
+            let mut plan = ConfigPlan::default();
+            {
+                let state = self.member.clone_state();
+                // Before the comparison, which would tell about a text that the caller may not read.
+                check_rights(&state, &[], caller, id, Access::Write)?;
+                match publication.to_write(&Config::read(&state, id)?)? {
+                    Some(write) => plan.add(&state, &[], Author::Client(caller), &write)?,
+                    None => return Ok(()),
+                }
+            }
+            let note = AuditNote {
+                action: publication.action().to_owned(),
+                subject: id.shown_key(),
+                ..AuditNote::default()
+            };
+            match self.commit(Author::Client(caller), note, plan).await {
+                Err(CatalogError::Replaced(_)) => self.member.catch_up().await?,
+                committed => return committed.map(drop),
+            }
+        }
+        Err(CatalogError::Contested(id.key.to_string()))
+    }
+
+    /// Applies a plan as one command with one entry in the audit log, and returns the command. What Dubbo
+    /// applications write by themselves is not audited.
+    ///
+    /// # Errors
+    /// [`CatalogError::Replaced`] if another client has changed one of the configurations since the plan was
+    /// made. Also if an access list refuses a write, or this member cannot write.
+    pub async fn commit(&self, author: Author<'_>, note: AuditNote, plan: ConfigPlan) -> Result<Zxid, CatalogError> {
+        let subject = note.subject.clone();
+        let is_routine =
+            matches!(author, Author::Client(caller) if caller.origin().frontend != orana_access::Frontend::Http);
+        let action = if plan.needs_audit || !is_routine {
+            CommandAction::Audited(Box::new(AuditedChange { note, ..plan.change }))
+        } else {
+            self.unaudited(plan.change)
+                .ok_or_else(|| CatalogError::Replaced(subject.clone()))?
+        };
+        let applied = self
+            .execute(author, &subject, action)
+            .await
+            .and_then(|applied| match applied.effect {
+                CommandEffect::Multi(results) => {
+                    let mut refusals = results.into_iter().filter_map(Result::err);
+                    let cause = refusals.find(|refusal| *refusal != RefusalReason::RolledBack);
+                    cause.map_or(Ok(applied.zxid), |cause| Err(CatalogError::Refused(cause)))
+                }
+                _ => Ok(applied.zxid),
+            });
+        match applied {
+            Err(CatalogError::Refused(
+                RefusalReason::BadVersion | RefusalReason::NodeExists | RefusalReason::NoNode | RefusalReason::NotEmpty,
+            )) => Err(CatalogError::Replaced(subject)),
+            Err(CatalogError::Refused(RefusalReason::NoAuth)) => Err(CatalogError::Protected(subject)),
+            applied => applied,
+        }
+    }
+
+    /// The writes of a change with its conditions, as a ZooKeeper client would send them. `None` if a condition
+    /// has failed already.
+    fn unaudited(&self, change: AuditedChange) -> Option<CommandAction> {
+        let mut writes = Vec::new();
+        for (path, expected) in change.expected {
+            let stat = self.member.read(|state| state.node(&path).map(|node| node.stat()));
+            if stat.map_or(Zxid(0), |stat| stat.mzxid) != expected {
+                return None;
+            }
+            writes.extend(stat.map(|stat| WriteOp::Check {
+                path,
+                version: stat.version,
+            }));
+        }
+        writes.extend(change.writes);
+        Some(CommandAction::Multi(writes))
+    }
+}

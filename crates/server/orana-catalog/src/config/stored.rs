@@ -1,0 +1,273 @@
+//! The one reader of configurations.
+
+use orana_state::history::ATTRIBUTE_AREA;
+use orana_state::{NodeRef, Permission, State, Zxid};
+use serde::{Deserialize, Serialize};
+
+use super::dubbo::is_metadata_document;
+use super::id::{ConfigPlace, GRAY_AREA};
+use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version, check_rights, select};
+use crate::{Catalog, CatalogError, DamagedRecord, record};
+
+const BY_ADDRESS: &str = "beta";
+const BY_TAG: &str = "tag:";
+
+/// A configuration at one revision. It may not exist.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// Which one.
+    pub id: ConfigId,
+    /// The version for all clients.
+    pub current: Option<StoredVersion>,
+    /// The versions for some clients.
+    pub gray: Vec<GrayRelease>,
+    /// The command that has last written its node or record; 0 if there is none.
+    pub changed: Zxid,
+    /// Whether an access list hides it from clients without a ZooKeeper password.
+    pub is_protected: bool,
+    /// Whether it is a mapping or metadata that Dubbo applications write by themselves.
+    pub is_generated: bool,
+}
+
+/// A version in the state.
+#[derive(Clone, Debug, PartialEq)]
+pub struct StoredVersion {
+    /// Text and attributes.
+    pub version: Version,
+    /// Whether a ZooKeeper client has written bytes that are no UTF-8. The text has substitutes for them.
+    pub is_binary: bool,
+    /// The command that has created the configuration.
+    pub created: Zxid,
+    /// Milliseconds since 1970.
+    pub created_at: i64,
+    /// Milliseconds since 1970.
+    pub modified_at: i64,
+}
+
+/// A version for some clients.
+#[derive(Clone, Debug, PartialEq)]
+pub struct GrayRelease {
+    /// The clients.
+    pub audience: Audience,
+    /// What they get.
+    pub stored: StoredVersion,
+    /// The command that has last written it.
+    pub changed: Zxid,
+}
+
+/// The version that a client gets.
+#[derive(Clone, Copy, Debug)]
+pub struct Release<'c> {
+    /// `None` for the version for all clients.
+    pub audience: Option<&'c Audience>,
+    /// The version.
+    pub stored: &'c StoredVersion,
+}
+
+/// A whole version in a record: a configuration without a node, or a gray release.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct VersionRecord {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) content: String,
+    /// Of a gray release by address.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) addresses: Vec<String>,
+    #[serde(flatten)]
+    pub(crate) attributes: ConfigAttributes,
+}
+
+impl VersionRecord {
+    pub(super) fn encode(version: &Version, audience: Option<&Audience>) -> Vec<u8> {
+        record::encode(&VersionRecord {
+            content: version.text.clone(),
+            addresses: match audience {
+                Some(Audience::Addresses(addresses)) => addresses.clone(),
+                _ => Vec::new(),
+            },
+            attributes: version.attributes.clone(),
+        })
+    }
+
+    pub(super) fn into_version(self) -> Version {
+        Version {
+            text: self.content,
+            attributes: self.attributes,
+        }
+    }
+}
+
+impl Audience {
+    pub(super) fn record_name(&self) -> String {
+        match self {
+            Audience::Addresses(_) => BY_ADDRESS.to_owned(),
+            Audience::Tag(tag) => format!("{BY_TAG}{tag}"),
+        }
+    }
+}
+
+impl Config {
+    /// Reads a configuration, without a check of rights.
+    ///
+    /// # Errors
+    /// If one of its records cannot be read.
+    pub fn read(state: &State, id: &ConfigId) -> Result<Config, DamagedRecord> {
+        let mut config = Config {
+            id: id.clone(),
+            current: None,
+            gray: read_gray(state, id)?,
+            changed: Zxid(0),
+            is_protected: false,
+            is_generated: false,
+        };
+        match id.place() {
+            ConfigPlace::Record => {
+                if let Some(stored) = record::read::<VersionRecord>(state, &id.record_names())? {
+                    config.changed = stored.changed;
+                    config.current = Some(stored_version(stored));
+                }
+            }
+            ConfigPlace::Generated(path) => {
+                config.is_generated = true;
+                config.read_node(state, &path)?;
+            }
+            ConfigPlace::Node => {
+                config.read_node(state, &id.node_path(state))?;
+                // A document never hides a configuration, not even one that its reader may not see.
+                if config.current.is_none()
+                    && !config.is_protected
+                    && let Some(path) = id.document_path()
+                    && state.node(&path).is_some_and(|node| holds_document(id, &node))
+                {
+                    config.is_generated = true;
+                    config.read_node(state, &path)?;
+                }
+            }
+        }
+        // Nacos clients name no format for a gray release.
+        if let Some(current) = &config.current {
+            for gray in &mut config.gray {
+                let format = &mut gray.stored.version.attributes.format;
+                if format.is_empty() {
+                    format.clone_from(&current.version.attributes.format);
+                }
+            }
+        }
+        Ok(config)
+    }
+
+    fn read_node(&mut self, state: &State, path: &str) -> Result<(), DamagedRecord> {
+        let Some(node) = state.node(path) else {
+            return Ok(());
+        };
+        let stat = node.stat();
+        self.changed = stat.mzxid;
+        self.is_protected = !node.permits(Permission::Read, &[]);
+        let Some(data) = node.data().filter(|data| !data.is_empty()) else {
+            return Ok(());
+        };
+        let attributes = record::read(state, &[ATTRIBUTE_AREA, path])?;
+        self.current = Some(StoredVersion {
+            version: Version {
+                text: String::from_utf8_lossy(data).into_owned(),
+                attributes: attributes.map(|stored| stored.value).unwrap_or_default(),
+            },
+            is_binary: std::str::from_utf8(data).is_err(),
+            created: stat.czxid,
+            created_at: stat.ctime,
+            modified_at: stat.mtime,
+        });
+        Ok(())
+    }
+
+    /// The version for all clients.
+    pub fn version(&self) -> Option<&Version> {
+        self.current.as_ref().map(|stored| &stored.version)
+    }
+
+    /// The versions that clients of other protocols than ZooKeeper's can get. A protected configuration does not
+    /// exist for them, and neither does a blank or binary text.
+    pub fn releases(&self) -> impl Iterator<Item = Release<'_>> {
+        let current = self.current.iter().map(|stored| Release { audience: None, stored });
+        let gray = self.gray.iter().map(|gray| Release {
+            audience: Some(&gray.audience),
+            stored: &gray.stored,
+        });
+        let is_readable = |release: &Release<'_>| {
+            !self.is_protected && !release.stored.is_binary && !release.stored.version.text.trim().is_empty()
+        };
+        current.chain(gray).filter(is_readable)
+    }
+
+    /// The version that a client gets.
+    pub fn release_for(&self, client: &ConfigClient) -> Option<Release<'_>> {
+        select(self.releases().map(|release| (release.audience, release)), client)
+    }
+
+    /// The gray release by address, or the one for the same tag.
+    pub fn gray_like(&self, audience: &Audience) -> Option<&GrayRelease> {
+        let name = audience.record_name();
+        self.gray.iter().find(|gray| gray.audience.record_name() == name)
+    }
+}
+
+pub(super) fn holds_document(id: &ConfigId, node: &NodeRef<'_>) -> bool {
+    let text = std::str::from_utf8(node.data().unwrap_or_default());
+    text.is_ok_and(|text| is_metadata_document(id, text))
+}
+
+fn stored_version(stored: record::JsonRecord<VersionRecord>) -> StoredVersion {
+    StoredVersion {
+        version: stored.value.into_version(),
+        is_binary: false,
+        created: stored.created,
+        // A record does not keep the time of its creation.
+        created_at: stored.changed_at,
+        modified_at: stored.changed_at,
+    }
+}
+
+fn read_gray(state: &State, id: &ConfigId) -> Result<Vec<GrayRelease>, DamagedRecord> {
+    let mut releases = Vec::new();
+    for name in state.record_names(&[GRAY_AREA, &id.namespace, &id.group, &id.key]) {
+        let names = [GRAY_AREA, &id.namespace, &id.group, &id.key, name];
+        let Some(mut stored) = record::read::<VersionRecord>(state, &names)? else {
+            continue;
+        };
+        let audience = match name.strip_prefix(BY_TAG) {
+            Some(tag) => Audience::Tag(tag.to_owned()),
+            None => Audience::Addresses(std::mem::take(&mut stored.value.addresses)),
+        };
+        releases.push(GrayRelease {
+            audience,
+            changed: stored.changed,
+            stored: stored_version(stored),
+        });
+    }
+    Ok(releases)
+}
+
+impl Catalog {
+    /// Reads a configuration for a client of a protocol, which must use [`Config::releases`].
+    ///
+    /// # Errors
+    /// If it is outside the patterns of the caller, or one of its records cannot be read.
+    pub fn read_config(&self, caller: &orana_access::Caller, id: &ConfigId) -> Result<Config, CatalogError> {
+        caller.check_reading(&id.namespace, &id.path())?;
+        Ok(self.member.read(|state| Config::read(state, id))?)
+    }
+
+    /// The versions of a configuration, the newest one first.
+    ///
+    /// # Errors
+    /// If the caller may not read it, or one of its records cannot be read.
+    pub fn config_history(
+        &self,
+        caller: &orana_access::Caller,
+        id: &ConfigId,
+    ) -> Result<Vec<super::HistoryEntry>, CatalogError> {
+        let state = self.member.clone_state();
+        check_rights(&state, &[], caller, id, Access::Read)?;
+        Ok(super::history(&state, id)?)
+    }
+}

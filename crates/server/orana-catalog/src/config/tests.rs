@@ -1,0 +1,165 @@
+//! Plans, applied to a state, and what readers and the history then say.
+
+use orana_state::audit::{AuditNote, AuditedChange};
+use orana_state::{CommandAction, RecordWrite};
+
+use super::*;
+use crate::fixture::Fixture;
+use crate::{Author, CatalogError};
+
+fn id(namespace: &str, group: &str, key: &str) -> ConfigId {
+    ConfigId::new(namespace, group, key).expect("an id")
+}
+
+fn version(text: &str, format: &str) -> Option<Version> {
+    Some(Version {
+        text: text.to_owned(),
+        attributes: ConfigAttributes {
+            format: format.to_owned(),
+            ..ConfigAttributes::default()
+        },
+    })
+}
+
+impl Fixture {
+    fn write(&mut self, id: &ConfigId, audience: Option<Audience>, version: Option<Version>) {
+        let write = ConfigWrite {
+            id: id.clone(),
+            audience,
+            version,
+            expected: None,
+        };
+        let mut plan = ConfigPlan::default();
+        plan.add(&self.state, &[], Author::Server, &write).expect("a plan");
+        self.apply(CommandAction::Audited(Box::new(AuditedChange {
+            note: AuditNote::default(),
+            ..plan.change
+        })));
+    }
+
+    fn config(&self, id: &ConfigId) -> Config {
+        Config::read(&self.state, id).expect("a configuration")
+    }
+}
+
+#[test]
+fn a_version_is_the_text_with_its_attributes_in_every_namespace() {
+    for namespace in ["public", "dev"] {
+        let mut fixture = Fixture::default();
+        let id = id(namespace, "G", "a___b");
+        let versions = [
+            version("a: 1", "yaml"),
+            version("a: 1", "text"),
+            version("a: 2", ""),
+            version("a: 3", "yaml"),
+            None,
+        ];
+        for version in &versions {
+            fixture.write(&id, None, version.clone());
+            assert_eq!(fixture.config(&id).version(), version.as_ref());
+        }
+        let kept = history(&fixture.state, &id).expect("a history");
+        let oldest_first: Vec<_> = kept.iter().rev().map(|entry| entry.version.clone()).collect();
+        assert_eq!(oldest_first, versions, "{namespace}");
+        let deletion = kept[0].audit.as_ref().expect("an entry");
+        let writes = recorded_writes(&fixture.state, deletion).expect("writes");
+        assert_eq!((&writes[0].before, &writes[0].after), (&versions[3], &None));
+        fixture.write(&id, None, version("new", ""));
+        assert_eq!(fixture.config(&id).version(), version("new", "").as_ref());
+        assert_eq!(ConfigId::all(&fixture.state, None), [id]);
+    }
+}
+
+#[test]
+fn a_node_is_found_in_both_spellings() {
+    for name in ["a$b", "a___b"] {
+        let mut fixture = Fixture::default();
+        fixture.create(&format!("/dubbo/config/G/{name}"), "1");
+        let id = id("public", "G", "a___b");
+        fixture.write(&id, None, version("2", ""));
+        assert_eq!(history(&fixture.state, &id).expect("a history").len(), 2, "{name}");
+        assert_eq!(ConfigId::all(&fixture.state, None), [id]);
+    }
+}
+
+#[test]
+fn a_metadata_document_never_hides_a_configuration() {
+    let document = r#"{"app":"bank.yaml","revision":"7a","services":{}}"#;
+    let id = id("public", "7a", "bank.yaml");
+    let mut fixture = Fixture::default();
+    fixture.write(&id, None, version(document, ""));
+    assert!(fixture.state.node("/dubbo/metadata/bank.yaml/7a").is_some() && fixture.config(&id).is_generated);
+    fixture.write(&id, None, version("limit: 1", ""));
+    assert_eq!(fixture.config(&id).version(), version("limit: 1", "").as_ref());
+    fixture.write(&id, None, version(document, ""));
+    assert!(
+        !fixture.config(&id).is_generated,
+        "it is an ordinary write with a version"
+    );
+    assert_eq!(history(&fixture.state, &id).expect("a history").len(), 2);
+}
+
+#[test]
+fn a_client_gets_the_most_special_release() {
+    let mut fixture = Fixture::default();
+    let id = id("public", "G", "k");
+    fixture.write(&id, None, version("all", ""));
+    fixture.write(&id, Some(Audience::Tag("beta".into())), version("tag", ""));
+    fixture.write(
+        &id,
+        Some(Audience::Addresses(vec!["10.0.0.1".into()])),
+        version("address", "yaml"),
+    );
+    let config = fixture.config(&id);
+    for (address, tag, expected) in [
+        ("10.0.0.1", "beta", "address"),
+        ("10.0.0.2", "beta", "tag"),
+        ("10.0.0.2", "", "all"),
+    ] {
+        let client = ConfigClient {
+            address: address.into(),
+            tag: tag.into(),
+        };
+        assert_eq!(
+            config.release_for(&client).expect("a release").stored.version.text,
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_publication_writes_only_a_change_of_the_expected_text() {
+    let mut fixture = Fixture::default();
+    let id = id("public", "G", "k");
+    fixture.write(&id, None, version("1", "yaml"));
+    let config = fixture.config(&id);
+    let decide = |version, replaced: Option<&str>| {
+        let publication = Publication {
+            audience: None,
+            version,
+            replaced_md5: replaced.map(orana_wire::nacos::content_md5),
+        };
+        publication
+            .to_write(&config)
+            .map(|write| write.map(|write| write.expected))
+    };
+    assert!(matches!(decide(version("1", "yaml"), None), Ok(None)));
+    assert!(matches!(decide(version("1", "text"), None), Ok(Some(None))));
+    assert!(matches!(decide(version("2", ""), Some("1")), Ok(Some(Some(changed))) if changed == config.changed));
+    assert!(matches!(
+        decide(version("2", ""), Some("0")),
+        Err(CatalogError::Replaced(_))
+    ));
+}
+
+#[test]
+fn a_damaged_record_is_an_error_and_no_missing_configuration() {
+    let mut fixture = Fixture::default();
+    let id = id("dev", "G", "k");
+    fixture.apply(CommandAction::WriteRecord(RecordWrite::new(
+        &id.record_names(),
+        Some(b"[".to_vec()),
+    )));
+    let error = Config::read(&fixture.state, &id).expect_err("an error");
+    assert_eq!(error.name, "nacos-configs/dev/G/k");
+}

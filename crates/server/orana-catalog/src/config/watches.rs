@@ -1,0 +1,254 @@
+//! Tells clients that a configuration has changed, whichever protocol has changed it.
+//!
+//! ```text
+//!  feed: marks the configuration ─▶ task: reads it ─▶ its listeners, if a text differs
+//! ```
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use ahash::RandomState;
+use orana_access::Caller;
+use orana_member::MemberHandle;
+use orana_member::panic_policy::Mutex;
+use orana_state::path;
+use orana_wire::nacos::content_md5;
+use tokio::sync::Notify;
+
+use super::{Audience, Config, ConfigClient, ConfigId, select};
+use crate::{Catalog, CatalogError, ConfigListener};
+
+/// The checksum of each version that clients can get.
+type Checksums = Vec<(Option<Audience>, String)>;
+
+/// The configurations with listeners at this member.
+#[derive(Default)]
+pub(crate) struct ConfigWatches {
+    table: Mutex<WatchTable>,
+    changed: Mutex<Vec<Arc<WatchedConfig>>>,
+    has_changes: Notify,
+    change_count: AtomicU64,
+    next_number: AtomicU64,
+}
+
+/// Must not be locked while the state is read, because the thread that changes the state locks it, too.
+#[derive(Default)]
+struct WatchTable {
+    by_id: HashMap<ConfigId, Arc<WatchedConfig>, RandomState>,
+    /// By the nodes and records whose changes belong to them. Definitions of services can share a node.
+    by_path: HashMap<String, Vec<Arc<WatchedConfig>>, RandomState>,
+}
+
+/// One configuration with its listeners.
+struct WatchedConfig {
+    id: ConfigId,
+    /// Set when the state has changed since the checksums were computed.
+    is_stale: AtomicBool,
+    checksums: Mutex<KnownChecksums>,
+    watchers: Mutex<HashMap<u64, Watcher, RandomState>>,
+}
+
+struct Watcher {
+    /// Must not block.
+    on_change: Box<dyn Fn() + Send + Sync>,
+    /// `None` if its front-end describes it.
+    listener: Option<Arc<ConfigListener>>,
+}
+
+#[derive(Default)]
+struct KnownChecksums {
+    current: Option<Arc<Checksums>>,
+    /// Those that all listeners know, or have been told of.
+    reported: Option<Arc<Checksums>>,
+}
+
+/// The interest of one client in a configuration. Dropping it ends it.
+pub struct ConfigSubscription {
+    catalog: Arc<Catalog>,
+    config: Arc<WatchedConfig>,
+    number: u64,
+}
+
+impl ConfigWatches {
+    /// Called while the state is locked.
+    pub(crate) fn mark(&self, changed: &str) {
+        self.change_count.fetch_add(1, Ordering::AcqRel);
+        let table = self.table.lock();
+        for path in [changed, path::parent(changed)] {
+            let configs = table.by_path.get(path).into_iter().flatten();
+            configs.for_each(|config| self.make_stale(config));
+        }
+    }
+
+    pub(crate) fn mark_all(&self) {
+        self.change_count.fetch_add(1, Ordering::AcqRel);
+        self.table
+            .lock()
+            .by_id
+            .values()
+            .for_each(|config| self.make_stale(config));
+    }
+
+    fn make_stale(&self, config: &Arc<WatchedConfig>) {
+        if !config.is_stale.swap(true, Ordering::AcqRel) {
+            self.changed.lock().push(config.clone());
+            self.has_changes.notify_one();
+        }
+    }
+
+    pub(crate) fn listeners(&self, id: &ConfigId) -> Vec<ConfigListener> {
+        let Some(config) = self.table.lock().by_id.get(id).cloned() else {
+            return Vec::new();
+        };
+        let watchers = config.watchers.lock();
+        let listeners = watchers.values().filter_map(|watcher| watcher.listener.as_deref());
+        listeners.cloned().collect()
+    }
+}
+
+impl Catalog {
+    /// Calls `on_change` after each change of a text of the configuration, until the returned handle is dropped.
+    /// It must not block. Operators see `listener` for that time.
+    ///
+    /// # Errors
+    /// If the configuration is outside the patterns of the caller.
+    pub fn listen(
+        self: &Arc<Self>,
+        caller: &Caller,
+        id: &ConfigId,
+        listener: Option<Arc<ConfigListener>>,
+        on_change: impl Fn() + Send + Sync + 'static,
+    ) -> Result<ConfigSubscription, CatalogError> {
+        caller.check_reading(&id.namespace, &id.path())?;
+        let watches = &self.feed.configs;
+        let number = watches.next_number.fetch_add(1, Ordering::Relaxed);
+        let mut table = watches.table.lock();
+        let config = match table.by_id.get(id) {
+            Some(config) => config.clone(),
+            None => table.insert(id),
+        };
+        let on_change = Box::new(on_change);
+        config.watchers.lock().insert(number, Watcher { on_change, listener });
+        drop(table);
+        // Listeners are told of what differs from this first reading.
+        config.checksums(&self.member);
+        Ok(ConfigSubscription {
+            catalog: self.clone(),
+            config,
+            number,
+        })
+    }
+
+    /// The number of changes of any configuration since the start.
+    pub fn config_change_count(&self) -> u64 {
+        self.feed.configs.change_count.load(Ordering::Acquire)
+    }
+
+    /// The number of configurations with listeners at this member.
+    pub fn listened_config_count(&self) -> usize {
+        self.feed.configs.table.lock().by_id.len()
+    }
+
+    /// Reports changes to the listeners. Runs until it is dropped.
+    pub(crate) async fn follow_configs(&self) {
+        let watches = &self.feed.configs;
+        loop {
+            watches.has_changes.notified().await;
+            let changed = std::mem::take(&mut *watches.changed.lock());
+            for config in changed {
+                if config.has_news(&self.member) {
+                    config
+                        .watchers
+                        .lock()
+                        .values()
+                        .for_each(|watcher| (watcher.on_change)());
+                }
+            }
+        }
+    }
+}
+
+impl WatchTable {
+    fn insert(&mut self, id: &ConfigId) -> Arc<WatchedConfig> {
+        let config = Arc::new(WatchedConfig {
+            id: id.clone(),
+            is_stale: AtomicBool::new(false),
+            checksums: Mutex::default(),
+            watchers: Mutex::default(),
+        });
+        self.by_id.insert(id.clone(), config.clone());
+        for path in id.watched_paths() {
+            self.by_path.entry(path).or_default().push(config.clone());
+        }
+        config
+    }
+
+    fn remove(&mut self, id: &ConfigId) {
+        self.by_id.remove(id);
+        for path in id.watched_paths() {
+            if let Some(configs) = self.by_path.get_mut(&path) {
+                configs.retain(|config| config.id != *id);
+                if configs.is_empty() {
+                    self.by_path.remove(&path);
+                }
+            }
+        }
+    }
+}
+
+impl WatchedConfig {
+    fn checksums(&self, member: &MemberHandle) -> Arc<Checksums> {
+        let mut known = self.checksums.lock();
+        // The flag is reset first: a change during the read sets it again.
+        let is_stale = self.is_stale.swap(false, Ordering::AcqRel);
+        if let Some(checksums) = known.current.as_ref().filter(|_| !is_stale) {
+            return checksums.clone();
+        }
+        let current = match member.read(|state| Config::read(state, &self.id)) {
+            Ok(config) => {
+                let releases = config.releases();
+                let checksums =
+                    releases.map(|release| (release.audience.cloned(), content_md5(&release.stored.version.text)));
+                Arc::new(checksums.collect())
+            }
+            Err(error) => {
+                // An empty checksum would tell the listeners that the configuration was deleted.
+                tracing::error!(%error, "listeners keep their version of a configuration");
+                known.current.clone().unwrap_or_default()
+            }
+        };
+        known.current = Some(current.clone());
+        known.reported.get_or_insert_with(|| current.clone());
+        current
+    }
+
+    /// Whether a text differs from what the listeners know.
+    fn has_news(&self, member: &MemberHandle) -> bool {
+        let current = self.checksums(member);
+        let mut known = self.checksums.lock();
+        let is_new = known.reported.as_ref() != Some(&current);
+        known.reported = Some(current);
+        is_new
+    }
+}
+
+impl ConfigSubscription {
+    /// The checksum of the text for this client; empty if there is none.
+    pub fn md5(&self, client: &ConfigClient) -> String {
+        let checksums = self.config.checksums(&self.catalog.member);
+        let entries = checksums.iter().map(|(audience, md5)| (audience.as_ref(), md5));
+        select(entries, client).cloned().unwrap_or_default()
+    }
+}
+
+impl Drop for ConfigSubscription {
+    fn drop(&mut self) {
+        let mut table = self.catalog.feed.configs.table.lock();
+        let mut watchers = self.config.watchers.lock();
+        watchers.remove(&self.number);
+        if watchers.is_empty() {
+            table.remove(&self.config.id);
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Why the catalog refuses a request. Each front-end has one map from these errors to its codes.
+
+use orana_access::AccessDenied;
+use orana_member::MemberError;
+use orana_state::RefusalReason;
+
+/// A refusal or a failure.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum CatalogError {
+    /// The caller lacks a role or a pattern.
+    #[error(transparent)]
+    Denied(#[from] AccessDenied),
+    /// An access list of a ZooKeeper client protects this path.
+    #[error(
+        "a ZooKeeper access list protects `{0}`; only ZooKeeper clients with its password and administrators can use it"
+    )]
+    Protected(String),
+    /// A value of the request is invalid.
+    #[error("{0}")]
+    Invalid(String),
+    /// The text of a configuration has more than [`MAX_CONFIG_BYTES`](crate::MAX_CONFIG_BYTES).
+    #[error("the text has {0} bytes, but the limit is {limit}", limit = crate::MAX_CONFIG_BYTES)]
+    TooLarge(usize),
+    /// The thing that the request names does not exist.
+    #[error("{0}")]
+    NotFound(String),
+    /// The thing exists already, or is in use.
+    #[error("{0}")]
+    Conflict(String),
+    /// The text is not the one that the caller wants to replace.
+    #[error("another client has changed `{0}` since it was read")]
+    Replaced(String),
+    /// Other clients were faster at every attempt.
+    #[error("other clients keep changing `{0}`; try again")]
+    Contested(String),
+    /// A stored record cannot be read.
+    #[error(transparent)]
+    Damaged(#[from] DamagedRecord),
+    /// The state has refused the command for another reason.
+    #[error("the registry refused the write: {0}")]
+    Refused(RefusalReason),
+    /// This member cannot write now.
+    #[error(transparent)]
+    Unavailable(#[from] MemberError),
+    /// This member has reached a limit, or it stops.
+    #[error("{0}")]
+    Overloaded(&'static str),
+}
+
+/// A record of the state that cannot be decoded. It is never taken as empty, because a write would replace it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the record `{name}` cannot be read: {reason}; a newer version may have written it, so upgrade this member")]
+pub struct DamagedRecord {
+    /// Area and names of the record, with slashes.
+    pub name: String,
+    /// The error of the decoder.
+    pub reason: String,
+}

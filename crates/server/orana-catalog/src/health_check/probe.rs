@@ -1,0 +1,126 @@
+//! One health check of one instance.
+
+use std::time::Duration;
+
+use http::{HeaderName, HeaderValue, Request, StatusCode, header};
+use hyper_util::rt::TokioIo;
+use orana_state::InstanceAddress;
+use orana_state::setting::{CheckMethod, HealthCheck};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// Time for a connection, and then for an answer.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The result of one check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CheckResult {
+    Healthy,
+    /// The instance may only be slow.
+    Unhealthy,
+    /// There is nothing at this address, or it says that it does not work.
+    Refused,
+}
+
+/// Names a check for operators.
+pub(super) fn describe(check: &HealthCheck, address: &InstanceAddress<'_>) -> String {
+    let port = check.port.unwrap_or(address.port);
+    match &check.method {
+        CheckMethod::Http { path, .. } => format!("HTTP GET /{} at port {port}", path.trim_start_matches('/')),
+        CheckMethod::Tcp | CheckMethod::Manual => format!("TCP connection to port {port}"),
+    }
+}
+
+pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>) -> CheckResult {
+    let target = InstanceAddress {
+        host: address.host.clone(),
+        port: check.port.unwrap_or(address.port),
+    };
+    let stream = match timeout(CHECK_TIMEOUT, TcpStream::connect((&*target.host, target.port))).await {
+        Ok(Ok(stream)) => stream,
+        Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused => return CheckResult::Refused,
+        _ => return CheckResult::Unhealthy,
+    };
+    let CheckMethod::Http { path, headers } = &check.method else {
+        return CheckResult::Healthy;
+    };
+    let Some(request) = request(&target, path, headers) else {
+        return CheckResult::Refused;
+    };
+    match timeout(CHECK_TIMEOUT, status(stream, request)).await {
+        Ok(Some(StatusCode::OK)) => CheckResult::Healthy,
+        // Overloaded or moved; everything else is certain.
+        Ok(Some(StatusCode::SERVICE_UNAVAILABLE | StatusCode::FOUND) | None) | Err(_) => CheckResult::Unhealthy,
+        Ok(Some(_)) => CheckResult::Refused,
+    }
+}
+
+/// `None` if the path is invalid. Invalid headers are left out.
+fn request(target: &InstanceAddress<'_>, path: &str, headers: &[(String, String)]) -> Option<Request<String>> {
+    let request = Request::get(format!("/{}", path.trim_start_matches('/')))
+        .header(header::HOST, target.to_string())
+        .header(header::USER_AGENT, "Orana")
+        .header(header::CONNECTION, "close");
+    let mut request = request.body(String::new()).ok()?;
+    for (name, value) in headers {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
+            request.headers_mut().insert(name, value);
+        }
+    }
+    Some(request)
+}
+
+async fn status(stream: TcpStream, request: Request<String>) -> Option<StatusCode> {
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.ok()?;
+    let mut response = std::pin::pin!(sender.send_request(request));
+    let response = tokio::select! {
+        response = &mut response => response,
+        // A connection that has ended has delivered its response or its error.
+        _ = connection => response.await,
+    };
+    Some(response.ok()?.status())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_instance_is_checked_over_tcp_and_http() {
+        let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a port");
+        let address = listener.local_addr().expect("an address").to_string();
+        let address = InstanceAddress::parse(&address);
+        let server = tokio::spawn(async move {
+            drop(listener.accept().await);
+            for status in ["200 OK", "404 No", "503 Busy"] {
+                let (mut stream, _) = listener.accept().await.expect("a connection");
+                let _ = stream.read(&mut [0; 200]).await;
+                let _ = stream.write_all(format!("HTTP/1.1 {status}\r\n\r\n").as_bytes()).await;
+            }
+        });
+        let check = |method| HealthCheck { method, port: None };
+        let tcp = check(CheckMethod::Tcp);
+        let http = check(CheckMethod::Http {
+            path: "/health".into(),
+            headers: Vec::new(),
+        });
+        assert_eq!(run(&tcp, &address).await, CheckResult::Healthy);
+        assert_eq!(run(&http, &address).await, CheckResult::Healthy);
+        assert_eq!(run(&http, &address).await, CheckResult::Refused);
+        assert_eq!(run(&http, &address).await, CheckResult::Unhealthy);
+        server.await.expect("the server ends");
+        assert_eq!(run(&tcp, &address).await, CheckResult::Refused);
+    }
+
+    #[test]
+    fn path_and_headers_cannot_add_another_request() {
+        let target = InstanceAddress::parse("h:1");
+        assert!(request(&target, "/a\r\nb", &[]).is_none());
+        let headers = [("bad\r\nname", "1"), ("X-A", "1")].map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let request = request(&target, "/a", &headers).expect("a request");
+        assert_eq!(request.headers().len(), 4);
+    }
+}

@@ -1,0 +1,308 @@
+//! The one reader of instances: turns the entries of a directory into instances, whichever protocol has written
+//! them. An entry is parsed once, and keeps sharing its name and data with the state.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use ahash::RandomState;
+use indexmap::IndexMap;
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceKey};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::setting::{InstanceKey, InstanceSetting};
+use orana_state::{
+    EntryVersion, InstanceAddress, InstanceRef, Permission, ServiceDirectory, State, drain, is_service_directory,
+};
+use smallvec::SmallVec;
+
+use crate::config::mapped_applications;
+use crate::instance::{EntryRole, Instance, ListReader, ListedEntry, ProcessFacts, Registration, listed};
+use crate::service::{ApplicationProvider, ServiceSettings};
+
+/// Further entries that are no instances are not described.
+const MAX_IGNORED_ENTRIES: usize = 100;
+const MAX_IGNORED_NAME_BYTES: usize = 300;
+
+static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
+
+/// The instances in one directory at one revision. All readers share it.
+#[derive(Debug)]
+pub struct Listing {
+    /// The directory.
+    pub directory: ServiceDirectory,
+    /// Grows with each change of the instances. The same on every member.
+    pub revision: i64,
+    /// Differs from that of any other listing on this member.
+    pub serial: u64,
+    /// Time of the latest command when the directory was read, in milliseconds since 1970. Never lower at a
+    /// later revision, on any member.
+    pub read_at: i64,
+    /// Whether the directory exists, with or without instances.
+    pub is_known: bool,
+    /// Whether an access list hides the directory from ZooKeeper clients without a password.
+    pub is_protected: bool,
+    /// The instances. A directory of an interface has a group for each version and group of its URLs.
+    pub groups: Vec<InstanceGroup>,
+    /// The entries that are no instances of this directory.
+    pub ignored: Arc<[IgnoredEntry]>,
+    /// Whether the directory belongs to a service.
+    pub(crate) is_indexed: bool,
+    /// Whether a registration has no lease, so that the instance may need health checks.
+    pub(crate) has_persistent: bool,
+    /// Of an interface: the applications that Dubbo 3 maps it to.
+    pub(crate) mapped_applications: Vec<String>,
+    /// Of an application: what its instances provide, once an interface has needed it.
+    pub(crate) providers: OnceLock<Vec<ApplicationProvider>>,
+}
+
+/// The instances of one service in a [`Listing`].
+#[derive(Clone, Debug)]
+pub struct InstanceGroup {
+    /// Interface, version and group; `None` for an application.
+    pub key: Option<ServiceKey>,
+    /// What the entries are.
+    pub role: EntryRole,
+    /// In the order of their first registration, those of ZooKeeper clients first.
+    pub instances: Arc<[Instance]>,
+}
+
+/// An entry in the directory of a service that is none of its instances.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IgnoredEntry {
+    /// The beginning of its name.
+    pub name: String,
+    /// Why it does not count.
+    pub reason: String,
+}
+
+/// The registrations with an equal identity are one instance.
+#[derive(PartialEq, Eq, Hash)]
+struct InstanceIdentity {
+    address: InstanceAddress<'static>,
+    /// Consumers have no port, so their application and process id tell them apart.
+    process: Option<(Arc<str>, u32)>,
+}
+
+type GroupedEntries = IndexMap<InstanceIdentity, SmallVec<[Registration; 1]>, RandomState>;
+
+/// Collects the entries of a directory.
+struct ListingReader<'p> {
+    parsed: HashMap<EntryVersion, (&'p Instance, &'p Registration), RandomState>,
+    facts: HashSet<Arc<ProcessFacts>, RandomState>,
+    groups: BTreeMap<(EntryRole, Option<Arc<ServiceKey>>), GroupedEntries>,
+    ignored: Vec<IgnoredEntry>,
+}
+
+impl Listing {
+    /// Reads a directory. `previous` saves parsing the entries that have not changed.
+    pub fn read(state: &State, directory: &ServiceDirectory, previous: Option<&Listing>) -> Listing {
+        let changed = state.directory_changed(directory);
+        let is_protected = *directory.namespace == *PUBLIC_NAMESPACE
+            && (state.node(&directory.path)).is_some_and(|node| !node.permits(Permission::Read, &[]));
+        let mut revision = changed.unwrap_or_default();
+        let mut has_persistent = false;
+        let mut reader = ListingReader::new(previous);
+        for entry in state.instances(directory) {
+            revision = revision.max(entry.version.changed);
+            has_persistent |= entry.lease.is_none();
+            reader.add(state, &directory.path, is_protected, &entry);
+        }
+        let settings = reader.read_settings(state, directory);
+        let groups = reader.build_groups(state, &directory.path, &settings);
+        let category = tree::category_of_directory(&directory.path);
+        let mapped_applications = match category {
+            Some(Category::Providers) => mapped_applications(state, directory),
+            _ => Vec::new(),
+        };
+        let has_service = match category {
+            Some(_) => is_service_directory(&directory.path) && changed.is_some(),
+            None => {
+                let has_registered = state
+                    .registrations_changed(&directory.namespace, &directory.path)
+                    .is_some();
+                let is_application = changed.is_some() && tree::is_application_directory(&directory.path);
+                has_registered || is_application || !groups.is_empty()
+            }
+        };
+        Listing {
+            directory: directory.clone(),
+            revision: revision.0,
+            serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
+            read_at: state.at(),
+            is_known: changed.is_some(),
+            is_protected,
+            groups,
+            ignored: reader.ignored.into(),
+            is_indexed: has_service
+                || !mapped_applications.is_empty()
+                || !ServiceSettings::services_in(state, directory).is_empty(),
+            has_persistent,
+            mapped_applications,
+            providers: OnceLock::new(),
+        }
+    }
+
+    /// The instances of all groups.
+    pub fn instances(&self) -> impl Iterator<Item = &Instance> + Clone {
+        self.groups.iter().flat_map(|group| group.instances.iter())
+    }
+
+    /// The instances of one service. `key` is `None` for an application.
+    pub fn instances_of(&self, key: Option<&ServiceKey>) -> &[Instance] {
+        let mut groups = self.groups.iter();
+        let group = groups.find(|group| group.role != EntryRole::Rule && group.key.as_ref() == key);
+        group.map_or(&[], |group| &group.instances)
+    }
+
+    /// What a client gets that reads the whole directory.
+    pub fn listed(&self, reader: ListReader) -> Vec<ListedEntry<'_>> {
+        listed(self.instances(), reader)
+    }
+}
+
+impl<'p> ListingReader<'p> {
+    fn new(previous: Option<&'p Listing>) -> ListingReader<'p> {
+        let mut parsed = HashMap::default();
+        for instance in previous.into_iter().flat_map(Listing::instances) {
+            for registration in &instance.registrations {
+                parsed.insert(registration.version, (instance, registration));
+            }
+        }
+        ListingReader {
+            parsed,
+            facts: HashSet::default(),
+            groups: BTreeMap::new(),
+            ignored: Vec::new(),
+        }
+    }
+
+    fn add(&mut self, state: &State, directory: &str, is_protected: bool, entry: &InstanceRef<'_>) {
+        let parsed = match self.parsed.get(&entry.version) {
+            Some((instance, registration)) => Ok((instance.address.clone(), (*registration).clone())),
+            None => Registration::parse(directory, entry),
+        };
+        let (address, mut registration) = match parsed {
+            Ok(parsed) => parsed,
+            Err(reason) => return self.ignore(&entry.name, reason),
+        };
+        registration.follow_state(state, entry, is_protected);
+        match self.facts.get(&registration.facts) {
+            Some(equal) => registration.facts = equal.clone(),
+            None => _ = self.facts.insert(registration.facts.clone()),
+        }
+        let facts = &registration.facts;
+        if let Some(reason) = facts.misfiled {
+            self.ignore(&entry.name, reason.to_owned());
+        }
+        let process = (facts.role == EntryRole::Consumer).then(|| (facts.application.clone(), registration.process_id));
+        let group = self.groups.entry((facts.role, facts.key.clone())).or_default();
+        let identity = InstanceIdentity { address, process };
+        group.entry(identity).or_default().push(registration);
+    }
+
+    fn ignore(&mut self, name: &str, reason: String) {
+        if self.ignored.len() < MAX_IGNORED_ENTRIES {
+            let name = name[..name.floor_char_boundary(MAX_IGNORED_NAME_BYTES)].to_owned();
+            self.ignored.push(IgnoredEntry { name, reason });
+        }
+    }
+
+    fn read_settings(
+        &mut self,
+        state: &State,
+        directory: &ServiceDirectory,
+    ) -> BTreeMap<InstanceKey, Arc<InstanceSetting>> {
+        let mut settings = BTreeMap::new();
+        for stored in state.settings(directory) {
+            match stored.setting {
+                Some(setting) => _ = settings.insert(stored.instance, Arc::new(setting)),
+                None => {
+                    let reason = "its setting cannot be read and has no effect; a newer version may have written it";
+                    self.ignore(&stored.instance.address().to_string(), reason.to_owned());
+                }
+            }
+        }
+        settings
+    }
+
+    fn build_groups(
+        &mut self,
+        state: &State,
+        directory: &str,
+        settings: &BTreeMap<InstanceKey, Arc<InstanceSetting>>,
+    ) -> Vec<InstanceGroup> {
+        let has_drains = state.has_drains() && drain::applies_to(directory);
+        let mut groups = Vec::with_capacity(self.groups.len());
+        for ((role, key), entries) in std::mem::take(&mut self.groups) {
+            let instances = entries.into_iter().map(|(identity, registrations)| {
+                let mut instance = Instance::new(identity.address, registrations);
+                instance.is_drained = has_drains && state.drain_of(&instance.address).is_some();
+                if !settings.is_empty() {
+                    instance.setting = settings.get(&instance.key()).cloned();
+                }
+                instance
+            });
+            groups.push(InstanceGroup {
+                key: key.as_deref().cloned(),
+                role,
+                instances: instances.collect(),
+            });
+        }
+        groups
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::ClientProtocol;
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[test]
+    fn the_clients_of_one_address_are_one_instance() {
+        let mut fixture = Fixture::default();
+        fixture.create("/services/shop/z", r#"{"address":"h","port":1}"#);
+        fixture.register(ClientProtocol::Eureka, "e", 1, |_| {});
+        fixture.register(ClientProtocol::Nacos, "h:2", 2, |_| {});
+        fixture.create("/services/shop/lock", "");
+        let listing = fixture.listing("/services/shop");
+        let instances = listing
+            .instances()
+            .map(|instance| (instance.address.port, instance.registrations.len()));
+        assert_eq!(instances.collect::<Vec<_>>(), [(1, 2), (2, 1)]);
+        assert_eq!(listing.ignored[0].name, "lock");
+    }
+
+    #[test]
+    fn an_entry_that_is_no_provider_is_shown_with_the_reason() {
+        let mut fixture = Fixture::default();
+        fixture.create_url("providers", "dubbo://h:1/a.B?version=1&timestamp=1");
+        fixture.create_url("providers", "dubbo://h:1/a.B?version=1&timestamp=2");
+        fixture.create_url("providers", "override://0.0.0.0/a.B?version=1&timeout=5");
+        fixture.create("/dubbo/a.B/providers/dubbo%3A%2F%2Fh%3A2%2Fa.B%3Fx%3D%9d%b", "");
+        let listing = fixture.listing("/dubbo/a.B/providers");
+        assert_eq!(listing.instances_of(Some(&ServiceKey::parse("a.B:1"))).len(), 1);
+        let reasons: Vec<_> = listing.ignored.iter().map(|entry| &entry.reason).collect();
+        assert!(
+            reasons[0].contains("rule") && reasons[1].contains("no valid URL"),
+            "{reasons:?}"
+        );
+        assert_eq!(
+            listing.listed(ListReader::Http).len(),
+            3,
+            "as ZooKeeper clients see them"
+        );
+    }
+
+    #[test]
+    fn a_consumer_is_a_process() {
+        let mut fixture = Fixture::default();
+        for (pid, timestamp) in [(7, 1), (7, 2), (7, 3), (8, 4)] {
+            let url = format!("consumer://h/a.B?category=consumers&application=web&pid={pid}&timestamp={timestamp}");
+            fixture.create_url("consumers", &url);
+        }
+        assert_eq!(fixture.listing("/dubbo/a.B/consumers").instances().count(), 2);
+    }
+}

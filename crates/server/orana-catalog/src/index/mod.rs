@@ -1,0 +1,397 @@
+//! The one index: a [`Listing`] for each directory of a service, and for each directory that a client follows.
+//! A change only makes its listing stale. The next reader, or the background task, reads it again, so each
+//! directory is read once for each change, however many clients ask for it.
+
+mod list_cache;
+mod listing;
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use ahash::RandomState;
+use orana_access::Caller;
+use orana_core::Category;
+use orana_core::registry::tree;
+use orana_member::MemberHandle;
+use orana_member::panic_policy::{Mutex, MutexGuard};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{ServiceDirectory, State, path};
+use tokio::sync::watch;
+
+use crate::config::ConfigId;
+use crate::feed::ChangeFeed;
+use crate::service::{ServiceSettings, application_directory};
+use crate::{Catalog, CatalogError};
+
+pub(crate) use list_cache::ListCache;
+pub use listing::{IgnoredEntry, InstanceGroup, Listing};
+
+/// A larger directory is read from a copy of the state, so that writes do not wait.
+const MAX_LOCKED_ENTRIES: usize = 500;
+/// Maximum number of directories that are in the index only because clients follow them.
+const MAX_FOLLOWED_DIRECTORIES: usize = 100_000;
+
+pub(crate) struct DirectoryIndex {
+    member: MemberHandle,
+    feed: Arc<ChangeFeed>,
+    table: Mutex<IndexTable>,
+    /// Locked while the state is searched for directories, so that other readers wait for the result.
+    search: Mutex<()>,
+}
+
+/// Never locked while the state is read.
+#[derive(Default)]
+struct IndexTable {
+    /// By namespace and path.
+    entries: HashMap<Arc<str>, HashMap<Arc<str>, Arc<IndexEntry>, RandomState>, RandomState>,
+    /// The paths of the applications that all clients see, by their names in capitals.
+    by_capitals: HashMap<String, BTreeSet<Arc<str>>, RandomState>,
+    /// The entries that the background task must look at.
+    due: Vec<Arc<IndexEntry>>,
+    /// Counts the changes.
+    generation: u64,
+    /// Counts the replacements of the whole state.
+    replacements: u64,
+    /// The value of `replacements` at the last search of the state.
+    searched: Option<u64>,
+    /// The number of entries with [`IndexEntry::is_only_followed`].
+    only_followed: usize,
+}
+
+struct IndexEntry {
+    directory: ServiceDirectory,
+    /// Set when the state has changed since `listing` was read.
+    is_stale: AtomicBool,
+    /// Whether the entry is in [`IndexTable::due`].
+    is_due: AtomicBool,
+    /// Whether a subscriber has made the entry, and no instance has come since.
+    is_only_followed: AtomicBool,
+    listing: Mutex<Option<Arc<Listing>>>,
+    /// Exists once a client has followed the directory.
+    changes: std::sync::OnceLock<watch::Sender<()>>,
+}
+
+/// Follows one directory.
+pub struct ListingSubscription {
+    catalog: Arc<Catalog>,
+    entry: Arc<IndexEntry>,
+    changes: watch::Receiver<()>,
+}
+
+impl Catalog {
+    /// The present instances in a directory.
+    ///
+    /// # Errors
+    /// If the directory is outside the patterns of the caller.
+    pub fn listing(&self, caller: &Caller, directory: &ServiceDirectory) -> Result<Arc<Listing>, CatalogError> {
+        caller.check_reading(&directory.namespace, &directory.path)?;
+        Ok(self.index.listing(directory))
+    }
+
+    /// Follows the instances in a directory.
+    ///
+    /// # Errors
+    /// If the directory is outside the patterns of the caller, or clients follow too many unknown directories.
+    pub fn subscribe(
+        self: &Arc<Self>,
+        caller: &Caller,
+        directory: &ServiceDirectory,
+    ) -> Result<ListingSubscription, CatalogError> {
+        caller.check_reading(&directory.namespace, &directory.path)?;
+        let mut table = self.index.synchronized();
+        let entry = match table.get(&directory.namespace, &directory.path) {
+            Some(entry) => entry,
+            None if table.only_followed >= MAX_FOLLOWED_DIRECTORIES => {
+                return Err(CatalogError::Overloaded("this server watches too many services"));
+            }
+            None => {
+                let entry = table.insert(directory.clone());
+                entry.is_only_followed.store(true, Ordering::Relaxed);
+                table.only_followed += 1;
+                entry
+            }
+        };
+        Ok(ListingSubscription {
+            catalog: self.clone(),
+            changes: entry.changes.get_or_init(|| watch::Sender::new(())).subscribe(),
+            entry,
+        })
+    }
+
+    /// Grows with each change of a service.
+    pub fn generation(&self) -> u64 {
+        self.index.synchronized().generation
+    }
+
+    /// Counts how often a snapshot has replaced the state of this member, which then misses single changes.
+    pub fn replacements(&self) -> u64 {
+        self.index.synchronized().replacements
+    }
+
+    /// The directories of the applications in the namespace `public` whose name is `name`, apart from the case.
+    pub fn applications_named(&self, name: &str) -> Vec<ServiceDirectory> {
+        let table = self.index.complete();
+        let paths = table.by_capitals.get(&name.to_uppercase()).into_iter().flatten();
+        paths
+            .map(|path| ServiceDirectory::new(PUBLIC_NAMESPACE, path))
+            .collect()
+    }
+
+    /// The listings of all applications in the namespace `public` without a group. The caller of this function
+    /// checks the patterns of its clients. Blocks.
+    pub fn application_listings(&self) -> Vec<Arc<Listing>> {
+        self.index.listings(|directory| is_public_application(directory))
+    }
+}
+
+impl ListingSubscription {
+    /// The present instances. Changes after this call complete [`ListingSubscription::changed`].
+    pub fn listing(&mut self) -> Arc<Listing> {
+        self.catalog.index.apply_marks();
+        self.changes.mark_unchanged();
+        self.entry.read(&self.catalog.member)
+    }
+
+    /// Waits for a change. It can be one that the client does not see. Cancel safe.
+    pub async fn changed(&mut self) {
+        // The sender exists as long as `entry`.
+        let _ = self.changes.changed().await;
+    }
+}
+
+impl DirectoryIndex {
+    pub(crate) fn new(member: MemberHandle, feed: Arc<ChangeFeed>) -> DirectoryIndex {
+        DirectoryIndex {
+            member,
+            feed,
+            table: Mutex::default(),
+            search: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn listing(&self, directory: &ServiceDirectory) -> Arc<Listing> {
+        let entry = self.complete().get(&directory.namespace, &directory.path);
+        match entry {
+            Some(entry) => entry.read(&self.member),
+            None => Arc::new(read_listing(&self.member, directory, None)),
+        }
+    }
+
+    /// The present listings of the wanted directories, in no order. Blocks.
+    pub(crate) fn listings(&self, is_wanted: impl Fn(&ServiceDirectory) -> bool) -> Vec<Arc<Listing>> {
+        let entries = self.complete().all();
+        let wanted = entries.iter().filter(|entry| is_wanted(&entry.directory));
+        wanted.map(|entry| entry.read(&self.member)).collect()
+    }
+
+    /// The listings as they were last read. Blocks.
+    pub(crate) fn recent_listings(&self) -> Vec<Arc<Listing>> {
+        let entries = self.complete().all();
+        entries
+            .iter()
+            .filter_map(|entry| entry.listing.lock().clone())
+            .collect()
+    }
+
+    /// Makes the listings of changed directories stale, and wakes their subscribers.
+    pub(crate) fn apply_marks(&self) {
+        drop(self.synchronized());
+    }
+
+    pub(crate) fn is_current(&self) -> bool {
+        let table = self.synchronized();
+        table.due.is_empty() && table.searched == Some(table.replacements)
+    }
+
+    /// Reads stale listings until `deadline`, and forgets the directories that are no longer needed. Blocks.
+    pub(crate) fn update(&self, deadline: Option<Instant>) {
+        let mut due = std::mem::take(&mut self.complete().due).into_iter();
+        for entry in due.by_ref() {
+            entry.is_due.store(false, Ordering::Release);
+            if !entry.read(&self.member).is_indexed {
+                self.synchronized().remove_unused(&entry);
+            }
+            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                break;
+            }
+        }
+        self.table.lock().due.splice(..0, due);
+    }
+
+    /// Lets the background task look at the directories whose subscribers may have gone.
+    pub(crate) fn review_followed(&self) {
+        let mut table = self.synchronized();
+        for entry in table.all() {
+            if entry.changes.get().is_some_and(|changes| changes.receiver_count() == 0) {
+                table.make_due(&entry);
+            }
+        }
+    }
+
+    /// The table with all changes up to now.
+    fn synchronized(&self) -> MutexGuard<'_, IndexTable> {
+        let mut table = self.table.lock();
+        // With the lock, so that no reader finds the queue empty before its marks have their effect.
+        let marks = self.feed.take_marks();
+        if marks.has_all {
+            table.replacements += 1;
+            table.all().iter().for_each(|entry| table.make_stale(entry));
+        }
+        for mark in marks.iter() {
+            let entry = match table.get(mark.namespace, mark.path) {
+                Some(entry) => entry,
+                None if mark.is_service => table.insert(ServiceDirectory::new(mark.namespace, mark.path)),
+                None => continue,
+            };
+            if mark.is_service {
+                table.forget_only_followed(&entry);
+            }
+            table.make_stale(&entry);
+        }
+        table
+    }
+
+    /// The table with the directories of all services. After a start, the first call searches the state.
+    fn complete(&self) -> MutexGuard<'_, IndexTable> {
+        let table = self.synchronized();
+        if table.searched == Some(table.replacements) {
+            return table;
+        }
+        drop(table);
+        let _search = self.search.lock();
+        let table = self.synchronized();
+        let replacements = table.replacements;
+        if table.searched == Some(replacements) {
+            return table;
+        }
+        drop(table);
+        let directories = service_directories(&self.member.clone_state());
+        let mut table = self.synchronized();
+        for directory in directories {
+            if table.get(&directory.namespace, &directory.path).is_none() {
+                table.insert(directory);
+            }
+        }
+        table.searched = Some(replacements);
+        table
+    }
+}
+
+impl IndexTable {
+    fn get(&self, namespace: &str, path: &str) -> Option<Arc<IndexEntry>> {
+        self.entries.get(namespace)?.get(path).cloned()
+    }
+
+    fn all(&self) -> Vec<Arc<IndexEntry>> {
+        self.entries.values().flat_map(HashMap::values).cloned().collect()
+    }
+
+    fn insert(&mut self, directory: ServiceDirectory) -> Arc<IndexEntry> {
+        if let Some(name) = name_in_capitals(&directory) {
+            self.by_capitals.entry(name).or_default().insert(directory.path.clone());
+        }
+        let entry = Arc::new(IndexEntry {
+            directory: directory.clone(),
+            is_stale: AtomicBool::new(true),
+            is_due: AtomicBool::new(false),
+            is_only_followed: AtomicBool::new(false),
+            listing: Mutex::default(),
+            changes: std::sync::OnceLock::new(),
+        });
+        let of_namespace = self.entries.entry(directory.namespace).or_default();
+        of_namespace.insert(directory.path, entry.clone());
+        self.make_due(&entry);
+        entry
+    }
+
+    /// Removes the entry of a directory without a service, unless it is followed or has changed again.
+    fn remove_unused(&mut self, entry: &Arc<IndexEntry>) {
+        let is_followed = entry.changes.get().is_some_and(|changes| changes.receiver_count() > 0);
+        if is_followed || entry.is_due.load(Ordering::Acquire) {
+            return;
+        }
+        let directory = &entry.directory;
+        self.forget_only_followed(entry);
+        if let Some(of_namespace) = self.entries.get_mut(&directory.namespace) {
+            of_namespace.remove(&directory.path);
+            if of_namespace.is_empty() {
+                self.entries.remove(&directory.namespace);
+            }
+        }
+        if let Some(name) = name_in_capitals(directory)
+            && let Some(paths) = self.by_capitals.get_mut(&name)
+        {
+            paths.remove(&directory.path);
+            if paths.is_empty() {
+                self.by_capitals.remove(&name);
+            }
+        }
+    }
+
+    fn forget_only_followed(&mut self, entry: &IndexEntry) {
+        if entry.is_only_followed.swap(false, Ordering::Relaxed) {
+            self.only_followed -= 1;
+        }
+    }
+
+    fn make_stale(&mut self, entry: &Arc<IndexEntry>) {
+        self.generation += 1;
+        self.make_due(entry);
+        entry.is_stale.store(true, Ordering::Release);
+        if let Some(changes) = entry.changes.get() {
+            changes.send_replace(());
+        }
+    }
+
+    fn make_due(&mut self, entry: &Arc<IndexEntry>) {
+        if !entry.is_due.swap(true, Ordering::AcqRel) {
+            self.due.push(entry.clone());
+        }
+    }
+}
+
+impl IndexEntry {
+    fn read(&self, member: &MemberHandle) -> Arc<Listing> {
+        let mut current = self.listing.lock();
+        // The flag is reset first: a change during the read sets it again.
+        let is_stale = self.is_stale.swap(false, Ordering::AcqRel);
+        match &*current {
+            Some(listing) if !is_stale => listing.clone(),
+            previous => {
+                let listing = Arc::new(read_listing(member, &self.directory, previous.as_deref()));
+                *current = Some(listing.clone());
+                listing
+            }
+        }
+    }
+}
+
+fn read_listing(member: &MemberHandle, directory: &ServiceDirectory, previous: Option<&Listing>) -> Listing {
+    let read = |state: &State| Listing::read(state, directory, previous);
+    let of_small = member.read(|state| (state.entry_count(directory) <= MAX_LOCKED_ENTRIES).then(|| read(state)));
+    of_small.unwrap_or_else(|| read(&member.clone_state()))
+}
+
+/// The directories that have instances, settings of a service, or a mapping of Dubbo 3.
+pub(crate) fn service_directories(state: &State) -> Vec<ServiceDirectory> {
+    let mut directories = state.service_directories();
+    directories.extend(ServiceSettings::services(state).map(|service| service.directory().clone()));
+    for mapping in ConfigId::mappings(state) {
+        let providers = mapping
+            .mapped_interface()
+            .map(|interface| tree::category_path(tree::DEFAULT_ROOT, &interface, Category::Providers.name()));
+        directories.extend(providers.map(|path| ServiceDirectory::new(&mapping.namespace, &path)));
+    }
+    directories
+}
+
+fn is_public_application(directory: &ServiceDirectory) -> bool {
+    *directory.namespace == *PUBLIC_NAMESPACE && tree::is_application_directory(&directory.path)
+}
+
+fn name_in_capitals(directory: &ServiceDirectory) -> Option<String> {
+    let (_, name) = path::split(&directory.path)?;
+    (*directory == application_directory(name)).then(|| name.to_uppercase())
+}

@@ -1,0 +1,251 @@
+//! The only place that decides whether an instance takes calls, and why not.
+
+use std::fmt;
+
+use orana_state::setting::{InstanceSwitch, ServingStatus};
+
+use super::{Instance, Registration};
+
+/// The health of an instance. It displays as a sentence with the reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Health {
+    /// It takes calls.
+    Up,
+    /// It has just started.
+    Starting(StartPhase),
+    /// Its lease is overdue. It stays listed, because many clients fell silent together.
+    Suspect,
+    /// It does not work.
+    Unhealthy(UnhealthyCause),
+    /// It shall get no calls.
+    SwitchedOff(SwitchCause),
+    /// A drain has taken its address out of all lists.
+    Drained,
+}
+
+/// How far a new instance is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StartPhase {
+    /// Its client reports that it takes no calls yet.
+    NotReady,
+    /// Dubbo's consumers send it a growing share of the calls.
+    WarmingUp,
+}
+
+/// Why an instance counts as unhealthy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UnhealthyCause {
+    /// Its client says so.
+    Reported,
+    /// Its client has missed its beats. Only Nacos clients learn of it: the others would drop the instances of
+    /// a mass silence before their expiry is held back.
+    MissedBeats,
+    /// It has failed the check with this description.
+    FailedCheck(String),
+}
+
+/// Why an instance is switched off.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SwitchCause {
+    /// Its client has registered it so.
+    Registered,
+    /// An operator or a script has switched it off.
+    Operator {
+        /// The user, or the address of an anonymous client.
+        by: String,
+        /// Milliseconds since 1970.
+        at: i64,
+    },
+}
+
+/// The health of an instance as one of its registrations describes it. `now` is in milliseconds since 1970.
+pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Health {
+    if instance.is_drained {
+        return Health::Drained;
+    }
+    if let Some(switch) = switch(instance, registration).filter(|switch| switch.status != ServingStatus::Up) {
+        return Health::SwitchedOff(SwitchCause::Operator {
+            by: switch.by.clone(),
+            at: switch.at,
+        });
+    }
+    if !is_enabled(instance, registration) || registration.is_disabled_in_url {
+        return Health::SwitchedOff(SwitchCause::Registered);
+    }
+    if !is_healthy(instance, registration) {
+        let outcome = instance.setting.as_ref().and_then(|setting| setting.checked.as_ref());
+        return match outcome {
+            Some(outcome) if registration.lease.is_none() => {
+                Health::Unhealthy(UnhealthyCause::FailedCheck(outcome.check.clone()))
+            }
+            _ if registration.is_starting => Health::Starting(StartPhase::NotReady),
+            _ => Health::Unhealthy(UnhealthyCause::Reported),
+        };
+    }
+    if registration.is_suspect {
+        return Health::Suspect;
+    }
+    if registration.is_silent {
+        return Health::Unhealthy(UnhealthyCause::MissedBeats);
+    }
+    let warm_up_ms = registration.facts.warm_up_ms;
+    if warm_up_ms > 0 && now < registration.started_at.saturating_add(warm_up_ms) {
+        return Health::Starting(StartPhase::WarmingUp);
+    }
+    Health::Up
+}
+
+pub(super) fn switch<'i>(instance: &'i Instance, registration: &Registration) -> Option<&'i InstanceSwitch> {
+    let setting = instance.setting.as_ref()?;
+    setting.switch_for(registration.protocol, &registration.id())
+}
+
+pub(super) fn is_enabled(instance: &Instance, registration: &Registration) -> bool {
+    match &instance.setting {
+        Some(setting) => setting.is_enabled(registration.protocol, &registration.id(), registration.is_enabled),
+        None => registration.is_enabled,
+    }
+}
+
+pub(super) fn is_healthy(instance: &Instance, registration: &Registration) -> bool {
+    match &instance.setting {
+        Some(setting) => setting.is_healthy(registration.lease.is_none(), registration.is_healthy),
+        None => registration.is_healthy,
+    }
+}
+
+impl Health {
+    /// Whether all consumers call the instance, and it is known to live.
+    pub fn takes_calls(&self) -> bool {
+        matches!(self, Health::Up | Health::Starting(StartPhase::WarmingUp))
+    }
+
+    /// Whether consumers other than Nacos clients have the instance in their lists.
+    pub fn is_listed(&self) -> bool {
+        self.takes_calls() || matches!(self, Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedBeats))
+    }
+
+    /// Lower for a better health.
+    pub(super) fn rank(&self) -> u8 {
+        match self {
+            Health::Up | Health::Starting(StartPhase::WarmingUp) => 0,
+            Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedBeats) => 1,
+            Health::Starting(StartPhase::NotReady) => 2,
+            Health::Unhealthy(_) => 3,
+            Health::SwitchedOff(_) | Health::Drained => 4,
+        }
+    }
+}
+
+impl fmt::Display for Health {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Health::Up => f.write_str("it takes calls"),
+            Health::Starting(StartPhase::NotReady) => f.write_str("its client reports that it is starting"),
+            Health::Starting(StartPhase::WarmingUp) => f.write_str("it is warming up and gets fewer calls"),
+            Health::Suspect => f.write_str("its lease is overdue, but many clients fell silent together"),
+            Health::Unhealthy(UnhealthyCause::Reported) => f.write_str("its client reports that it is down"),
+            Health::Unhealthy(UnhealthyCause::MissedBeats) => f.write_str("its client has missed its beats"),
+            Health::Unhealthy(UnhealthyCause::FailedCheck(check)) => write!(f, "its health check has failed: {check}"),
+            Health::SwitchedOff(SwitchCause::Registered) => f.write_str("its client has registered it as disabled"),
+            Health::SwitchedOff(SwitchCause::Operator { by, .. }) => write!(f, "`{by}` has switched it off"),
+            Health::Drained => f.write_str("its address is drained"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::sync::Arc;
+
+    use orana_state::setting::{CheckOutcome, InstanceSetting};
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    fn set(instance: &mut Instance, change: impl FnOnce(&mut InstanceSetting)) {
+        change(Arc::make_mut(instance.setting.get_or_insert_default()));
+    }
+
+    fn switch_to(instance: &mut Instance, status: ServingStatus) {
+        let switch = InstanceSwitch {
+            status,
+            by: "ann".into(),
+            at: 5,
+            holders: BTreeSet::new(),
+        };
+        set(instance, |setting| setting.switch = Some(switch));
+    }
+
+    fn check(instance: &mut Instance, is_healthy: bool) {
+        let check = "TCP".to_owned();
+        set(instance, |setting| {
+            setting.checked = Some(CheckOutcome { is_healthy, check })
+        });
+    }
+
+    #[test]
+    fn the_first_reason_that_applies_decides() {
+        let mut fixture = Fixture::default();
+        fixture.create_url("providers", "dubbo://h:1/a.B?timestamp=1000&warmup=500");
+        let listing = fixture.listing("/dubbo/a.B/providers");
+        let provider = listing.instances().next().expect("a provider");
+        assert_eq!(provider.health(1499), Health::Starting(StartPhase::WarmingUp));
+        let by_ann = SwitchCause::Operator {
+            by: "ann".into(),
+            at: 5,
+        };
+        let cases: [(fn(&mut Instance), Health); 11] = [
+            (|_| {}, Health::Up),
+            (
+                |one| one.registrations[0].is_silent = true,
+                Health::Unhealthy(UnhealthyCause::MissedBeats),
+            ),
+            (|one| one.registrations[0].is_suspect = true, Health::Suspect),
+            (
+                |one| one.registrations[0].is_healthy = false,
+                Health::Unhealthy(UnhealthyCause::Reported),
+            ),
+            (
+                |one| one.registrations[0].is_enabled = false,
+                Health::SwitchedOff(SwitchCause::Registered),
+            ),
+            (
+                |one| check(one, false),
+                Health::Unhealthy(UnhealthyCause::FailedCheck("TCP".into())),
+            ),
+            (
+                |one| switch_to(one, ServingStatus::OutOfService),
+                Health::SwitchedOff(by_ann),
+            ),
+            (|one| one.is_drained = true, Health::Drained),
+            (
+                |one| {
+                    one.registrations[0].is_healthy = false;
+                    one.registrations[0].is_starting = true;
+                },
+                Health::Starting(StartPhase::NotReady),
+            ),
+            (
+                |one| {
+                    one.registrations[0].is_enabled = false;
+                    switch_to(one, ServingStatus::Up);
+                },
+                Health::Up,
+            ),
+            (
+                |one| {
+                    one.registrations[0].is_healthy = false;
+                    check(one, true);
+                },
+                Health::Up,
+            ),
+        ];
+        for (change, expected) in cases {
+            let mut instance = provider.clone();
+            change(&mut instance);
+            assert_eq!(instance.health(1500), expected);
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! The only place that decides what a client gets in a list of instances. The state decides the same for
+//! ZooKeeper clients, with the same functions for kinds and settings.
+
+use orana_state::registration::KindSet;
+use orana_state::setting::ServingStatus;
+use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
+
+use super::{Instance, Registration, health};
+
+/// The metadata with which Spring Cloud names the zone of an instance, and says that its port has TLS.
+const ZONE_KEY: &str = "zone";
+const SECURE_KEY: &str = "secure";
+
+/// A client that reads lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListReader {
+    /// A Nacos client.
+    Nacos,
+    /// A Eureka client.
+    Eureka,
+    /// A client of the HTTP API.
+    Http,
+    /// A Dubbo consumer that looks for an application through the HTTP API.
+    DubboApplications,
+}
+
+/// An instance in a list, as one of its registrations describes it.
+#[derive(Clone, Copy, Debug)]
+pub struct ListedEntry<'i> {
+    /// The instance.
+    pub instance: &'i Instance,
+    /// One of its registrations.
+    pub registration: &'i Registration,
+    reader: ListReader,
+}
+
+/// The entries that a reader gets, also those that take no calls: each protocol has a field that says so.
+///
+/// A reader gets all instances that were registered through its own protocol, and of the others the kind that is
+/// there already. An instance appears once. Only where a protocol identifies instances by ids does each id of
+/// that protocol appear.
+pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader: ListReader) -> Vec<ListedEntry<'i>> {
+    let instances = instances.filter(|instance| !instance.is_drained);
+    let readable = |instance: &'i Instance| instance.registrations.iter().filter(|one| !one.is_protected);
+    let kinds = |are_own: bool| -> KindSet {
+        let registrations = instances.clone().flat_map(readable);
+        let wanted = registrations.filter(|registration| reader.owns(registration) == are_own);
+        wanted.map(|registration| registration.kind).collect()
+    };
+    let visible = KindSet::visible(kinds(true), kinds(false), InstanceKind::Plain);
+    let mut own = Vec::new();
+    let mut foreign = Vec::new();
+    for instance in instances.clone() {
+        let entry = |registration| ListedEntry {
+            instance,
+            registration,
+            reader,
+        };
+        let own_before = own.len();
+        let of_reader = readable(instance).filter(|registration| reader.owns(registration));
+        for registration in of_reader.clone() {
+            let rivals = of_reader
+                .clone()
+                .filter(|other| reader.has_one_entry_for(registration, other));
+            let best = instance.best_of(rivals);
+            if best.is_some_and(|best| std::ptr::eq(best, registration)) {
+                own.push(entry(registration));
+            }
+        }
+        if own.len() == own_before {
+            let usable = readable(instance).filter(|registration| reader.can_call(registration.kind, visible));
+            foreign.extend(instance.best_of(usable).map(entry));
+        }
+    }
+    own.append(&mut foreign);
+    own
+}
+
+impl ListReader {
+    fn owns(self, registration: &Registration) -> bool {
+        match (self, registration.kind) {
+            (ListReader::Nacos, _) => registration.protocol == Some(ClientProtocol::Nacos),
+            (ListReader::Eureka, _) => registration.protocol == Some(ClientProtocol::Eureka),
+            // A consumer reads the URLs of an interface as it does through ZooKeeper.
+            (ListReader::Http, InstanceKind::DubboProvider) => true,
+            (ListReader::Http, InstanceKind::Plain) => registration.protocol == Some(ClientProtocol::Http),
+            // The SDK registers Dubbo applications over HTTP, but they are foreign to scripts.
+            (ListReader::Http, InstanceKind::DubboApplication) | (ListReader::DubboApplications, _) => false,
+        }
+    }
+
+    fn has_one_entry_for(self, one: &Registration, other: &Registration) -> bool {
+        self == ListReader::Nacos || std::ptr::eq(one, other) || one.id() == other.id()
+    }
+
+    fn can_call(self, kind: InstanceKind, visible: KindSet) -> bool {
+        match self {
+            ListReader::Nacos | ListReader::Http => visible.contains(kind),
+            // A Eureka client would call the port of Dubbo.
+            ListReader::Eureka => kind == InstanceKind::Plain && visible.contains(kind),
+            ListReader::DubboApplications => kind == InstanceKind::DubboApplication,
+        }
+    }
+}
+
+impl ListedEntry<'_> {
+    /// Whether the instance shall get calls.
+    pub fn is_enabled(&self) -> bool {
+        health::is_enabled(self.instance, self.registration)
+    }
+
+    /// Whether the instance works, as far as this reader shall know.
+    pub fn is_healthy(&self) -> bool {
+        let is_heard = self.reader != ListReader::Nacos || self.registration.is_heard();
+        is_heard && health::is_healthy(self.instance, self.registration)
+    }
+
+    /// Whether an instance that is not healthy is starting.
+    pub fn is_starting(&self) -> bool {
+        self.registration.is_starting
+    }
+
+    /// Whether the expiry of its lease is held back.
+    pub fn is_suspect(&self) -> bool {
+        self.registration.is_suspect
+    }
+
+    /// The status that an operator has set.
+    pub fn set_status(&self) -> Option<ServingStatus> {
+        health::switch(self.instance, self.registration).map(|switch| switch.status)
+    }
+
+    /// The facts of the instance with its setting, in the form that the reader knows.
+    pub fn record(&self) -> InstanceRecord {
+        let mut record = self.instance.record_of(self.registration);
+        if self.reader != ListReader::Nacos {
+            zone_to_metadata(&mut record);
+        } else if !self.reader.owns(self.registration) {
+            record.zone = record.zone.or_else(|| record.metadata.get(ZONE_KEY).cloned());
+            if record.tls_port == Some(record.port) {
+                record.metadata.insert(SECURE_KEY.to_owned(), "true".to_owned());
+            }
+        }
+        record
+    }
+}
+
+/// Only Nacos has a field for the zone. Clients of other protocols look for it in the metadata.
+pub(super) fn zone_to_metadata(record: &mut InstanceRecord) {
+    if let Some(zone) = &record.zone {
+        record
+            .metadata
+            .entry(ZONE_KEY.to_owned())
+            .or_insert_with(|| zone.clone());
+    }
+}
+
+/// Clients of protocols without a field for it say in the metadata that the port has TLS.
+pub(super) fn tls_from_metadata(record: &mut InstanceRecord) {
+    if record.metadata.get(SECURE_KEY).is_some_and(|secure| secure == "true") {
+        record.tls_port.get_or_insert(record.port);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::ClientProtocol::{Eureka, Http, Nacos};
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    fn ids(fixture: &Fixture, reader: ListReader) -> Vec<String> {
+        let listing = fixture.listing("/services/shop");
+        let entries = listing.listed(reader);
+        entries.iter().map(|entry| entry.registration.id().into()).collect()
+    }
+
+    fn as_dubbo(record: &mut InstanceRecord) {
+        record.metadata.insert("dubbo.endpoints".into(), "[]".into());
+    }
+
+    #[test]
+    fn kinds_do_not_mix() {
+        let mut fixture = Fixture::default();
+        fixture.register(Http, "dubbo", 20880, as_dubbo);
+        assert_eq!(ids(&fixture, ListReader::Http), ["dubbo"]);
+        assert!(ids(&fixture, ListReader::Eureka).is_empty());
+        fixture.register(Eureka, "plain", 8080, |_| {});
+        assert_eq!(ids(&fixture, ListReader::Eureka), ["plain"]);
+        assert_eq!(ids(&fixture, ListReader::Http), ["plain"]);
+        assert_eq!(ids(&fixture, ListReader::DubboApplications), ["dubbo"]);
+        fixture.register(Nacos, "own", 20881, as_dubbo);
+        assert_eq!(ids(&fixture, ListReader::Nacos), ["own", "dubbo"]);
+    }
+
+    #[test]
+    fn an_address_appears_once_unless_the_reader_has_given_it_several_ids() {
+        let mut fixture = Fixture::default();
+        fixture.register(Nacos, "n", 1, |_| {});
+        fixture.register(Eureka, "e1", 1, |_| {});
+        fixture.register(Eureka, "e2", 1, |record| record.healthy = false);
+        assert_eq!(ids(&fixture, ListReader::Nacos), ["n"]);
+        assert_eq!(ids(&fixture, ListReader::Eureka), ["e1", "e2"]);
+        assert_eq!(ids(&fixture, ListReader::Http), ["e1"], "the newest healthy one");
+    }
+
+    #[test]
+    fn zone_and_tls_arrive_in_the_words_of_each_reader() {
+        let mut fixture = Fixture::default();
+        fixture.register(Nacos, "n", 1, |record| record.zone = Some("west".into()));
+        fixture.register(Eureka, "e", 2, |record| {
+            record.metadata.insert("zone".into(), "east".into());
+            record.tls_port = Some(2);
+        });
+        let listing = fixture.listing("/services/shop");
+        let for_nacos: Vec<_> = listing
+            .listed(ListReader::Nacos)
+            .iter()
+            .map(ListedEntry::record)
+            .collect();
+        assert!(
+            for_nacos[0].metadata.is_empty(),
+            "its own clients get what they have registered"
+        );
+        assert_eq!(for_nacos[1].zone.as_deref(), Some("east"));
+        assert_eq!(for_nacos[1].metadata["secure"], "true");
+        assert_eq!(listing.listed(ListReader::Eureka)[1].record().metadata["zone"], "west");
+    }
+}

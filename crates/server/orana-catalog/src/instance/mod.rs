@@ -1,0 +1,182 @@
+//! An instance is one address of one service. It has a registration for each client that has registered it, and
+//! exists while one of them does.
+
+mod health;
+mod listed;
+mod register;
+mod registration;
+mod setting;
+mod tree_node;
+
+use std::sync::Arc;
+
+use orana_core::ServiceUrl;
+use orana_state::setting::{InstanceKey, InstanceSetting};
+use orana_state::{ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord};
+use smallvec::SmallVec;
+
+pub use health::{Health, StartPhase, SwitchCause, UnhealthyCause, health};
+pub use listed::{ListReader, ListedEntry, listed};
+pub use register::NewRegistration;
+pub use registration::{EntryRole, Registration};
+pub(crate) use registration::{ProcessFacts, to_service_instance};
+pub use setting::SettingChange;
+pub use tree_node::{copied_node_details, full_record, read_tree_node, tree_data};
+
+/// The weight of an instance whose client names none.
+pub const DEFAULT_WEIGHT: f64 = 100.0;
+/// The weight that Nacos clients call 1.
+pub const NACOS_WEIGHT_UNIT: f64 = 100.0;
+
+/// One address of one service, or one process of a consumer.
+#[derive(Clone, Debug)]
+pub struct Instance {
+    /// Host and port. A consumer has port 0.
+    pub address: InstanceAddress<'static>,
+    /// One for each client; never empty.
+    pub registrations: SmallVec<[Registration; 1]>,
+    /// What operators and health checks have laid over all registrations.
+    pub setting: Option<Arc<InstanceSetting>>,
+    /// Whether a drain covers the address.
+    pub is_drained: bool,
+}
+
+impl Instance {
+    /// An instance is neither silent nor a suspect while one of its healthy registrations is renewed.
+    pub(crate) fn new(address: InstanceAddress<'static>, mut registrations: SmallVec<[Registration; 1]>) -> Instance {
+        let lives = registrations
+            .iter()
+            .any(|registration| registration.is_heard() && registration.is_healthy);
+        if lives {
+            for registration in &mut registrations {
+                registration.is_silent = false;
+                registration.is_suspect = false;
+            }
+        }
+        Instance {
+            address,
+            registrations,
+            setting: None,
+            is_drained: false,
+        }
+    }
+
+    /// Identifies the instance in its directory.
+    pub fn key(&self) -> InstanceKey {
+        match &self.primary().facts.key {
+            Some(key) => {
+                let version = key.version().unwrap_or_default();
+                InstanceKey::of_provider(&self.address, version, key.group().unwrap_or_default())
+            }
+            None => InstanceKey::of_address(&self.address),
+        }
+    }
+
+    /// The registration that describes the instance: the healthiest one, and of those the newest.
+    pub fn primary(&self) -> &Registration {
+        match &self.registrations[..] {
+            [only] => only,
+            all => self.best_of(all.iter()).unwrap_or(&all[0]),
+        }
+    }
+
+    pub(crate) fn best_of<'r>(
+        &self,
+        registrations: impl Iterator<Item = &'r Registration>,
+    ) -> Option<&'r Registration> {
+        registrations.min_by_key(|registration| {
+            let rank = health(self, registration, i64::MAX).rank();
+            (rank, std::cmp::Reverse(registration.version.changed))
+        })
+    }
+
+    /// The health of the primary registration. `now` is in milliseconds since 1970.
+    pub fn health(&self, now: i64) -> Health {
+        health(self, self.primary(), now)
+    }
+
+    /// Whether consumers call the instance, as far as no rule says otherwise.
+    pub fn takes_calls(&self) -> bool {
+        self.health(i64::MAX).takes_calls()
+    }
+
+    /// Whether no client has to renew the instance.
+    pub fn is_persistent(&self) -> bool {
+        self.registrations
+            .iter()
+            .any(|registration| registration.lease.is_none())
+    }
+
+    /// Whether one of its persistent registrations counts as healthy.
+    pub(crate) fn is_persistent_healthy(&self) -> bool {
+        let mut persistent = self
+            .registrations
+            .iter()
+            .filter(|registration| registration.lease.is_none());
+        persistent.any(|registration| health::is_healthy(self, registration))
+    }
+
+    /// Whether the instance is one of a Dubbo 3 application.
+    pub fn is_dubbo_application(&self) -> bool {
+        let mut registrations = self.registrations.iter();
+        registrations.any(|registration| registration.kind == InstanceKind::DubboApplication)
+    }
+
+    /// The name of its application; empty if its URL has none.
+    pub fn application(&self) -> &Arc<str> {
+        &self.primary().facts.application
+    }
+
+    /// Its version of Dubbo; empty for other applications.
+    pub fn release(&self) -> &Arc<str> {
+        &self.primary().facts.release
+    }
+
+    /// All facts of the primary registration, with the setting. They are decoded at each call.
+    pub fn record(&self) -> InstanceRecord {
+        let mut record = self.record_of(self.primary());
+        record.zone = record.zone.or_else(|| record.metadata.get("zone").cloned());
+        record
+    }
+
+    pub(crate) fn record_of(&self, registration: &Registration) -> InstanceRecord {
+        let mut record = registration.record(&self.address);
+        if let Some(setting) = &self.setting {
+            setting.apply_to(&mut record);
+        }
+        record
+    }
+
+    /// The weight in the catalog that the clients of this instance call 1.
+    pub fn weight_unit(&self) -> f64 {
+        let primary = self.primary();
+        if primary.protocol == Some(ClientProtocol::Nacos) && primary.kind != InstanceKind::DubboProvider {
+            NACOS_WEIGHT_UNIT
+        } else {
+            1.0
+        }
+    }
+
+    /// The URL of a provider or consumer of an interface. For an instance of an application: a URL with its
+    /// metadata as parameters.
+    pub fn url(&self) -> ServiceUrl {
+        let primary = self.primary();
+        if let Some(url) = primary.url() {
+            return url;
+        }
+        let record = self.record_of(primary);
+        let metadata = record
+            .metadata
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.as_str()));
+        let mut url = ServiceUrl::builder(&primary.facts.scheme, &record.host)
+            .port(record.port)
+            .extend(metadata)
+            .set("application", &primary.facts.application)
+            .set_if_absent("weight", record.weight);
+        if !primary.facts.release.is_empty() {
+            url = url.set("release", &primary.facts.release);
+        }
+        url.build()
+    }
+}

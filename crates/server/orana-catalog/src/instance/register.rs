@@ -1,0 +1,142 @@
+//! Registers, renews and removes the registrations of all protocols but ZooKeeper's.
+
+use std::time::Instant;
+
+use orana_access::{Caller, Role};
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceUrl};
+use orana_state::{
+    CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, RefusalReason, RegistrationKey,
+    RegistrationOwner,
+};
+
+use super::listed::tls_from_metadata;
+use super::tree_node::omit_url_metadata;
+use crate::{Author, Catalog, CatalogError};
+
+/// What a client registers.
+#[derive(Clone, Debug)]
+pub struct NewRegistration {
+    /// The service, the id of the instance, and the client.
+    pub key: RegistrationKey,
+    /// The clients that can call the instance.
+    pub kind: InstanceKind,
+    /// The facts of the instance.
+    pub record: InstanceRecord,
+    /// How long the registration lasts.
+    pub owner: RegistrationOwner,
+}
+
+impl Catalog {
+    /// Registers an instance, or replaces what the same client has registered. Returns whether the client has
+    /// not registered it before.
+    ///
+    /// # Errors
+    /// If the caller may not register there, the lease has ended, or this member cannot write.
+    pub async fn register(&self, caller: &Caller, registration: NewRegistration) -> Result<bool, CatalogError> {
+        let NewRegistration {
+            key,
+            kind,
+            mut record,
+            owner,
+        } = registration;
+        check_rights(caller, &key)?;
+        tls_from_metadata(&mut record);
+        if kind == InstanceKind::DubboProvider {
+            omit_url_metadata(&key.name, &mut record);
+        }
+        let directory = key.directory.clone();
+        let action = CommandAction::Register(orana_state::Registration {
+            key,
+            kind,
+            record: record.encode(),
+            owner,
+        });
+        let applied = self.execute(Author::Client(caller), &directory, action).await?;
+        Ok(matches!(applied.effect, CommandEffect::Registered { is_new: true, .. }))
+    }
+
+    /// Removes a registration, and with `ends_lease` its lease, if that owns nothing else. Returns whether the
+    /// registration existed.
+    ///
+    /// # Errors
+    /// If the author may not change the service, or this member cannot write.
+    pub async fn deregister(
+        &self,
+        author: Author<'_>,
+        key: RegistrationKey,
+        ends_lease: bool,
+    ) -> Result<bool, CatalogError> {
+        if let Author::Client(caller) = author {
+            check_rights(caller, &key)?;
+        }
+        let directory = key.directory.clone();
+        match self
+            .execute(author, &directory, CommandAction::Deregister { key, ends_lease })
+            .await
+        {
+            Ok(_) => Ok(true),
+            Err(CatalogError::Refused(RefusalReason::NoNode)) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The keys of the registrations of all clients that have the name and the protocol of `key`.
+    pub fn registrations_like(&self, key: &RegistrationKey) -> Vec<RegistrationKey> {
+        self.member.read(|state| {
+            let found = state.registrations_like(key).into_iter();
+            let keys = found.map(|registration| RegistrationKey {
+                client: registration.client,
+                ..key.clone()
+            });
+            keys.collect()
+        })
+    }
+
+    /// Renews the lease of a registration in memory. Returns false if the client must register again.
+    pub fn renew(&self, key: &RegistrationKey, now: Instant) -> bool {
+        let lease: Option<LeaseId> = self.member.read(|state| state.registration(key)?.lease);
+        lease.is_some_and(|lease| self.member.renew_lease(lease, now))
+    }
+}
+
+fn check_rights(caller: &Caller, key: &RegistrationKey) -> Result<(), CatalogError> {
+    caller.require(Role::Client, "register", &key.directory)?;
+    caller.check_path(&key.namespace, &key.directory)?;
+    if caller.role() < Some(Role::Operator) && is_rule(&key.directory, &key.name) {
+        caller.require(Role::Operator, "write", &key.directory)?;
+    }
+    Ok(())
+}
+
+/// Dubbo takes the category from the URL itself, whichever directory has it (`UrlUtils.isConfigurator`).
+fn is_rule(directory: &str, name: &str) -> bool {
+    let is_provider = |url: ServiceUrl| {
+        !matches!(url.protocol(), Some("override" | "route")) && url.category() == Some(Category::Providers)
+    };
+    match tree::category_of_directory(directory) {
+        Some(Category::Providers) => !ServiceUrl::from_node_name(name).is_ok_and(is_provider),
+        Some(Category::Consumers) | None => false,
+        Some(_) => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_that_changes_the_calls_of_others_is_a_rule_in_any_directory() {
+        for (category, url, expected) in [
+            ("providers", "dubbo://h:1/a.B", false),
+            ("providers", "override://0.0.0.0/a.B?timeout=1", true),
+            ("providers", "dubbo://h:1/a.B?category=configurators", true),
+            ("consumers", "consumer://h/a.B?category=consumers", false),
+            ("routers", "dubbo://h:1/a.B", true),
+        ] {
+            let name = ServiceUrl::parse(url).expect("a URL").to_node_name();
+            assert_eq!(is_rule(&format!("/dubbo/a.B/{category}"), &name), expected, "{url}");
+        }
+        assert!(!is_rule("/services/providers", "h:1"));
+    }
+}

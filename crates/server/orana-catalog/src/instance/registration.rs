@@ -1,0 +1,305 @@
+//! What one client has said about an instance. Only what lists and counts need is kept parsed.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceKey, ServiceUrl, percent};
+use orana_state::{
+    ClientProtocol, EntryVersion, InstanceAddress, InstanceKind, InstanceRecord, InstanceRef, LeaseId, RegistrationKey,
+    ServiceDirectory, State, StoredEntry,
+};
+use orana_wire::discovery::ServiceInstance;
+use serde::Deserialize;
+
+use super::tree_node::{decode_record, read_tree_node, record_of_url};
+
+/// Dubbo's default for the time in which a new provider gets fewer calls.
+const DEFAULT_WARM_UP_MS: i64 = 600_000;
+
+/// One registration of an instance.
+#[derive(Clone, Debug)]
+pub struct Registration {
+    /// `None` for ZooKeeper and `dubbo://`.
+    pub protocol: Option<ClientProtocol>,
+    /// The clients that can call it.
+    pub kind: InstanceKind,
+    /// `None` if it is persistent.
+    pub lease: Option<LeaseId>,
+    /// The lease of the connection that has registered it, if its name does not identify the client.
+    pub client: Option<LeaseId>,
+    /// Milliseconds since 1970.
+    pub registered_at: i64,
+    /// The last change, in milliseconds since 1970.
+    pub changed_at: i64,
+    /// Milliseconds since 1970. For a Dubbo process, it stays the same when the process registers again.
+    pub started_at: i64,
+    /// Differs after each change of its data, or of the setting that is laid over them.
+    pub version: EntryVersion,
+    pub(crate) is_enabled: bool,
+    pub(crate) is_healthy: bool,
+    pub(crate) is_starting: bool,
+    /// Whether its URL tells consumers not to call it.
+    pub(crate) is_disabled_in_url: bool,
+    /// Whether its client has missed its beats.
+    pub(crate) is_silent: bool,
+    /// Whether the expiry of its lease is held back.
+    pub(crate) is_suspect: bool,
+    /// Whether an access list hides it from clients of other protocols.
+    pub(crate) is_protected: bool,
+    /// 0 if it is unknown.
+    pub(crate) process_id: u32,
+    pub(crate) facts: Arc<ProcessFacts>,
+    entry: StoredEntry,
+}
+
+/// What an entry of a directory is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum EntryRole {
+    /// An instance that takes calls.
+    Provider,
+    /// A process that calls an interface.
+    Consumer,
+    /// A URL that changes or routes calls.
+    Rule,
+}
+
+/// The facts that most registrations of a service have in common.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(crate) struct ProcessFacts {
+    pub(crate) role: EntryRole,
+    /// `None` for an instance of an application.
+    pub(crate) key: Option<Arc<ServiceKey>>,
+    pub(crate) application: Arc<str>,
+    /// The version of Dubbo.
+    pub(crate) release: Arc<str>,
+    /// The protocol of calls, such as `dubbo` or `http`.
+    pub(crate) scheme: Box<str>,
+    /// Time after the start in which it gets fewer calls.
+    pub(crate) warm_up_ms: i64,
+    /// Why the entry does not belong into its directory.
+    pub(crate) misfiled: Option<&'static str>,
+}
+
+impl Registration {
+    /// Returns the address and the registration, or the reason why the entry is no instance.
+    pub(crate) fn parse(
+        directory: &str,
+        entry: &InstanceRef<'_>,
+    ) -> Result<(InstanceAddress<'static>, Registration), String> {
+        let stored = match entry.protocol {
+            Some(_) => {
+                let record = InstanceRecord::decode(entry.data);
+                Some(record.ok_or("its record cannot be read; a newer version may have written it")?)
+            }
+            None => None,
+        };
+        let mut names = directory.rsplit('/');
+        let Some(category) = tree::category_of_directory(directory) else {
+            let (kind, record) = match entry.kind.zip(stored) {
+                Some(registered) => registered,
+                None => read_tree_node(directory, &entry.name, Some(entry.data))
+                    .ok_or("its data are no instance in the format of Curator")?,
+            };
+            let facts = ProcessFacts::of_application(names.next().unwrap_or_default(), kind, &record);
+            let mut registration = Registration::new(entry, kind, facts, Some(&record));
+            if let Some(start) = record.metadata.get("timestamp").and_then(|start| start.parse().ok()) {
+                registration.started_at = start;
+            }
+            return Ok((address(record.host, record.port), registration));
+        };
+        let url =
+            ServiceUrl::from_node_name(&entry.name).map_err(|error| format!("its name is no valid URL: {error}"))?;
+        let host = url
+            .protocol()
+            .and(url.host())
+            .ok_or("its URL has no protocol or no host")?;
+        let interface = names.nth(1).unwrap_or_default();
+        let interface = percent::decode(interface).unwrap_or(interface.into());
+        let facts = ProcessFacts::of_url(category, &interface, &url);
+        let mut registration = Registration::new(entry, InstanceKind::DubboProvider, facts, stored.as_ref());
+        registration.started_at = url.number_or("timestamp", entry.registered_at);
+        registration.process_id = url.number_or("pid", 0);
+        // As `RegistryDirectory.toInvokers` decides.
+        registration.is_disabled_in_url = match url.parameter("disabled") {
+            Some(_) => url.flag_or("disabled", false),
+            None => !url.flag_or("enabled", true),
+        };
+        let host = host.trim_matches(['[', ']']).to_owned();
+        Ok((address(host, url.port().unwrap_or(0)), registration))
+    }
+
+    fn new(
+        entry: &InstanceRef<'_>,
+        kind: InstanceKind,
+        facts: ProcessFacts,
+        record: Option<&InstanceRecord>,
+    ) -> Registration {
+        Registration {
+            protocol: entry.protocol,
+            kind,
+            lease: entry.lease,
+            client: entry.client,
+            registered_at: entry.registered_at,
+            changed_at: entry.changed_at,
+            started_at: entry.registered_at,
+            version: entry.version,
+            is_enabled: record.is_none_or(|record| record.enabled),
+            is_healthy: record.is_none_or(|record| record.healthy),
+            is_starting: record.is_some_and(|record| record.is_starting),
+            is_disabled_in_url: false,
+            is_silent: false,
+            is_suspect: false,
+            is_protected: false,
+            process_id: 0,
+            facts: Arc::new(facts),
+            entry: entry.stored(),
+        }
+    }
+
+    /// Reads what can change while name and data stay the same.
+    pub(crate) fn follow_state(&mut self, state: &State, entry: &InstanceRef<'_>, is_directory_protected: bool) {
+        self.lease = entry.lease;
+        self.is_suspect = entry.lease.is_some_and(|lease| state.is_suspect(lease));
+        let silence = entry.protocol.and(entry.lease).and_then(|lease| state.silence(lease));
+        self.is_silent = silence.is_some_and(|silence| silence.is_silent);
+        // A URL is a name, which the list of the directory shows.
+        let are_data_protected = self.kind != InstanceKind::DubboProvider && entry.is_protected();
+        self.is_protected = entry.protocol.is_none() && (is_directory_protected || are_data_protected);
+    }
+
+    /// The name of its node: the id of an instance, or the encoded URL.
+    pub fn id(&self) -> Cow<'_, str> {
+        self.entry.name()
+    }
+
+    /// Identifies it in commands; `None` if it is a node of a ZooKeeper client.
+    pub fn key(&self, directory: &ServiceDirectory) -> Option<RegistrationKey> {
+        Some(RegistrationKey {
+            namespace: directory.namespace.clone(),
+            directory: directory.path.clone(),
+            name: self.id().into(),
+            protocol: self.protocol?,
+            client: self.client,
+        })
+    }
+
+    /// The protocol in answers of the API.
+    pub fn registered_through(&self) -> &'static str {
+        self.protocol.map_or("zookeeper", ClientProtocol::name)
+    }
+
+    /// Whether its client shows signs of life.
+    pub(crate) fn is_heard(&self) -> bool {
+        !self.is_silent && !self.is_suspect
+    }
+
+    /// The URL of an entry of an interface.
+    pub fn url(&self) -> Option<ServiceUrl> {
+        if self.kind != InstanceKind::DubboProvider {
+            return None;
+        }
+        ServiceUrl::from_node_name(&self.id()).ok()
+    }
+
+    /// All that its client has said, without the setting of the instance at `address`.
+    pub fn record(&self, address: &InstanceAddress<'_>) -> InstanceRecord {
+        let data = self.entry.data();
+        let record = match self.protocol {
+            Some(protocol) => decode_record(protocol, &self.id(), data),
+            None if self.kind == InstanceKind::DubboProvider => self.url().as_ref().and_then(record_of_url),
+            None => read_tree_node("", "", Some(data)).map(|(_, record)| record),
+        };
+        // `parse` has read the same bytes.
+        record.unwrap_or_else(|| InstanceRecord::new(&address.host, address.port, BTreeMap::new()))
+    }
+}
+
+fn address(host: String, port: u16) -> InstanceAddress<'static> {
+    InstanceAddress {
+        host: host.into(),
+        port,
+    }
+}
+
+impl ProcessFacts {
+    fn of_url(directory: Category, interface: &str, url: &ServiceUrl) -> ProcessFacts {
+        let scheme = url.protocol().unwrap_or_default();
+        // Dubbo takes the category from the URL itself, whichever directory has it (`UrlUtils.isConfigurator`).
+        let is_rule = matches!(scheme, "override" | "absent" | "route" | "condition" | "script")
+            || matches!(url.category(), Some(Category::Configurators | Category::Routers));
+        let (role, misfiled) = match directory {
+            Category::Providers | Category::Consumers if is_rule => (
+                EntryRole::Rule,
+                Some("it is a rule, which belongs below `configurators` or `routers`"),
+            ),
+            Category::Providers if scheme == "consumer" || url.category() != Some(Category::Providers) => {
+                (EntryRole::Rule, Some("its URL has another category than `providers`"))
+            }
+            Category::Providers => (EntryRole::Provider, None),
+            Category::Consumers => (EntryRole::Consumer, None),
+            _ => (EntryRole::Rule, None),
+        };
+        // Dubbo has written `release` since 2.7.
+        let of_protocol = url
+            .parameter("dubbo")
+            .map(|version| if version == "2.0.2" { "2.6" } else { version });
+        let has_warm_up = role == EntryRole::Provider && url.parameter("timestamp").is_some();
+        ProcessFacts {
+            role,
+            key: Some(Arc::new(ServiceKey::new(
+                interface,
+                url.parameter("group"),
+                url.parameter("version"),
+            ))),
+            application: url.parameter("application").unwrap_or_default().into(),
+            release: url.parameter("release").or(of_protocol).unwrap_or_default().into(),
+            scheme: scheme.into(),
+            warm_up_ms: if has_warm_up {
+                url.number_or("warmup", DEFAULT_WARM_UP_MS)
+            } else {
+                0
+            },
+            misfiled,
+        }
+    }
+
+    fn of_application(name: &str, kind: InstanceKind, record: &InstanceRecord) -> ProcessFacts {
+        #[derive(Deserialize)]
+        struct MetadataService {
+            release: String,
+        }
+        let mut facts = ProcessFacts {
+            role: EntryRole::Provider,
+            key: None,
+            application: name.into(),
+            release: "".into(),
+            scheme: if record.tls_port == Some(record.port) {
+                "https"
+            } else {
+                "http"
+            }
+            .into(),
+            warm_up_ms: 0,
+            misfiled: None,
+        };
+        if kind == InstanceKind::DubboApplication {
+            let service = record.metadata.get("dubbo.metadata-service.url-params");
+            let service = service.and_then(|text| serde_json::from_str::<MetadataService>(text).ok());
+            facts.release = service.map_or(facts.release, |service| service.release.into());
+            let endpoints = to_service_instance(name, record.clone()).endpoints();
+            facts.scheme = endpoints.first().map_or("dubbo", |endpoint| &endpoint.protocol).into();
+        }
+        facts
+    }
+}
+
+pub(crate) fn to_service_instance(application: &str, record: InstanceRecord) -> ServiceInstance {
+    ServiceInstance {
+        application: application.to_owned(),
+        host: record.host,
+        port: record.port,
+        metadata: record.metadata,
+    }
+}

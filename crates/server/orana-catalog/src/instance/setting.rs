@@ -1,0 +1,253 @@
+//! The one way to switch an instance off or on, or to change its weight, metadata or health check, for the
+//! operators of all protocols.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use orana_access::{Caller, Role};
+use orana_member::unix_ms;
+use orana_state::audit::AuditNote;
+use orana_state::setting::{
+    CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, InstanceSwitch, ServingStatus, SettingWrite,
+};
+use orana_state::{CommandAction, InstanceRecord, RefusalReason, ServiceDirectory, Zxid};
+
+use super::DEFAULT_WEIGHT;
+use crate::catalog::MAX_ATTEMPTS;
+use crate::{Author, Catalog, CatalogError, DamagedRecord, Instance, ServiceId};
+
+/// What an operator wants an instance to be like. Only the differences from its registration are kept, so that
+/// everything else follows what its client registers later.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct SettingChange {
+    /// Switches the instance on or off. It has no effect on an instance that is so by itself.
+    pub enabled: Option<bool>,
+    /// Sets a status that holds whatever the client reports, or gives it up.
+    pub status: Option<Option<ServingStatus>>,
+    /// The id of the Eureka registration with which `status` ends.
+    pub holder: Option<String>,
+    /// The weight; [`DEFAULT_WEIGHT`] is that of an instance without one.
+    pub weight: Option<f64>,
+    /// Replaces the metadata that were laid over the instance.
+    pub metadata: Option<BTreeMap<String, String>>,
+    /// Adds to them.
+    pub added_metadata: BTreeMap<String, String>,
+    /// Removes some of them.
+    pub removed_metadata: BTreeSet<String>,
+    /// Sets the health check of a persistent instance, or removes it.
+    pub check: Option<Option<HealthCheck>>,
+    /// Sets the health of a persistent instance that is not checked.
+    pub healthy: Option<bool>,
+    /// The reason for the audit log.
+    pub reason: String,
+}
+
+impl SettingChange {
+    /// The new setting. `registered` is what the client of the instance has said, if there is an instance.
+    fn apply(
+        &self,
+        before: &InstanceSetting,
+        registered: Option<&InstanceRecord>,
+        by: &str,
+        now: i64,
+    ) -> InstanceSetting {
+        let mut setting = before.clone();
+        let switch = |status, holders| InstanceSwitch {
+            status,
+            by: by.to_owned(),
+            at: now,
+            holders,
+        };
+        match self.enabled {
+            // Without a switch, the client can disable itself again.
+            Some(true) if registered.is_none_or(|record| record.enabled) => setting.switch = None,
+            Some(enabled) => {
+                let status = if enabled {
+                    ServingStatus::Up
+                } else {
+                    ServingStatus::OutOfService
+                };
+                let holds_already = |switch: &InstanceSwitch| switch.status == status && switch.holders.is_empty();
+                if !setting.switch.as_ref().is_some_and(holds_already) {
+                    setting.switch = Some(switch(status, BTreeSet::new()));
+                }
+            }
+            None => {}
+        }
+        if let Some(status) = self.status {
+            let same = setting.switch.take().filter(|switch| Some(switch.status) == status);
+            let mut holders = same.map(|switch| switch.holders).unwrap_or_default();
+            holders.extend(self.holder.clone());
+            setting.switch = status.map(|status| switch(status, holders));
+        }
+        if let Some(weight) = self.weight {
+            let own = registered.map_or(DEFAULT_WEIGHT, |record| record.weight);
+            setting.weight = (weight != own).then_some(weight);
+        }
+        if let Some(metadata) = &self.metadata {
+            setting.metadata.clone_from(metadata);
+        }
+        setting.metadata.extend(self.added_metadata.clone());
+        setting.metadata.retain(|key, value| {
+            let is_named = self.metadata.is_some() || self.added_metadata.contains_key(key);
+            let is_own = registered.is_some_and(|record| record.metadata.get(key) == Some(value));
+            let is_unchanged = is_named && is_own;
+            !is_unchanged && !self.removed_metadata.contains(key)
+        });
+        if let Some(check) = &self.check {
+            setting.check.clone_from(check);
+            setting.checked = None;
+        }
+        if let Some(is_healthy) = self.healthy {
+            let check = format!("`{by}` has said so");
+            setting.checked = Some(CheckOutcome { is_healthy, check });
+        }
+        setting
+    }
+}
+
+/// The verb for the audit log.
+fn action(before: &InstanceSetting, after: &InstanceSetting) -> &'static str {
+    let status = |setting: &InstanceSetting| setting.switch.as_ref().map(|switch| switch.status);
+    match status(after) {
+        same if same == status(before) => "change instance",
+        None | Some(ServingStatus::Up) => "switch on",
+        Some(_) => "switch off",
+    }
+}
+
+impl Catalog {
+    /// Changes the setting of an instance, with an entry in the audit log. The setting of an instance that is
+    /// not registered waits a minute for it. Returns the revision that has the change.
+    ///
+    /// # Errors
+    /// If the caller may not change the service, a check is set for an instance that is not persistent, or this
+    /// member cannot write.
+    pub async fn change_setting(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        key: &InstanceKey,
+        change: &SettingChange,
+    ) -> Result<i64, CatalogError> {
+        let directory = service.directory();
+        let subject = format!("{} of {service}", key.address());
+        caller.require(Role::Client, "change instance", &subject)?;
+        caller.check_path(&directory.namespace, &directory.path)?;
+        for _ in 0..MAX_ATTEMPTS {
+            let listing = self.index.listing(directory);
+            let mut instances = listing.instances_of(service.key()).iter();
+            let instance = instances.find(|instance| instance.address == key.address());
+            let sets_check = matches!(&change.check, Some(Some(check)) if check.method != CheckMethod::Manual);
+            if (sets_check || change.healthy.is_some()) && !instance.is_some_and(Instance::is_persistent) {
+                return Err(CatalogError::Invalid(format!(
+                    "`{subject}` is no persistent instance; the renewals of its client show its health"
+                )));
+            }
+            let registered = instance.map(|instance| instance.primary().record(&instance.address));
+            let (before, expected) = self.read_setting(directory, key)?;
+            let after = change.apply(&before, registered.as_ref(), caller.name(), unix_ms());
+            if after == before {
+                return Ok(self.revision());
+            }
+            let note = AuditNote {
+                action: action(&before, &after).to_owned(),
+                subject: subject.clone(),
+                reason: change.reason.clone(),
+                is_refusal: false,
+            };
+            let write = SettingWrite {
+                directory: directory.clone(),
+                instance: key.clone(),
+                setting: after,
+                expected,
+                note: Some(note),
+            };
+            match self.write_setting(Author::Client(caller), write).await {
+                Err(CatalogError::Refused(RefusalReason::BadVersion)) => self.member.catch_up().await?,
+                written => return written,
+            }
+        }
+        Err(CatalogError::Contested(subject))
+    }
+
+    /// The setting of an instance, and the command that has written it; an empty one and 0 if there is none.
+    pub(crate) fn read_setting(
+        &self,
+        directory: &ServiceDirectory,
+        key: &InstanceKey,
+    ) -> Result<(InstanceSetting, Zxid), DamagedRecord> {
+        let Some(stored) = self.member.read(|state| state.setting(directory, key)) else {
+            return Ok((InstanceSetting::default(), Zxid(0)));
+        };
+        let setting = stored.setting.ok_or_else(|| DamagedRecord {
+            name: format!("setting of {} in {}", key.address(), directory.path),
+            reason: "its format is unknown".to_owned(),
+        })?;
+        if setting.is_expired(unix_ms()) {
+            return Ok((InstanceSetting::default(), stored.changed));
+        }
+        Ok((setting, stored.changed))
+    }
+
+    pub(crate) async fn write_setting(&self, author: Author<'_>, write: SettingWrite) -> Result<i64, CatalogError> {
+        let directory = write.directory.path.clone();
+        let applied = self.execute(author, &directory, CommandAction::SetInstance(Box::new(write)));
+        Ok(applied.await?.zxid.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn texts(entries: &[(&str, &str)]) -> BTreeMap<String, String> {
+        let entries = entries.iter();
+        entries
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+            .collect()
+    }
+
+    #[test]
+    fn only_what_differs_from_the_registration_is_kept() {
+        let registered = InstanceRecord::new("h", 1, texts(&[("version", "1"), ("zone", "a")]));
+        let change = SettingChange {
+            enabled: Some(true),
+            weight: Some(250.0),
+            metadata: Some(texts(&[("version", "1"), ("zone", "b")])),
+            ..SettingChange::default()
+        };
+        let expected = InstanceSetting {
+            weight: Some(250.0),
+            metadata: texts(&[("zone", "b")]),
+            ..InstanceSetting::default()
+        };
+        assert_eq!(
+            change.apply(&InstanceSetting::default(), Some(&registered), "ann", 1),
+            expected
+        );
+    }
+
+    #[test]
+    fn an_instance_that_has_registered_as_disabled_can_be_switched_on() {
+        let mut registered = InstanceRecord::new("h", 1, BTreeMap::new());
+        for (is_registered_enabled, wanted, expected) in [
+            (true, true, None),
+            (true, false, Some(ServingStatus::OutOfService)),
+            (false, true, Some(ServingStatus::Up)),
+            (false, false, Some(ServingStatus::OutOfService)),
+        ] {
+            registered.enabled = is_registered_enabled;
+            let change = SettingChange {
+                enabled: Some(wanted),
+                ..SettingChange::default()
+            };
+            let setting = change.apply(&InstanceSetting::default(), Some(&registered), "ann", 1);
+            assert_eq!(setting.switch.as_ref().map(|switch| switch.status), expected);
+            assert_eq!(
+                change.apply(&setting, Some(&registered), "bob", 2),
+                setting,
+                "a repetition changes nothing"
+            );
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! Translates between instances and the nodes that ZooKeeper clients read and write: Curator's JSON below the
+//! directory of an application, and URLs below the directories of an interface.
+
+use std::collections::BTreeMap;
+
+use orana_core::ServiceUrl;
+use orana_core::registry::tree;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::setting::InstanceKey;
+use orana_state::{
+    ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, RegistrationRef, ServiceDirectory, State, path,
+};
+use orana_wire::discovery::{CuratorInstance, CuratorNode, PayloadKind, ServiceInstance, tls_port_of_node};
+use serde::{Deserialize, Serialize};
+
+use super::DEFAULT_WEIGHT;
+use super::listed::zone_to_metadata;
+use super::registration::to_service_instance;
+
+/// The nodes of a directory that are looked at to learn which payload its readers expect.
+const MAX_SAMPLED_NODES: usize = 8;
+
+/// [`InstanceRecord::details`] of a copy from another ZooKeeper.
+#[derive(Serialize, Deserialize)]
+struct CopiedNode {
+    node: String,
+}
+
+/// [`InstanceRecord::details`] that Nacos clients had before records had a zone.
+#[derive(Deserialize)]
+struct FormerDetails {
+    cluster: String,
+}
+
+/// [`InstanceRecord::details`] of a copy from another ZooKeeper. Its clients see the `data` of the original
+/// node.
+pub fn copied_node_details(data: &str) -> String {
+    let copy = CopiedNode { node: data.to_owned() };
+    // A text alone cannot fail.
+    serde_json::to_string(&copy).unwrap_or_default()
+}
+
+/// The data of the node that ZooKeeper clients see at `path` for a registration of another protocol.
+pub fn tree_data(state: &State, path: &str, registration: &RegistrationRef<'_>) -> Vec<u8> {
+    if registration.kind == InstanceKind::DubboProvider && registration.protocol != ClientProtocol::Import {
+        // Dubbo's own clients write the address of their host, and read nothing.
+        let record = InstanceRecord::decode(registration.record);
+        return record.map_or(Vec::new(), |record| record.host.into_bytes());
+    }
+    let Some(mut record) = full_record(registration) else {
+        return Vec::new();
+    };
+    if registration.protocol == ClientProtocol::Import
+        && let Some(details) = &record.details
+        && let Ok(copy) = serde_json::from_str::<CopiedNode>(details)
+    {
+        return copy.node.into_bytes();
+    }
+    let directory = ServiceDirectory::new(PUBLIC_NAMESPACE, path::parent(path));
+    let instance = InstanceKey::of_address(&InstanceAddress {
+        host: record.host.as_str().into(),
+        port: record.port,
+    });
+    if let Some(setting) = state.setting(&directory, &instance).and_then(|stored| stored.setting) {
+        setting.apply_to(&mut record);
+    }
+    zone_to_metadata(&mut record);
+    let tls_port = record.tls_port;
+    let application = directory.path.rsplit('/').next().unwrap_or_default();
+    let instance = to_service_instance(application, record);
+    let text = match registration.kind {
+        InstanceKind::Plain => instance.to_node_json(&CuratorNode {
+            id: &registration.name,
+            registered_at: registration.registered_at,
+            tls_port,
+            payload: expected_payload(state, &directory),
+        }),
+        InstanceKind::DubboApplication => instance.to_curator_json(registration.registered_at),
+        InstanceKind::DubboProvider => instance.host,
+    };
+    text.into_bytes()
+}
+
+/// The readers of a service expect the payload that ZooKeeper clients write there. Without such a node, the
+/// likely reader of a Nacos or Eureka instance is Spring Cloud.
+fn expected_payload(state: &State, directory: &ServiceDirectory) -> PayloadKind {
+    let entries = state.instances(directory).take(MAX_SAMPLED_NODES);
+    let mut nodes = entries.take_while(|entry| entry.protocol.is_none());
+    let written = nodes.find_map(|node| PayloadKind::of_node(node.data));
+    written.unwrap_or(PayloadKind::Spring)
+}
+
+/// Reads an instance that a ZooKeeper client has written. `None` if the node is something else.
+pub fn read_tree_node(directory: &str, name: &str, data: Option<&[u8]>) -> Option<(InstanceKind, InstanceRecord)> {
+    if tree::category_of_directory(directory).is_some() {
+        let url = ServiceUrl::from_node_name(name).ok()?;
+        return Some((InstanceKind::DubboProvider, record_of_url(&url)?));
+    }
+    let data = data?;
+    let (kind, instance) = match CuratorInstance::from_json(data) {
+        Ok(CuratorInstance::Dubbo(instance)) => (InstanceKind::DubboApplication, instance),
+        _ => (InstanceKind::Plain, ServiceInstance::from_plain_json(data)?),
+    };
+    let mut record = InstanceRecord::new(&instance.host, instance.port, instance.metadata);
+    record.tls_port = tls_port_of_node(data);
+    Some((kind, record))
+}
+
+pub(super) fn record_of_url(url: &ServiceUrl) -> Option<InstanceRecord> {
+    let mut record = InstanceRecord::new(url.host()?, url.port().unwrap_or(0), metadata_of_url(url)?);
+    record.weight = weight_of_url(url);
+    Some(record)
+}
+
+fn weight_of_url(url: &ServiceUrl) -> f64 {
+    let weight = url.number::<f64>("weight").filter(|weight| weight.is_finite());
+    weight.map_or(DEFAULT_WEIGHT, |weight| weight.max(0.0))
+}
+
+/// The metadata that Dubbo's Nacos registry makes of a URL.
+fn metadata_of_url(url: &ServiceUrl) -> Option<BTreeMap<String, String>> {
+    let parameters = url.parameters().map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let mut metadata: BTreeMap<String, String> = parameters.collect();
+    metadata.insert("protocol".to_owned(), url.protocol()?.to_owned());
+    metadata.insert("path".to_owned(), url.path().unwrap_or_default().to_owned());
+    metadata.insert("category".to_owned(), url.category_name().to_owned());
+    Some(metadata)
+}
+
+/// Leaves out the metadata that the URL in `name` has already. They are most of the memory of a provider.
+pub(super) fn omit_url_metadata(name: &str, record: &mut InstanceRecord) {
+    let Some(of_url) = ServiceUrl::from_node_name(name)
+        .ok()
+        .and_then(|url| metadata_of_url(&url))
+    else {
+        return;
+    };
+    if of_url.keys().all(|key| record.metadata.contains_key(key)) {
+        record.metadata.retain(|key, value| of_url.get(key) != Some(value));
+        record.has_url_metadata = true;
+    }
+}
+
+/// The record of a registration with all its metadata; `None` if it cannot be read.
+pub fn full_record(registration: &RegistrationRef<'_>) -> Option<InstanceRecord> {
+    decode_record(registration.protocol, &registration.name, registration.record)
+}
+
+/// The record of the registration with this name, with all its metadata.
+pub(super) fn decode_record(protocol: ClientProtocol, name: &str, data: &[u8]) -> Option<InstanceRecord> {
+    let mut record = InstanceRecord::decode(data)?;
+    if record.has_url_metadata {
+        let url = ServiceUrl::from_node_name(name).ok()?;
+        let own = std::mem::replace(&mut record.metadata, metadata_of_url(&url)?);
+        record.metadata.extend(own);
+        record.has_url_metadata = false;
+        if record.weight == DEFAULT_WEIGHT {
+            record.weight = weight_of_url(&url);
+        }
+    }
+    if protocol == ClientProtocol::Nacos
+        && let Some(details) = record.details.take()
+    {
+        let former = serde_json::from_str::<FormerDetails>(&details);
+        record.zone = former.ok().map(|former| former.cluster);
+    }
+    Some(record)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    fn data_of(fixture: &Fixture, name: &str) -> Vec<u8> {
+        let path = format!("/services/shop/{name}");
+        let node = fixture.state.node(&path).expect("a node");
+        tree_data(&fixture.state, &path, &node.registration().expect("a registration"))
+    }
+
+    #[test]
+    fn zookeeper_clients_read_what_other_clients_have_registered() {
+        let mut fixture = Fixture::default();
+        fixture.register(ClientProtocol::Nacos, "n", 1, |record| {
+            record.zone = Some("west".into());
+            record.tls_port = Some(1);
+        });
+        let (kind, record) = read_tree_node("/services/shop", "n", Some(&data_of(&fixture, "n"))).expect("an instance");
+        assert_eq!((kind, record.address().as_str()), (InstanceKind::Plain, "h:1"));
+        assert_eq!((record.tls_port, record.metadata["zone"].as_str()), (Some(1), "west"));
+    }
+
+    #[test]
+    fn the_payload_is_the_one_that_the_readers_of_the_service_expect() {
+        let spring = "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance";
+        for (written, expected) in [
+            (
+                None,
+                format!(r#"{{"@class":"{spring}","id":"n","metadata":{{}},"name":"shop"}}"#),
+            ),
+            (Some(r#"{"zone":"a"}"#), "{}".to_owned()),
+            (Some(r#"{"@class":"a.Details"}"#), "null".to_owned()),
+            (Some(r#""a text""#), "null".to_owned()),
+        ] {
+            let mut fixture = Fixture::default();
+            if let Some(payload) = written {
+                fixture.create(
+                    "/services/shop/z",
+                    &format!(r#"{{"address":"h","port":9,"payload":{payload}}}"#),
+                );
+            }
+            fixture.register(ClientProtocol::Eureka, "n", 1, |_| {});
+            let data: Value = serde_json::from_slice(&data_of(&fixture, "n")).expect("JSON");
+            assert_eq!(data["payload"], serde_json::from_str::<Value>(&expected).expect("JSON"));
+        }
+    }
+
+    #[test]
+    fn a_copied_node_has_its_original_data() {
+        let data = r#"{"address":"h","port":1,"payload":{"@class":"a.B"}}"#;
+        let mut fixture = Fixture::default();
+        fixture.register(ClientProtocol::Import, "1", 1, |record| {
+            record.details = Some(copied_node_details(data));
+        });
+        assert_eq!(data_of(&fixture, "1"), data.as_bytes());
+    }
+
+    #[test]
+    fn the_metadata_of_a_provider_are_stored_once() {
+        let url = ServiceUrl::parse("dubbo://h:1/a.B?interface=a.B&methods=a,b,c&side=provider").expect("a URL");
+        let mut registered = record_of_url(&url).expect("a record");
+        registered.metadata.insert("added".into(), "1".into());
+        let mut stored = registered.clone();
+        omit_url_metadata(&url.to_node_name(), &mut stored);
+        assert_eq!(stored.metadata.len(), 1);
+        let read = decode_record(ClientProtocol::Nacos, &url.to_node_name(), &stored.encode());
+        assert_eq!(read, Some(registered));
+    }
+}

@@ -1,0 +1,51 @@
+//! The one model of namespaces, services, instances and configurations. Front-ends and the operator API
+//! translate from and to its types, and decide nothing themselves.
+//!
+//! The catalog is a view of the replicated state, never a second store:
+//!
+//! ```text
+//!  state ─▶ feed.rs ─┬─▶ index/ ─▶ Listing ─┬─▶ listed() ─▶ front-ends, with a cache of encoded lists
+//!                    │                      └─▶ Snapshot of all Services ─▶ operators
+//!                    └─▶ config/watches.rs ─▶ listeners of configurations
+//!  front-end ─▶ register, change_setting, ConfigPlan ─▶ command ─▶ state
+//! ```
+
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
+
+mod catalog;
+mod config;
+mod error;
+mod feed;
+#[cfg(test)]
+mod fixture;
+mod health_check;
+mod index;
+mod instance;
+mod maintenance;
+mod namespace;
+mod record;
+mod service;
+mod subscriber;
+mod upgrade;
+
+pub use catalog::{Author, Catalog, CatalogConfig};
+pub use config::{
+    Access, Audience, Config, ConfigAttributes, ConfigClient, ConfigId, ConfigPlan, ConfigSubscription, ConfigWrite,
+    GrayRelease, HistoryEntry, MAX_CONFIG_BYTES, Publication, RecordedWrite, Release, StoredVersion, Version,
+    check_rights, history, recorded_writes,
+};
+pub use error::{CatalogError, DamagedRecord};
+pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
+pub use instance::{
+    DEFAULT_WEIGHT, EntryRole, Health, Instance, ListReader, ListedEntry, NACOS_WEIGHT_UNIT, NewRegistration,
+    Registration, SettingChange, StartPhase, SwitchCause, UnhealthyCause, copied_node_details, full_record, health,
+    listed, read_tree_node, tree_data,
+};
+pub use namespace::{Namespace, NamespaceLabel};
+pub use service::{
+    ClusterSettings, Consumer, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector, Service,
+    ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
+};
+pub use subscriber::{
+    ClientLabel, ConfigListener, Following, ListRead, ListReads, Subscriber, SubscriberReport, SubscriberSource,
+};

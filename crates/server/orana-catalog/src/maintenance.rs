@@ -1,0 +1,64 @@
+//! Removes what has outlived its use. Each member forgets its own observations; only the leader writes.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_member::unix_ms;
+use orana_state::setting::{InstanceSetting, SettingWrite};
+use orana_state::{RefusalReason, State};
+
+use crate::service::EmptyServices;
+use crate::{Author, Catalog, CatalogError};
+
+const MAX_INTERVAL: Duration = Duration::from_secs(10);
+const MIN_INTERVAL: Duration = Duration::from_millis(250);
+
+impl Catalog {
+    pub(crate) async fn maintain(self: &Arc<Self>) {
+        let interval = match self.config.empty_service_timeout {
+            Duration::ZERO => MAX_INTERVAL,
+            timeout => (timeout / 4).clamp(MIN_INTERVAL, MAX_INTERVAL),
+        };
+        let mut empty_services = EmptyServices::default();
+        loop {
+            tokio::time::sleep(interval).await;
+            self.list_reads.prune(Instant::now());
+            self.index.review_followed();
+            if !self.member.is_leader() || !self.member.has_majority() {
+                empty_services = EmptyServices::default();
+            } else if let Err(error) = self.remove_unused(&mut empty_services).await {
+                tracing::debug!(%error, "cannot remove empty services and old settings; retrying");
+            }
+        }
+    }
+
+    async fn remove_unused(self: &Arc<Self>, empty_services: &mut EmptyServices) -> Result<(), CatalogError> {
+        for removal in self.member.read(|state| expired_settings(state, unix_ms())) {
+            match self.write_setting(Author::Server, removal).await {
+                // The instance has returned.
+                Ok(_) | Err(CatalogError::Refused(RefusalReason::BadVersion)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.remove_empty_services(empty_services).await
+    }
+}
+
+/// The writes that remove the settings whose instances have not returned.
+fn expired_settings(state: &State, now: i64) -> Vec<SettingWrite> {
+    let mut removals = Vec::new();
+    for directory in state.directories_with_settings() {
+        for stored in state.settings(&directory) {
+            if stored.setting.is_some_and(|setting| setting.is_expired(now)) {
+                removals.push(SettingWrite {
+                    directory: directory.clone(),
+                    instance: stored.instance,
+                    setting: InstanceSetting::default(),
+                    expected: stored.changed,
+                    note: None,
+                });
+            }
+        }
+    }
+    removals
+}

@@ -1,0 +1,141 @@
+//! Namespaces. Clients can use one that was never created; its record only gives it a name.
+
+use std::collections::BTreeMap;
+
+use orana_access::{Caller, Role};
+use orana_state::audit::{AuditNote, AuditedChange};
+use orana_state::history::CONFIG_AREA;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{CommandAction, RecordWrite, RefusalReason, State, Zxid};
+use serde::{Deserialize, Serialize};
+
+use crate::{Author, Catalog, CatalogError, DamagedRecord, Snapshot, record};
+
+const AREA: &str = "namespaces";
+
+/// A namespace.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Namespace {
+    /// What clients name in their settings.
+    pub id: String,
+    /// `None` for `public`, and for a namespace that clients use without having created it.
+    pub label: Option<NamespaceLabel>,
+}
+
+/// What an operator has said about a namespace. Stored as JSON.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NamespaceLabel {
+    /// The name for people.
+    pub name: String,
+    /// Any text.
+    pub description: String,
+}
+
+impl Namespace {
+    /// The namespaces that were created, in the order of their creation.
+    ///
+    /// # Errors
+    /// If a record cannot be read.
+    pub fn created(state: &State) -> Result<Vec<Namespace>, DamagedRecord> {
+        let read = |stored: orana_state::system::RecordRef<'_>| {
+            Ok(Namespace {
+                id: stored.name.to_owned(),
+                label: Some(record::decode(&[AREA, stored.name], stored.data)?),
+            })
+        };
+        state.records(&[AREA]).map(read).collect()
+    }
+
+    /// `public`, then the namespaces that were created or have services or configurations, sorted by id.
+    ///
+    /// # Errors
+    /// If a record cannot be read.
+    pub fn all(snapshot: &Snapshot) -> Result<Vec<Namespace>, DamagedRecord> {
+        let state = &snapshot.state;
+        let has_configs = |namespace: &&str| {
+            let names = [CONFIG_AREA, namespace];
+            let mut groups = state.record_names(&names);
+            groups.any(|group| state.records(&[CONFIG_AREA, namespace, group]).next().is_some())
+        };
+        let of_configs = state.record_names(&[CONFIG_AREA]).filter(has_configs);
+        let used = snapshot
+            .services
+            .iter()
+            .map(|service| &*service.id.namespace)
+            .chain(of_configs);
+        let used: std::collections::BTreeSet<&str> = used.chain([PUBLIC_NAMESPACE]).collect();
+        let mut labels: BTreeMap<String, Option<NamespaceLabel>> =
+            used.iter().map(|id| ((*id).to_owned(), None)).collect();
+        labels.extend(Namespace::created(state)?.into_iter().map(|one| (one.id, one.label)));
+        let mut namespaces: Vec<_> = labels.into_iter().map(|(id, label)| Namespace { id, label }).collect();
+        namespaces.sort_by_key(|namespace| namespace.id != PUBLIC_NAMESPACE);
+        Ok(namespaces)
+    }
+}
+
+impl Catalog {
+    /// Creates a namespace.
+    ///
+    /// # Errors
+    /// [`CatalogError::Conflict`] if it was created before. Also if the caller is no operator of all services.
+    pub async fn create_namespace(
+        &self,
+        caller: &Caller,
+        id: &str,
+        label: &NamespaceLabel,
+    ) -> Result<(), CatalogError> {
+        let exists = || CatalogError::Conflict(format!("the namespace {id} already exists"));
+        if id == PUBLIC_NAMESPACE {
+            return Err(exists());
+        }
+        let write = RecordWrite::new(&[AREA, id], Some(record::encode(label))).expecting(Zxid(0));
+        match self.write_namespace(caller, "create namespace", id, write).await {
+            Err(CatalogError::Refused(RefusalReason::BadVersion)) => Err(exists()),
+            written => written,
+        }
+    }
+
+    /// Gives a namespace another name and description.
+    ///
+    /// # Errors
+    /// If the caller is no operator of all services, or this member cannot write.
+    pub async fn label_namespace(&self, caller: &Caller, id: &str, label: &NamespaceLabel) -> Result<(), CatalogError> {
+        let write = RecordWrite::new(&[AREA, id], Some(record::encode(label)));
+        self.write_namespace(caller, "change namespace", id, write).await
+    }
+
+    /// Removes the record of a namespace, if it has one. Its services and configurations stay.
+    ///
+    /// # Errors
+    /// If the caller is no operator of all services, or this member cannot write.
+    pub async fn delete_namespace(&self, caller: &Caller, id: &str) -> Result<(), CatalogError> {
+        let write = RecordWrite::new(&[AREA, id], None);
+        match self.write_namespace(caller, "delete namespace", id, write).await {
+            Err(CatalogError::Refused(RefusalReason::NoNode)) => Ok(()),
+            written => written,
+        }
+    }
+
+    async fn write_namespace(
+        &self,
+        caller: &Caller,
+        action: &str,
+        id: &str,
+        write: RecordWrite,
+    ) -> Result<(), CatalogError> {
+        caller.require(Role::Operator, action, id)?;
+        caller.check_path("*", "/")?;
+        let change = AuditedChange {
+            note: AuditNote {
+                action: action.to_owned(),
+                subject: id.to_owned(),
+                ..AuditNote::default()
+            },
+            records: vec![write],
+            ..AuditedChange::default()
+        };
+        let applied = self.execute(Author::Client(caller), id, CommandAction::Audited(Box::new(change)));
+        applied.await.map(drop)
+    }
+}

@@ -1,0 +1,40 @@
+//! The records of the catalog that are JSON. New fields need a default.
+
+use orana_state::{State, Zxid};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::DamagedRecord;
+
+/// A decoded record.
+pub(crate) struct JsonRecord<T> {
+    pub(crate) value: T,
+    pub(crate) created: Zxid,
+    pub(crate) changed: Zxid,
+    /// Milliseconds since 1970.
+    pub(crate) changed_at: i64,
+}
+
+pub(crate) fn read<T: DeserializeOwned>(state: &State, names: &[&str]) -> Result<Option<JsonRecord<T>>, DamagedRecord> {
+    let Some(record) = state.record(names) else {
+        return Ok(None);
+    };
+    Ok(Some(JsonRecord {
+        value: decode(names, record.data)?,
+        created: record.created,
+        changed: record.changed,
+        changed_at: record.changed_at,
+    }))
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(names: &[&str], data: &[u8]) -> Result<T, DamagedRecord> {
+    serde_json::from_slice(data).map_err(|error| DamagedRecord {
+        name: names.join("/"),
+        reason: error.to_string(),
+    })
+}
+
+pub(crate) fn encode(record: &impl Serialize) -> Vec<u8> {
+    // All keys are texts, and writing to memory cannot fail.
+    serde_json::to_vec(record).unwrap_or_default()
+}

@@ -1,0 +1,190 @@
+//! A service as operators see it: its providers, whichever protocol and directory has them, and its consumers.
+
+mod id;
+mod removal;
+mod settings;
+mod snapshot;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orana_access::{AccessDenied, Caller};
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceKey, ServiceUrl, percent};
+use orana_state::{ServiceDirectory, path};
+
+use crate::{IgnoredEntry, Instance, InstanceGroup, Subscriber};
+
+pub use id::{DEFAULT_GROUP, ServiceId, application_directory};
+pub(crate) use removal::EmptyServices;
+pub use settings::{ClusterSettings, DEFAULT_CLUSTER, HealthChecker, Selector, ServiceMetadata, ServiceSettings};
+pub use snapshot::Snapshot;
+pub(crate) use snapshot::{ApplicationProvider, ServiceCache};
+
+/// How the instances of a service are registered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServiceKind {
+    /// As Dubbo URLs below an interface.
+    Interface,
+    /// As instances of a Dubbo 3 application.
+    Application,
+    /// As instances of any other application.
+    Plain,
+}
+
+/// One service at one revision.
+#[derive(Debug)]
+pub struct Service {
+    /// Its names and its directory.
+    pub id: ServiceId,
+    /// How its instances are registered.
+    pub kind: ServiceKind,
+    /// Differs after each change of the service, on this member.
+    pub serial: u64,
+    /// The last change of its list of instances. The same on every member.
+    pub revision: i64,
+    /// The instances in its own directory.
+    pub instances: Arc<[Instance]>,
+    /// Of an interface: the providers that have registered only their application.
+    pub mapped_providers: Vec<MappedProvider>,
+    /// Of an interface: the applications that Dubbo 3 maps it to.
+    pub mapped_applications: Vec<String>,
+    /// Of an interface: the processes that have registered as its consumers.
+    pub registered_consumers: Arc<[Instance]>,
+    /// The entries in its directories that are neither providers nor consumers.
+    pub ignored: Vec<IgnoredEntry>,
+    /// Whether an access list hides its instances from ZooKeeper clients without a password.
+    pub is_protected: bool,
+    /// Whether it has [`ServiceSettings`].
+    pub has_settings: bool,
+    /// The number of its providers that take calls, as far as no rule says otherwise.
+    pub taking_calls: usize,
+    /// The part of `taking_calls` for which the mapping is the only evidence.
+    pub unconfirmed: usize,
+    /// The applications of its providers.
+    pub provided_by: BTreeSet<Arc<str>>,
+    /// The applications of its registered consumers.
+    pub called_by: BTreeSet<Arc<str>>,
+    /// The consumers of all versions and groups of the interface, which follow the same directory.
+    neighbours: Arc<[InstanceGroup]>,
+}
+
+/// An instance of an application that provides an interface.
+#[derive(Clone, Debug)]
+pub struct MappedProvider {
+    instances: Arc<[Instance]>,
+    position: usize,
+    /// Whether its metadata document names the service, or its application has registered the service.
+    pub is_confirmed: bool,
+}
+
+/// A process that calls a service or follows its list. At least one of both fields is set.
+#[derive(Clone, Copy, Debug)]
+pub struct Consumer<'s> {
+    /// Its registration as a consumer.
+    pub registered: Option<&'s Instance>,
+    /// Its subscription.
+    pub subscriber: Option<&'s Subscriber>,
+}
+
+impl MappedProvider {
+    /// The instance of the application.
+    pub fn instance(&self) -> &Instance {
+        &self.instances[self.position]
+    }
+}
+
+impl Service {
+    /// The instances in its own directory, then the mapped ones.
+    pub fn providers(&self) -> impl Iterator<Item = &Instance> + Clone {
+        let mapped = self.mapped_providers.iter().map(MappedProvider::instance);
+        self.instances.iter().chain(mapped)
+    }
+
+    /// The number of [`Service::providers`].
+    pub fn provider_count(&self) -> usize {
+        self.instances.len() + self.mapped_providers.len()
+    }
+
+    /// The URL under which consumers know one of its providers.
+    pub fn url_of(&self, provider: &Instance) -> ServiceUrl {
+        let url = provider.url();
+        let Some(key) = self.id.key().filter(|_| provider.is_dubbo_application()) else {
+            return url;
+        };
+        let parts = [
+            ("interface", Some(key.interface())),
+            ("group", key.group()),
+            ("version", key.version()),
+        ];
+        let parts = parts.into_iter().filter_map(|(name, value)| Some((name, value?)));
+        url.edit().path(key.interface()).extend(parts).build()
+    }
+
+    /// All consumers, each process once: the registered ones, then the other subscribers, such as gateways and
+    /// Spring clients. `subscribers` are those of its directory.
+    pub fn consumers<'s>(&'s self, subscribers: &'s [Arc<Subscriber>]) -> Vec<Consumer<'s>> {
+        let subscribers = subscribers.iter().map(|subscriber| &**subscriber);
+        let subscribers = subscribers.filter(|subscriber| subscriber.follows(&self.id));
+        let by_client = crate::subscriber::ByClient::new(subscribers.clone());
+        let mut consumers: Vec<Consumer<'s>> = Vec::new();
+        for instance in self.registered_consumers.iter() {
+            consumers.push(Consumer {
+                registered: Some(instance),
+                subscriber: by_client.find(instance).next(),
+            });
+        }
+        let registered = self.neighbours.iter().flat_map(|group| group.instances.iter());
+        let registered = registered.flat_map(|instance| by_client.find(instance));
+        let registered: BTreeSet<_> = registered.map(Subscriber::client).collect();
+        for subscriber in subscribers.filter(|subscriber| !registered.contains(&subscriber.client())) {
+            consumers.push(Consumer {
+                registered: None,
+                subscriber: Some(subscriber),
+            });
+        }
+        consumers
+    }
+
+    /// Whether a process of this application provides or calls the service.
+    pub fn involves(&self, application: &str) -> bool {
+        self.provided_by.contains(application) || self.called_by.contains(application)
+    }
+
+    /// The patterns of an account can name the service, or all applications that provide it.
+    pub fn is_visible(&self, caller: &Caller) -> bool {
+        let directory = self.id.directory();
+        let sees_application = |name: &Arc<str>| caller.sees(&directory.namespace, &application_directory(name).path);
+        caller.sees(&directory.namespace, &directory.path)
+            || (*self.id.group == *DEFAULT_GROUP
+                && !self.provided_by.is_empty()
+                && self.provided_by.iter().all(sees_application))
+    }
+
+    /// Like [`Service::is_visible`]. A refusal is audited.
+    ///
+    /// # Errors
+    /// If the service is outside the patterns of the caller.
+    pub fn check_access(&self, caller: &Caller) -> Result<(), AccessDenied> {
+        if self.is_visible(caller) {
+            return Ok(());
+        }
+        let directory = self.id.directory();
+        caller.check_path(&directory.namespace, &directory.path)
+    }
+}
+
+/// The interface of a directory of providers or consumers, without version and group.
+fn interface_of(directory: &ServiceDirectory) -> Option<ServiceKey> {
+    tree::category_of_directory(&directory.path)?;
+    let (_, name) = path::split(path::parent(&directory.path))?;
+    let interface = percent::decode(name).unwrap_or(name.into());
+    Some(ServiceKey::new(&interface, None, None))
+}
+
+/// Another directory of the same interface; `None` for an application.
+fn sibling(directory: &ServiceDirectory, category: Category) -> Option<ServiceDirectory> {
+    tree::category_of_directory(&directory.path)?;
+    let path = format!("{}/{}", path::parent(&directory.path), category.name());
+    Some(ServiceDirectory::new(&directory.namespace, &path))
+}

@@ -1,0 +1,371 @@
+//! All services at one moment. A service is built again only if one of its listings has changed.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use ahash::RandomState;
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceKey};
+use orana_state::{InstanceAddress, ServiceDirectory, State};
+
+use super::{
+    MappedProvider, Service, ServiceId, ServiceKind, ServiceSettings, application_directory, interface_of, sibling,
+};
+use crate::config::provided_services;
+use crate::instance::to_service_instance;
+use crate::{Catalog, CatalogError, EntryRole, Instance, InstanceGroup, Listing};
+
+static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
+
+/// What the decisions of operators depend on. It keeps a copy of the state, so drop it after the request.
+#[derive(Clone)]
+pub struct Snapshot {
+    /// For configurations, drains and the audit log. It is not older than `services`.
+    pub state: State,
+    /// All services, sorted by name, then by group and namespace.
+    pub services: Arc<[Arc<Service>]>,
+    /// The services contain all changes up to this command.
+    pub revision: i64,
+}
+
+/// The services of the previous snapshot.
+#[derive(Default)]
+pub(crate) struct ServiceCache {
+    generation: Option<u64>,
+    services: Arc<[Arc<Service>]>,
+    by_directory: HashMap<ServiceDirectory, BuiltServices, RandomState>,
+}
+
+struct BuiltServices {
+    /// The serials of the listings that they were built from.
+    sources: Vec<u64>,
+    services: Vec<Arc<Service>>,
+}
+
+/// An instance of a Dubbo 3 application, as far as the interfaces of the application need it.
+#[derive(Debug)]
+pub(crate) struct ApplicationProvider {
+    position: usize,
+    /// The ports of all its protocols.
+    ports: Vec<u16>,
+    /// `None` if the metadata document of its revision is not in the registry.
+    services: Option<Arc<BTreeSet<ServiceKey>>>,
+}
+
+/// The listings that the services of one directory are made of.
+struct ServiceSources<'l> {
+    directory: &'l ServiceDirectory,
+    own: Option<&'l Listing>,
+    consumers: Option<&'l Listing>,
+    applications: Vec<&'l Listing>,
+}
+
+impl Catalog {
+    /// All services, with all changes up to this call. The caller of this function checks the patterns of its
+    /// client with [`Service::is_visible`].
+    ///
+    /// # Errors
+    /// If the server stops.
+    pub async fn snapshot(self: &Arc<Self>) -> Result<Snapshot, CatalogError> {
+        self.blocking(Catalog::snapshot_blocking).await
+    }
+
+    /// As [`Catalog::snapshot`]. Blocks.
+    pub fn snapshot_blocking(&self) -> Snapshot {
+        let mut cache = self.services.lock();
+        let revision = self.revision();
+        let generation = Some(self.generation());
+        if cache.generation != generation {
+            let listings = self.index.listings(|_| true);
+            cache.rebuild(&self.member.clone_state(), &listings);
+            cache.generation = generation;
+        }
+        Snapshot {
+            state: self.member.clone_state(),
+            services: cache.services.clone(),
+            revision,
+        }
+    }
+}
+
+impl Snapshot {
+    /// The snapshot of a state without a catalog, for tests and tools.
+    pub fn of_state(state: State) -> Snapshot {
+        let directories = BTreeSet::from_iter(crate::index::service_directories(&state));
+        let read = |directory| Arc::new(Listing::read(&state, directory, None));
+        let listings: Vec<_> = directories.iter().map(read).collect();
+        let mut cache = ServiceCache::default();
+        cache.rebuild(&state, &listings);
+        Snapshot {
+            revision: state.zxid().0,
+            services: cache.services,
+            state,
+        }
+    }
+
+    /// The providers in their own directories that a drain of `address` covers, in the order of the services.
+    pub fn instances_at<'s>(
+        &'s self,
+        address: &'s InstanceAddress<'_>,
+    ) -> impl Iterator<Item = (&'s Arc<Service>, &'s Instance)> {
+        self.services.iter().flat_map(move |service| {
+            let covered = service
+                .instances
+                .iter()
+                .filter(|instance| address.covers(&instance.address));
+            covered.map(move |instance| (service, instance))
+        })
+    }
+}
+
+impl ServiceCache {
+    fn rebuild(&mut self, state: &State, listings: &[Arc<Listing>]) {
+        let listings = listings.iter().filter(|listing| listing.is_indexed);
+        let listings: HashMap<&ServiceDirectory, &Listing, RandomState> =
+            listings.map(|listing| (&listing.directory, &**listing)).collect();
+        let mut previous = std::mem::take(&mut self.by_directory);
+        for listing in listings.values() {
+            let directory =
+                sibling(&listing.directory, Category::Providers).unwrap_or_else(|| listing.directory.clone());
+            if self.by_directory.contains_key(&directory) {
+                continue;
+            }
+            let sources = ServiceSources::find(&directory, &listings);
+            let serials = sources.serials();
+            let built = match previous.remove(&directory) {
+                Some(built) if built.sources == serials => built,
+                _ => BuiltServices {
+                    services: sources.build(state),
+                    sources: serials,
+                },
+            };
+            self.by_directory.insert(directory, built);
+        }
+        let built = self.by_directory.values().flat_map(|built| &built.services);
+        let mut services: Vec<Arc<Service>> = built.cloned().collect();
+        services.sort_unstable_by(|one, other| sort_key(&one.id).cmp(&sort_key(&other.id)));
+        self.services = services.into();
+    }
+}
+
+fn sort_key(id: &ServiceId) -> (&str, &str, &str, &ServiceId) {
+    let name = id.key().map_or(&*id.name, ServiceKey::interface);
+    (name, &id.group, &id.namespace, id)
+}
+
+impl<'l> ServiceSources<'l> {
+    fn find(
+        directory: &'l ServiceDirectory,
+        listings: &HashMap<&ServiceDirectory, &'l Listing, RandomState>,
+    ) -> ServiceSources<'l> {
+        let own = listings.get(directory).copied();
+        let applications = own.iter().flat_map(|own| &own.mapped_applications).filter_map(|name| {
+            let application = ServiceDirectory::new(&directory.namespace, &application_directory(name).path);
+            listings.get(&application).copied()
+        });
+        ServiceSources {
+            directory,
+            own,
+            consumers: sibling(directory, Category::Consumers).and_then(|consumers| listings.get(&consumers).copied()),
+            applications: applications.collect(),
+        }
+    }
+
+    fn serials(&self) -> Vec<u64> {
+        let listings = self.own.iter().chain(&self.consumers).chain(&self.applications);
+        listings.map(|listing| listing.serial).collect()
+    }
+
+    /// One service for an application, and one for each version and group of an interface.
+    fn build(&self, state: &State) -> Vec<Arc<Service>> {
+        let with_settings = ServiceSettings::services_in(state, self.directory);
+        let own_groups = self.own.map_or(&[][..], |own| &own.groups);
+        let consumer_groups: Arc<[InstanceGroup]> = self.consumers.map_or(&[][..], |listing| &listing.groups).into();
+        let groups = own_groups.iter().chain(consumer_groups.iter());
+        let mut keys: BTreeSet<Option<ServiceKey>> = groups
+            .filter(|group| group.role != EntryRole::Rule)
+            .map(|group| group.key.clone())
+            .collect();
+        keys.extend(with_settings.iter().map(|service| service.key().cloned()));
+        // A service that only its directory or the mapping has made stands for all versions and groups.
+        let is_placeholder = keys.is_empty();
+        if is_placeholder {
+            keys.insert(interface_of(self.directory));
+        }
+        let build = |key: Option<ServiceKey>| {
+            let id = ServiceId::of_directory(self.directory, key.as_ref());
+            let instances = instances_of(own_groups, key.as_ref());
+            let registered_consumers = instances_of(&consumer_groups, key.as_ref());
+            let ignored = self
+                .own
+                .iter()
+                .chain(&self.consumers)
+                .flat_map(|listing| listing.ignored.iter());
+            let mut service = Service {
+                kind: self.kind(&instances),
+                serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
+                revision: self.own.map_or(0, |own| own.revision),
+                mapped_providers: self.mapped_providers(state, key.as_ref(), is_placeholder, &instances),
+                mapped_applications: self.own.map_or(Vec::new(), |own| own.mapped_applications.clone()),
+                ignored: ignored.cloned().collect(),
+                is_protected: self.own.is_some_and(|own| own.is_protected),
+                has_settings: with_settings.contains(&id),
+                taking_calls: 0,
+                unconfirmed: 0,
+                provided_by: BTreeSet::new(),
+                called_by: applications_of(registered_consumers.iter()),
+                neighbours: consumer_groups.clone(),
+                id,
+                instances,
+                registered_consumers,
+            };
+            service.provided_by = applications_of(service.providers());
+            service.taking_calls = service.providers().filter(|provider| provider.takes_calls()).count();
+            let unconfirmed = service.mapped_providers.iter().filter(|mapped| !mapped.is_confirmed);
+            service.unconfirmed = unconfirmed.filter(|mapped| mapped.instance().takes_calls()).count();
+            Arc::new(service)
+        };
+        keys.into_iter().map(build).collect()
+    }
+
+    fn kind(&self, instances: &[Instance]) -> ServiceKind {
+        if tree::category_of_directory(&self.directory.path).is_some() {
+            ServiceKind::Interface
+        } else if instances.iter().any(Instance::is_dubbo_application) {
+            ServiceKind::Application
+        } else {
+            ServiceKind::Plain
+        }
+    }
+
+    /// The mapping names no group and no version. Only the metadata document of an instance does. An instance
+    /// that has registered the interface itself provides only the groups and versions that it has registered.
+    fn mapped_providers(
+        &self,
+        state: &State,
+        key: Option<&ServiceKey>,
+        is_placeholder: bool,
+        registered: &[Instance],
+    ) -> Vec<MappedProvider> {
+        let Some(key) = key.filter(|_| !self.applications.is_empty()) else {
+            return Vec::new();
+        };
+        let of_interface = self.own.iter().flat_map(|own| own.instances());
+        let of_interface: HashSet<(&str, u16), RandomState> = of_interface
+            .map(|instance| (&*instance.address.host, instance.address.port))
+            .collect();
+        let is_provided = |keys: &BTreeSet<ServiceKey>| {
+            keys.contains(key) || (is_placeholder && keys.iter().any(|other| other.interface() == key.interface()))
+        };
+        let registering = applications_of(registered.iter());
+        let mut mapped = Vec::new();
+        for listing in &self.applications {
+            let instances = instances_of(&listing.groups, None);
+            let providers = listing
+                .providers
+                .get_or_init(|| read_providers(state, &listing.directory, &instances));
+            for provider in providers {
+                let instance = &instances[provider.position];
+                let mut addresses = provider.ports.iter().map(|port| (&*instance.address.host, *port));
+                let has_registered = addresses.any(|address| of_interface.contains(&address));
+                if !has_registered && provider.services.as_deref().is_none_or(is_provided) {
+                    mapped.push(MappedProvider {
+                        instances: instances.clone(),
+                        position: provider.position,
+                        is_confirmed: provider.services.is_some() || registering.contains(instance.application()),
+                    });
+                }
+            }
+        }
+        mapped
+    }
+}
+
+fn instances_of(groups: &[InstanceGroup], key: Option<&ServiceKey>) -> Arc<[Instance]> {
+    let mut groups = groups.iter();
+    let group = groups.find(|group| group.role != EntryRole::Rule && group.key.as_ref() == key);
+    group.map_or_else(Arc::default, |group| group.instances.clone())
+}
+
+fn applications_of<'i>(instances: impl Iterator<Item = &'i Instance>) -> BTreeSet<Arc<str>> {
+    let mut names = BTreeSet::new();
+    for name in instances.map(Instance::application) {
+        if !name.is_empty() && !names.contains(name) {
+            names.insert(name.clone());
+        }
+    }
+    names
+}
+
+fn read_providers(state: &State, directory: &ServiceDirectory, instances: &[Instance]) -> Vec<ApplicationProvider> {
+    let mut by_revision = BTreeMap::new();
+    let mut providers = Vec::new();
+    for (position, instance) in instances.iter().enumerate() {
+        if !instance.is_dubbo_application() {
+            continue;
+        }
+        let described = to_service_instance(instance.application(), instance.record());
+        let revision = described.revision().unwrap_or_default().to_owned();
+        let services = by_revision.entry(revision).or_insert_with_key(|revision| {
+            provided_services(state, &directory.namespace, &described.application, revision).map(Arc::new)
+        });
+        let ports = described.endpoints().into_iter().map(|endpoint| endpoint.port);
+        providers.push(ApplicationProvider {
+            position,
+            ports: ports.chain([instance.address.port]).collect(),
+            services: services.clone(),
+        });
+    }
+    providers
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::ClientProtocol;
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    /// Each service as `ID PROVIDERS/TAKING_CALLS/CONSUMERS`.
+    fn summary(fixture: &Fixture) -> Vec<String> {
+        let snapshot = Snapshot::of_state(fixture.state.clone());
+        let describe = |service: &Arc<Service>| {
+            let consumers = service.consumers(&[]).len();
+            format!(
+                "{} {}/{}/{consumers}",
+                service.id,
+                service.provider_count(),
+                service.taking_calls
+            )
+        };
+        snapshot.services.iter().map(describe).collect()
+    }
+
+    #[test]
+    fn each_version_of_an_interface_is_a_service() {
+        let mut fixture = Fixture::default();
+        fixture.create_url("providers", "dubbo://h:1/a.B?version=1");
+        fixture.create_url("providers", "dubbo://h:2/a.B?version=1&enabled=false");
+        fixture.create_url("consumers", "consumer://h/a.B?version=2&category=consumers");
+        fixture.create("/services/empty", "");
+        fixture.create("/locks/a/lock-1", "");
+        assert_eq!(summary(&fixture), ["a.B:1: 2/1/0", "a.B:2: 0/0/1", "empty 0/0/0"]);
+    }
+
+    #[test]
+    fn the_instances_of_a_mapped_application_provide_what_their_metadata_say() {
+        let mut fixture = Fixture::default();
+        fixture.create("/dubbo/mapping/a.B", "shop");
+        fixture.register(ClientProtocol::Nacos, "h:1", 1, |record| {
+            record.metadata.insert("dubbo.metadata.revision".into(), "7a".into());
+        });
+        assert_eq!(summary(&fixture), ["a.B:: 1/1/0", "shop 1/1/0"]);
+        let services = r#"{"a.B:1:dubbo":{"name":"a.B","version":"1","protocol":"dubbo","path":"a.B"}}"#;
+        let document = format!(r#"{{"app":"shop","revision":"7a","services":{services}}}"#);
+        fixture.create("/dubbo/metadata/shop/7a", &document);
+        fixture.create_url("consumers", "consumer://h/a.B?version=1&category=consumers");
+        fixture.create_url("consumers", "consumer://h/a.B?version=2&category=consumers");
+        assert_eq!(summary(&fixture), ["a.B:1: 1/1/1", "a.B:2: 0/0/1", "shop 1/1/0"]);
+    }
+}

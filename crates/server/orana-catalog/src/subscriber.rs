@@ -1,0 +1,421 @@
+//! The clients that follow a list or a configuration, whichever protocol and member they use.
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use ahash::RandomState;
+use orana_access::{Caller, Frontend};
+use orana_core::registry::tree;
+use orana_member::MemberQueryHandler;
+use orana_member::panic_policy::Mutex;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{LeaseId, ServiceDirectory};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::{Catalog, ConfigId, Instance, ListReader, ServiceId};
+
+/// Of the questions between members.
+pub(crate) const TOPIC: &str = "catalog";
+
+const MAX_READS: usize = 500_000;
+const MAX_LABEL_BYTES: usize = 100;
+/// Eureka clients poll every 30 s and Nacos clients every 10 s. A client that misses a round has left.
+const POLL_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// What a client has said about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientLabel {
+    /// The name of its application.
+    pub application: Option<String>,
+    /// Its library and version.
+    pub version: Option<String>,
+}
+
+/// A client that follows a list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Subscriber {
+    /// Its protocol.
+    pub frontend: Frontend,
+    /// Its connection. The port is 0 for a client that polls, because it uses many connections.
+    pub address: SocketAddr,
+    /// What it has said about itself.
+    pub label: ClientLabel,
+    /// Its list contains all changes up to this revision; `i64::MAX` if it has the present list.
+    pub revision: i64,
+    /// The lease that owns its registration as a consumer.
+    pub lease: Option<LeaseId>,
+    /// The [`ServiceId::name`] that it follows, unless it reads all versions and groups in the directory.
+    pub service: Option<Arc<str>>,
+}
+
+/// A subscriber with the directories that it follows.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Following {
+    /// The client.
+    pub subscriber: Subscriber,
+    /// Positions in the list of the question.
+    pub directories: Vec<usize>,
+}
+
+/// The subscribers of all members.
+#[derive(Debug, Default)]
+pub struct SubscriberReport {
+    /// For each directory of the question, sorted by protocol and address.
+    pub by_directory: Vec<Vec<Arc<Subscriber>>>,
+    /// The number of members that did not answer.
+    pub silent_members: usize,
+}
+
+/// A client that follows a configuration.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ConfigListener {
+    /// Its protocol.
+    pub frontend: Frontend,
+    /// Its connection.
+    pub address: SocketAddr,
+    /// What it has said about itself.
+    pub label: ClientLabel,
+    /// Whether it was told of the latest change.
+    pub is_current: bool,
+}
+
+/// A front-end whose clients keep a connection. Both functions may block.
+pub trait SubscriberSource: Send + Sync {
+    /// Its clients that follow any of these directories.
+    fn subscribers(&self, _directories: &[ServiceDirectory]) -> Vec<Following> {
+        Vec::new()
+    }
+
+    /// Its clients that follow a configuration.
+    fn listeners(&self, _config: &ConfigId) -> Vec<ConfigListener> {
+        Vec::new()
+    }
+}
+
+/// A question to each member.
+#[derive(Serialize, Deserialize)]
+enum Question {
+    Subscribers {
+        directories: Vec<ServiceDirectory>,
+        /// A member that has not applied this revision does not answer.
+        revision: i64,
+    },
+    Listeners(ConfigId),
+}
+
+impl ClientLabel {
+    /// Leaves out empty texts and the placeholders of Nacos, and shortens long ones.
+    pub fn new(application: &str, version: &str) -> ClientLabel {
+        let known = |text: &str| {
+            let is_known = !matches!(text, "" | "unknown" | "-");
+            is_known.then(|| text[..text.floor_char_boundary(MAX_LABEL_BYTES)].to_owned())
+        };
+        ClientLabel {
+            application: known(application),
+            version: known(version),
+        }
+    }
+}
+
+impl Subscriber {
+    /// Equal for all subscriptions of one client.
+    pub fn client(&self) -> (Frontend, SocketAddr) {
+        (self.frontend, self.address)
+    }
+
+    /// Whether a subscriber of the directory of `service` follows this service.
+    pub fn follows(&self, service: &ServiceId) -> bool {
+        self.service.as_ref().is_none_or(|name| *name == service.name)
+    }
+}
+
+/// Finds the subscriptions of a registered consumer.
+pub(crate) struct ByClient<'s> {
+    by_lease: BTreeMap<LeaseId, &'s Subscriber>,
+    /// A client that polls has no lease in common with its registration.
+    by_host: BTreeMap<IpAddr, &'s Subscriber>,
+}
+
+impl<'s> ByClient<'s> {
+    pub(crate) fn new(subscribers: impl Iterator<Item = &'s Subscriber>) -> ByClient<'s> {
+        let mut by_lease = BTreeMap::new();
+        let mut by_host = BTreeMap::new();
+        for subscriber in subscribers {
+            match subscriber.lease {
+                Some(lease) => by_lease.insert(lease, subscriber),
+                None => by_host.insert(subscriber.address.ip().to_canonical(), subscriber),
+            };
+        }
+        ByClient { by_lease, by_host }
+    }
+
+    pub(crate) fn find(&self, consumer: &Instance) -> impl Iterator<Item = &'s Subscriber> {
+        let leases = consumer
+            .registrations
+            .iter()
+            .filter_map(|registration| registration.lease);
+        let of_host = consumer
+            .address
+            .host
+            .parse()
+            .ok()
+            .and_then(|host| self.by_host.get(&host));
+        leases
+            .filter_map(|lease| self.by_lease.get(&lease))
+            .chain(of_host)
+            .copied()
+    }
+}
+
+/// The last list that each HTTP client has received.
+#[derive(Default)]
+pub struct ListReads {
+    clients: Mutex<ReadTable>,
+    hasher: RandomState,
+}
+
+#[derive(Default)]
+struct ReadTable {
+    by_client: HashMap<(Frontend, SocketAddr), ClientReads, RandomState>,
+    reads: usize,
+}
+
+struct ClientReads {
+    caller: Caller,
+    label: ClientLabel,
+    lease: Option<LeaseId>,
+    /// The revision and the time, by the hash of the directory.
+    lists: HashMap<u64, (i64, Instant), RandomState>,
+}
+
+/// A client has received a list.
+pub struct ListRead<'r> {
+    /// The client.
+    pub caller: &'r Caller,
+    /// With 0, the client is a subscriber while it polls; otherwise until [`ListReads::forget`].
+    pub port: u16,
+    /// `None` for all applications at once, as Eureka clients read them.
+    pub directory: Option<&'r ServiceDirectory>,
+    /// The list contains all changes up to this revision.
+    pub revision: i64,
+    /// The lease that owns the registrations of the client.
+    pub lease: Option<LeaseId>,
+}
+
+impl ListReads {
+    /// Notes a read. `label` is called for a new client.
+    pub fn record(&self, read: &ListRead<'_>, now: Instant, label: impl FnOnce() -> ClientLabel) {
+        let origin = read.caller.origin();
+        let hash = self.hasher.hash_one(read.directory);
+        let mut table = self.clients.lock();
+        let has_room = table.reads < MAX_READS;
+        let key = (origin.frontend, (origin.address, read.port).into());
+        if !has_room && !table.by_client.contains_key(&key) {
+            return;
+        }
+        let client = table.by_client.entry(key).or_insert_with(|| ClientReads {
+            caller: read.caller.clone(),
+            label: label(),
+            lease: read.lease,
+            lists: HashMap::default(),
+        });
+        let is_new = !client.lists.contains_key(&hash);
+        if has_room || !is_new {
+            client.lists.insert(hash, (read.revision, now));
+            table.reads += usize::from(is_new);
+        }
+    }
+
+    /// The stream of a client has ended.
+    pub fn forget(&self, caller: &Caller, port: u16) {
+        let origin = caller.origin();
+        let mut table = self.clients.lock();
+        if let Some(client) = table
+            .by_client
+            .remove(&(origin.frontend, (origin.address, port).into()))
+        {
+            table.reads -= client.lists.len();
+        }
+    }
+
+    pub(crate) fn prune(&self, now: Instant) {
+        let mut table = self.clients.lock();
+        table.by_client.retain(|(_, address), client| {
+            if address.port() == 0 {
+                client.lists.retain(|_, (_, at)| now < *at + POLL_TIMEOUT);
+            }
+            !client.lists.is_empty()
+        });
+        table.reads = table.by_client.values().map(|client| client.lists.len()).sum();
+    }
+
+    /// `applications` are the positions of the directories that are in the list of all applications.
+    fn subscribers(&self, directories: &[ServiceDirectory], applications: &[usize]) -> Vec<Following> {
+        let hashes = directories
+            .iter()
+            .map(|directory| self.hasher.hash_one(Some(directory)));
+        let mut positions: HashMap<u64, Vec<usize>, RandomState> = HashMap::default();
+        for (position, hash) in hashes.enumerate() {
+            positions.entry(hash).or_default().push(position);
+        }
+        positions.insert(self.hasher.hash_one(None::<&ServiceDirectory>), applications.to_vec());
+        let mut found = Vec::new();
+        for ((frontend, address), client) in &self.clients.lock().by_client {
+            let mut by_revision: BTreeMap<i64, Vec<usize>> = BTreeMap::new();
+            for (hash, (revision, _)) in &client.lists {
+                for position in positions.get(hash).into_iter().flatten() {
+                    let directory = &directories[*position];
+                    if client.caller.sees(&directory.namespace, &directory.path) {
+                        by_revision.entry(*revision).or_default().push(*position);
+                    }
+                }
+            }
+            found.extend(by_revision.into_iter().map(|(revision, directories)| Following {
+                subscriber: Subscriber {
+                    frontend: *frontend,
+                    address: *address,
+                    label: client.label.clone(),
+                    revision,
+                    lease: client.lease,
+                    service: None,
+                },
+                directories,
+            }));
+        }
+        found
+    }
+}
+
+impl Catalog {
+    /// Lets a front-end name its subscribers and listeners, as long as it exists.
+    pub fn add_source(&self, source: Weak<dyn SubscriberSource>) {
+        self.sources.lock().push(source);
+    }
+
+    /// The clients of all members that follow these directories. A member that has not applied `revision` counts
+    /// as silent.
+    pub async fn subscribers(&self, directories: &[ServiceDirectory], revision: i64) -> SubscriberReport {
+        let question = Question::Subscribers {
+            directories: directories.to_vec(),
+            revision,
+        };
+        let (answers, silent_members) = self.ask_members::<Following>(&question).await;
+        SubscriberReport {
+            by_directory: by_directory(answers, directories.len()),
+            silent_members,
+        }
+    }
+
+    /// The clients of all members that follow a configuration. Leaves out members that do not answer.
+    pub async fn config_listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
+        let (mut listeners, _) = self
+            .ask_members::<ConfigListener>(&Question::Listeners(config.clone()))
+            .await;
+        listeners.sort_by_key(|listener| (listener.frontend, listener.address));
+        listeners
+    }
+
+    /// The rows of all members, and the number of members that did not answer.
+    async fn ask_members<T: DeserializeOwned>(&self, question: &Question) -> (Vec<T>, usize) {
+        // Writing to memory cannot fail.
+        let question = postcard::to_allocvec(question).unwrap_or_default();
+        let mut rows = Vec::new();
+        let mut silent = 0;
+        for answer in self.member.query_members(TOPIC, &question).await {
+            match answer
+                .ok()
+                .and_then(|bytes| postcard::from_bytes::<Vec<T>>(&bytes).ok())
+            {
+                Some(more) => rows.extend(more),
+                None => silent += 1,
+            }
+        }
+        (rows, silent)
+    }
+
+    fn sources(&self) -> Vec<Arc<dyn SubscriberSource>> {
+        self.sources.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+
+    fn own_subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
+        let is_in_eureka_list = |directory: &ServiceDirectory| {
+            *directory.namespace == *PUBLIC_NAMESPACE && tree::is_application_directory(&directory.path) && {
+                let listing = self.index.listing(directory);
+                // A drained instance was in the list until its clients have polled.
+                let is_plain = |instance: &Instance| instance.is_drained && !instance.is_dubbo_application();
+                listing.instances().any(is_plain) || !listing.listed(ListReader::Eureka).is_empty()
+            }
+        };
+        let applications = (0..directories.len()).filter(|position| is_in_eureka_list(&directories[*position]));
+        self.list_reads.prune(Instant::now());
+        let mut found = self
+            .list_reads
+            .subscribers(directories, &applications.collect::<Vec<_>>());
+        for source in self.sources() {
+            found.extend(source.subscribers(directories));
+        }
+        found
+    }
+}
+
+/// A client that polls may have asked several members. Its newest list counts.
+fn by_directory(answers: Vec<Following>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
+    let mut lists: Vec<Vec<Arc<Subscriber>>> = vec![Vec::new(); directories];
+    for following in answers {
+        let subscriber = Arc::new(following.subscriber);
+        for position in following.directories {
+            if let Some(list) = lists.get_mut(position) {
+                list.push(subscriber.clone());
+            }
+        }
+    }
+    for list in &mut lists {
+        list.sort_by_key(|one| (one.client(), one.service.clone(), std::cmp::Reverse(one.revision)));
+        list.dedup_by(|one, other| one.client() == other.client() && one.service == other.service);
+    }
+    lists
+}
+
+impl MemberQueryHandler for Catalog {
+    fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String> {
+        let answer = match postcard::from_bytes(question).map_err(|error| error.to_string())? {
+            Question::Subscribers { revision, .. } if self.revision() < revision => {
+                return Err("the member is behind".to_owned());
+            }
+            Question::Subscribers { directories, .. } => postcard::to_allocvec(&self.own_subscribers(&directories)),
+            Question::Listeners(config) => {
+                let sources = self.sources();
+                let listeners = sources.iter().flat_map(|source| source.listeners(&config));
+                let listeners: Vec<_> = listeners.chain(self.feed.configs.listeners(&config)).collect();
+                postcard::to_allocvec(&listeners)
+            }
+        };
+        answer.map_err(|error| error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_that_polls_several_members_counts_once_with_its_newest_list() {
+        let following = |revision| Following {
+            subscriber: Subscriber {
+                frontend: Frontend::Eureka,
+                address: ([10, 0, 0, 1], 0).into(),
+                label: ClientLabel::default(),
+                revision,
+                lease: None,
+                service: None,
+            },
+            directories: vec![1, 7],
+        };
+        let lists = by_directory(vec![following(3), following(9), following(5)], 2);
+        let revisions = |list: &Vec<Arc<Subscriber>>| list.iter().map(|one| one.revision).collect::<Vec<_>>();
+        assert_eq!(lists.iter().map(revisions).collect::<Vec<_>>(), [vec![], vec![9]]);
+    }
+}
