@@ -13,7 +13,7 @@ use hyper::client::conn::http1;
 use hyper::header::HeaderName;
 use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
-use orana_wire::instance_api::Problem;
+use orana_api::Problem;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use hyper::Method;
 use orana_server::SetupSecret;
-use orana_wire::instance_api::encode_segment;
+use orana_api::encode_segment;
 use serde_json::json;
 
 use crate::api_client::{ApiClient, field, plain};

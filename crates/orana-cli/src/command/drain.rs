@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use hyper::Method;
-use orana_wire::instance_api::encode_segment;
+use orana_api::encode_segment;
 use serde_json::{Value, json};
 
 use crate::api_client::{ApiClient, field, items, plain};

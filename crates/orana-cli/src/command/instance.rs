@@ -9,7 +9,8 @@ use bytes::Bytes;
 use clap::{Args, Subcommand};
 use hyper::{Method, StatusCode};
 use orana_core::escape_control;
-use orana_wire::instance_api::{InstanceList, InstanceRequest, ListedInstance, RegisteredInstance, encode_segment};
+use orana_api::encode_segment;
+use orana_api::instances::{InstanceList, InstanceRequest, ListedInstance, RegisteredInstance};
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -156,6 +157,7 @@ fn expect_success((path, status, body): ChangeResponse) -> Result<(), CommandErr
 impl From<RegisterArgs> for InstanceRequest {
     fn from(arguments: RegisterArgs) -> InstanceRequest {
         InstanceRequest {
+            tls_port: None,
             service: arguments.service,
             id: arguments.id,
             address: Some(arguments.address),
@@ -423,6 +425,7 @@ mod tests {
 
     fn instance(id: &str, weight: f64, expires_in_ms: u64) -> ListedInstance {
         ListedInstance {
+            tls_port: None,
             suspect: false,
             id: id.to_owned(),
             address: "10.0.0.5:8080".to_owned(),

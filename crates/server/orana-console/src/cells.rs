@@ -2,7 +2,7 @@
 
 use askama::Template;
 use chrono::DateTime;
-use orana_wire::instance_api::encode_segment;
+use orana_api::encode_segment;
 use serde_json::Value;
 
 use crate::words::ConsoleWords;

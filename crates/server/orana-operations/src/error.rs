@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use orana_access::AccessDenied;
 use orana_member::MemberError;
 use orana_state::RefusalReason;
-use orana_wire::instance_api::InstanceRequestError;
+use orana_api::instances::InstanceRequestError;
 use serde_json::{Value, json};
 
 /// A request that failed.

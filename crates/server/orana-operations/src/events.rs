@@ -10,7 +10,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use orana_access::Caller;
-use orana_wire::instance_api::encode_segment;
+use orana_api::encode_segment;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 

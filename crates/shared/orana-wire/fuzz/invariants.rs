@@ -283,7 +283,7 @@ fn body_of(frame: &[u8]) -> &[u8] {
 /// A request of the HTTP API that can be decoded is encoded to the same request. Other documents do not
 /// panic.
 pub(crate) fn instance_api(bytes: &[u8]) {
-    use orana_wire::instance_api::{InstanceList, InstanceRequest};
+    use orana_api::instances::{InstanceList, InstanceRequest};
     if let Ok(request) = InstanceRequest::decode(bytes) {
         // The last digit of a fraction can change.
         let request = InstanceRequest {
@@ -298,7 +298,7 @@ pub(crate) fn instance_api(bytes: &[u8]) {
         list.apply(event.clone());
         assert!(list.removed.is_none() && list.instances.ends_with(&event.instances));
     }
-    let _ = serde_json::from_slice::<orana_wire::import_api::CopyRequest>(bytes);
+    let _ = serde_json::from_slice::<orana_api::imports::CopyRequest>(bytes);
 }
 
 /// Instances, metadata documents and mappings survive another encoding.

@@ -10,8 +10,6 @@ pub mod discovery;
 pub mod dubbo;
 pub mod eureka;
 pub mod hessian;
-pub mod import_api;
-pub mod instance_api;
 mod lenient_json;
 pub mod multicast;
 pub mod nacos;

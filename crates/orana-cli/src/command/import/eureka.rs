@@ -6,7 +6,7 @@ use bytes::Bytes;
 use hyper::{Method, header};
 use orana_core::ServiceUrl;
 use orana_wire::eureka::decode_applications;
-use orana_wire::import_api::RegistrationCopy;
+use orana_api::imports::RegistrationCopy;
 
 use super::pipelined_session::credentials;
 use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use hyper::{Method, StatusCode};
-use orana_wire::instance_api::encode_segment;
+use orana_api::encode_segment;
 use orana_wire::zookeeper::Stat;
 use serde::{Deserialize, Serialize};
 

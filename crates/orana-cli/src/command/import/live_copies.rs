@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
-use orana_wire::import_api::{CopyRequest, CopyResponse, RegistrationCopy};
-use orana_wire::instance_api::GrantedLease;
+use orana_api::imports::{CopyRequest, CopyResponse, RegistrationCopy};
+use orana_api::instances::GrantedLease;
 use serde_json::json;
 
 use super::report::ImportReport;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use orana_core::ServiceUrl;
-use orana_wire::import_api::RegistrationCopy;
+use orana_api::imports::RegistrationCopy;
 use orana_wire::nacos::Instance;
 use serde::Deserialize;
 use serde_json::Value;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use orana_wire::import_api::RegistrationCopy;
+use orana_api::imports::RegistrationCopy;
 
 use super::journal::ImportJournal;
 use super::live_copies::{COPY_TTL, LiveCopies};

@@ -10,7 +10,7 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
 
-use orana_wire::import_api::RegistrationCopy;
+use orana_api::imports::RegistrationCopy;
 use orana_wire::zookeeper::request::{CreateRequest, SetAclRequest, SetDataRequest};
 use orana_wire::zookeeper::{Acl, ClientRequest, ErrorCode, MultiOp, ServerReply, Stat};
 

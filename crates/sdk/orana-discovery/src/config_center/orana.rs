@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use orana_core::{BoxFuture, ServiceUrl};
-use orana_wire::instance_api::StoredDocument;
+use orana_api::instances::StoredDocument;
 use tokio::sync::watch;
 
 use super::{ConfigBackend, ConfigContent, ConfigKey, ConfigReceiver, ConfigSender, DEFAULT_GROUP};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::stream::BoxStream;
 use orana_core::{BoxFuture, ServiceUrl};
 use orana_wire::discovery::{ApplicationNames, MetadataInfo, ServiceInstance};
-use orana_wire::instance_api::{self, InstanceRequest, InterfaceList, ListedInstance, StoredDocument};
+use orana_api::instances::{self, InstanceRequest, InterfaceList, ListedInstance, StoredDocument};
 use tokio::sync::watch;
 
 use super::DefinitionRecord;
@@ -113,7 +113,7 @@ impl InstanceStore for OranaDiscovery {
             InstanceFormat::Dubbo => format!("application:{}", self.directory(application)),
             InstanceFormat::Plain => format!("service:{}", self.directory(application)),
         };
-        let (application, mut list) = (application.to_owned(), instance_api::InstanceList::default());
+        let (application, mut list) = (application.to_owned(), instances::InstanceList::default());
         Box::pin(self.listen(topic, move |data| {
             list.apply(serde_json::from_slice(data)?);
             let healthy = list.instances.iter().filter(|listed| listed.healthy);

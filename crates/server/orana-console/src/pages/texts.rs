@@ -278,7 +278,7 @@ async fn history(request: &PageRequest<'_>, page: &mut PageContent, stored: &Val
         compared = request.get(&format!("{versions}/{number}/diff"), "with").await?;
     } else if !request.value("namespace").is_empty() {
         let other = ["namespace", "group", "key"].map(|name| {
-            orana_wire::instance_api::encode_segment(&if name == "namespace" {
+            orana_api::encode_segment(&if name == "namespace" {
                 request.value(name).to_owned()
             } else {
                 plain(&stored[name])

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Method;
-use orana_wire::instance_api::{GrantedLease, HttpMemberList, MEMBERS_HEADER};
+use orana_api::instances::{GrantedLease, HttpMemberList, MEMBERS_HEADER};
 use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
 use tokio::time::{interval, sleep, timeout};

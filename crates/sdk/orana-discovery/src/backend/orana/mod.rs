@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl};
-use orana_wire::instance_api::InstanceRequest;
+use orana_api::instances::InstanceRequest;
 use tokio::sync::watch;
 
 pub(crate) use self::session::OranaSession;

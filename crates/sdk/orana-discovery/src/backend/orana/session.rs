@@ -6,9 +6,8 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use hyper::{Method, StatusCode};
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
-use orana_wire::instance_api::{
-    InstanceList, InstanceRequest, InterfaceList, RegisteredInstance, StoredDocument, encode_segment,
-};
+use orana_api::encode_segment;
+use orana_api::instances::{InstanceList, InstanceRequest, InterfaceList, RegisteredInstance, StoredDocument};
 use tokio::sync::watch;
 
 use super::connection::RequestFailure;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use orana_core::registry::tree;
 use orana_core::{ServiceUrl, UrlPool};
-use orana_wire::instance_api::{InstanceList, InterfaceList};
+use orana_api::instances::{InstanceList, InterfaceList};
 
 use super::connection::RequestFailure;
 use super::event_stream::ServerEvent;

@@ -11,7 +11,7 @@ use axum::{Json, Router, routing};
 use orana_access::{Caller, Role};
 use orana_member::MemberHandle;
 use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RefusalReason, WriteOp, path};
-use orana_wire::instance_api::StoredDocument;
+use orana_api::instances::StoredDocument;
 use serde::Deserialize;
 
 use super::instances::{InstanceServer, PathName, decode_path};

@@ -12,7 +12,7 @@ use orana_state::{
     RegistrationOwner, path,
 };
 use orana_wire::eureka::{DocumentFormat, decode_registration};
-use orana_wire::import_api::{CopyRequest, CopyResponse, RefusedCopy, RegistrationCopy};
+use orana_api::imports::{CopyRequest, CopyResponse, RefusedCopy, RegistrationCopy};
 use orana_wire::nacos::Instance;
 use serde::Deserialize;
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
 use orana_state::{ClientProtocol, InstanceKind, LeaseId};
-use orana_wire::instance_api::{InstanceList, ListedInstance};
+use orana_api::instances::{InstanceList, ListedInstance};
 use serde::Deserialize;
 
 use super::instances::{InstanceServer, PathName, decode_path};
@@ -209,6 +209,7 @@ pub(super) fn to_json(document: &impl serde::Serialize) -> Vec<u8> {
 fn listed(instance: &Instance) -> ListedInstance {
     let record = &instance.record;
     ListedInstance {
+        tls_port: None,
         id: instance.id.to_string(),
         address: record.address(),
         weight: record.weight,

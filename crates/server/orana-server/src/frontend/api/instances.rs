@@ -18,7 +18,8 @@ use orana_member::MemberHandle;
 use orana_state::{
     ClientProtocol, CommandAction, CommandEffect, RefusalReason, Registration, RegistrationKey, RegistrationOwner,
 };
-use orana_wire::instance_api::{InstanceRequest, RegisteredInstance, encode_segment};
+use orana_api::encode_segment;
+use orana_api::instances::{InstanceRequest, RegisteredInstance};
 use serde::Deserialize;
 use tokio::sync::watch;
 

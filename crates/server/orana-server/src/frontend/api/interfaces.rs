@@ -8,7 +8,7 @@ use orana_core::registry::tree;
 use orana_member::MemberHandle;
 use orana_state::path;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_wire::instance_api::InterfaceList;
+use orana_api::instances::InterfaceList;
 use serde::Deserialize;
 
 use super::instances::InstanceServer;

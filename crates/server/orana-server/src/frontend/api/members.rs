@@ -7,7 +7,7 @@ use axum::Json;
 use orana_member::MemberHandle;
 use orana_member::peer::MemberId;
 use orana_state::{Command, CommandAction, RecordWrite, State};
-use orana_wire::instance_api::HttpMemberList;
+use orana_api::instances::HttpMemberList;
 use tokio::sync::watch;
 
 use super::instances::InstanceServer;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use orana_core::registry::tree;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{InstanceKind, path};
-use orana_wire::instance_api::InstanceRequest;
+use orana_api::instances::InstanceRequest;
 
 use super::shared_lease::LeaseToken;
 use crate::config::parse_duration;

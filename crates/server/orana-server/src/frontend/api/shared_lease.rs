@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, Router, routing};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
 use orana_state::{CommandAction, CommandEffect, LeaseId};
-use orana_wire::instance_api::{GrantedLease, MEMBERS_HEADER};
+use orana_api::instances::{GrantedLease, MEMBERS_HEADER};
 use serde_json::{Map, Value};
 use subtle::ConstantTimeEq;
 use tokio::sync::Notify;

@@ -11,6 +11,7 @@ pub const MEMBERS_HEADER: &str = "orana-members";
 
 /// Registers an instance, or updates it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct InstanceRequest {
     /// The name of the service, or a directory of a Dubbo registry.
     pub service: String,
@@ -20,8 +21,11 @@ pub struct InstanceRequest {
     /// `HOST:PORT`. Not needed in a directory of a Dubbo registry, where the id contains it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
+    /// The port on which the instance accepts TLS.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls_port: Option<u16>,
     /// For the clients of the instance.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metadata: BTreeMap<String, String>,
     /// Time without a renewal after which the instance is removed, such as `15s`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -33,7 +37,7 @@ pub struct InstanceRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lease: Option<String>,
     /// Whether the instance exists until it is removed.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub persistent: bool,
 }
 
@@ -76,6 +80,7 @@ impl InstanceRequest {
             service: required(take_text(&mut fields, "service")?, "service")?,
             id: take_text(&mut fields, "id")?,
             address: take_text(&mut fields, "address")?,
+            tls_port: take_port(&mut fields, "tls_port")?,
             metadata: take_metadata(&mut fields)?,
             ttl: take_text(&mut fields, "ttl")?,
             weight: match fields.remove("weight") {
@@ -92,7 +97,8 @@ impl InstanceRequest {
         };
         match fields.into_iter().next() {
             Some((unknown, _)) => {
-                let known = "`service`, `id`, `address`, `metadata`, `ttl`, `weight`, `lease` and `persistent`";
+                let known =
+                    "`service`, `id`, `address`, `tls_port`, `metadata`, `ttl`, `weight`, `lease` and `persistent`";
                 let name: String = unknown.chars().take(100).collect();
                 Err(InstanceRequestError::field(
                     name,
@@ -116,6 +122,16 @@ fn take_text(fields: &mut Map<String, Value>, field: &str) -> Result<Option<Stri
     }
 }
 
+fn take_port(fields: &mut Map<String, Value>, field: &str) -> Result<Option<u16>, InstanceRequestError> {
+    let Some(value) = fields.remove(field) else {
+        return Ok(None);
+    };
+    match value.as_u64().map(u16::try_from) {
+        Some(Ok(port @ 1..)) => Ok(Some(port)),
+        _ => Err(InstanceRequestError::field(field, "expected a port from 1 to 65535")),
+    }
+}
+
 fn take_metadata(fields: &mut Map<String, Value>) -> Result<BTreeMap<String, String>, InstanceRequestError> {
     let expected = || InstanceRequestError::field("metadata", "expected an object whose values are texts");
     let metadata = match fields.remove("metadata") {
@@ -132,6 +148,7 @@ fn take_metadata(fields: &mut Map<String, Value>) -> Result<BTreeMap<String, Str
 
 /// The answer to an [`InstanceRequest`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RegisteredInstance {
     /// The id of the instance.
     pub id: String,
@@ -144,6 +161,7 @@ pub struct RegisteredInstance {
 
 /// A lease of several instances.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct GrantedLease {
     /// The path for renewals, which also identifies the lease in an [`InstanceRequest`].
     pub lease: String,
@@ -153,6 +171,7 @@ pub struct GrantedLease {
 
 /// The interfaces of a Dubbo registry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct InterfaceList {
     /// The directory of the registry.
     pub root: String,
@@ -162,6 +181,7 @@ pub struct InterfaceList {
 
 /// The instances of a service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct InstanceList {
     /// The name of the service.
     pub service: String,
@@ -191,6 +211,7 @@ impl InstanceList {
 
 /// A configuration, a mapping or the metadata of an application.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct StoredDocument {
     /// The place in the tree, such as `/dubbo/config/dubbo/shop.tag-router`.
     pub path: String,
@@ -202,6 +223,7 @@ pub struct StoredDocument {
 
 /// The members of a cluster that have declared an address for clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct HttpMemberList {
     /// `HOST:PORT` of the HTTP API of each member.
     pub members: Vec<String>,
@@ -209,11 +231,15 @@ pub struct HttpMemberList {
 
 /// An instance in an [`InstanceList`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ListedInstance {
     /// Unique among the instances that were registered through the same protocol.
     pub id: String,
     /// `HOST:PORT`.
     pub address: String,
+    /// The port on which the instance accepts TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls_port: Option<u16>,
     /// Share of the traffic; 100 is the default.
     #[serde(serialize_with = "serialize_number")]
     pub weight: f64,
@@ -235,38 +261,11 @@ pub struct ListedInstance {
 /// Without a fraction if it is a whole number.
 fn serialize_number<S: Serializer>(number: &f64, serializer: S) -> Result<S::Ok, S::Error> {
     let whole = *number as i64;
-    match whole as f64 == *number {
-        true => serializer.serialize_i64(whole),
-        false => serializer.serialize_f64(*number),
+    if whole as f64 == *number {
+        serializer.serialize_i64(whole)
+    } else {
+        serializer.serialize_f64(*number)
     }
-}
-
-/// The body of an error, as in RFC 9457.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Problem {
-    /// The meaning of the status.
-    pub title: String,
-    /// The status of the response.
-    pub status: u16,
-    /// What is wrong, for people.
-    pub detail: String,
-    /// The field or parameter of the request that is wrong.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub field: Option<String>,
-}
-
-/// Encodes a name as one segment of a path.
-pub fn encode_segment(name: &str) -> String {
-    let mut segment = String::with_capacity(name.len());
-    for byte in name.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b':' | b'@' => {
-                segment.push(char::from(byte));
-            }
-            _ => segment.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    segment
 }
 
 #[cfg(test)]
@@ -279,6 +278,7 @@ mod tests {
             service: "shop".to_owned(),
             id: Some("a1".to_owned()),
             address: Some("10.0.0.5:8080".to_owned()),
+            tls_port: Some(8443),
             metadata: BTreeMap::from([("zone".to_owned(), "a".to_owned())]),
             ttl: Some("15s".to_owned()),
             weight: Some(50.0),
@@ -316,11 +316,5 @@ mod tests {
             let refused = InstanceRequest::decode(body.as_bytes());
             assert!(matches!(refused, Err(InstanceRequestError::Syntax(_))), "{body}");
         }
-    }
-
-    #[test]
-    fn names_are_encoded_as_one_segment() {
-        assert_eq!(encode_segment("10.0.0.5:8080"), "10.0.0.5:8080");
-        assert_eq!(encode_segment("a b/c+%ä"), "a%20b%2Fc%2B%25%C3%A4");
     }
 }

@@ -5,9 +5,10 @@ use serde_json::Value;
 
 /// Copies registrations, and removes earlier copies.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CopyRequest {
-    /// The path of the lease that owns the copies, as in [`GrantedLease`](crate::instance_api::GrantedLease).
+    /// The path of the lease that owns the copies, as in [`GrantedLease`](crate::instances::GrantedLease).
     pub lease: String,
     /// Registrations in the other registry.
     pub copies: Vec<RegistrationCopy>,
@@ -17,6 +18,7 @@ pub struct CopyRequest {
 
 /// A registration in another registry, as its clients see it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(tag = "from", deny_unknown_fields)]
 pub enum RegistrationCopy {
     /// An ephemeral node.
@@ -64,6 +66,7 @@ impl RegistrationCopy {
 
 /// The answer to a [`CopyRequest`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CopyResponse {
     /// The number of copies. Instances that their clients have registered here need none.
     pub copied: usize,
@@ -73,6 +76,7 @@ pub struct CopyResponse {
 
 /// A registration that was not copied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RefusedCopy {
     /// As in [`RegistrationCopy::name`].
     pub name: String,

@@ -1,0 +1,276 @@
+//! Users, tokens, the first administrator, and sessions. Types with a secret do not implement `Debug`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Page, TextList, TimeSpan};
+
+/// The rights of an account. Each role includes the previous ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Role {
+    /// Reads, and makes dry runs.
+    #[default]
+    Viewer,
+    /// For applications: also registers, and writes through the protocols of the clients.
+    Client,
+    /// Also drains, changes rules and configurations through the API, and makes test calls.
+    Operator,
+    /// Also changes users, tokens and the members of the cluster.
+    Admin,
+}
+display_as_name!(Role);
+
+/// An account with a password.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct User {
+    /// Unique among the users.
+    pub name: String,
+    /// Its rights.
+    pub role: Role,
+    /// The places where the rights apply; empty for all.
+    pub patterns: Vec<String>,
+    /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
+    pub digest_md5: bool,
+}
+
+/// An account for a program.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Token {
+    /// Unique among the tokens.
+    pub name: String,
+    /// Its rights.
+    pub role: Role,
+    /// The places where the rights apply; empty for all.
+    pub patterns: Vec<String>,
+    /// Its end, in milliseconds since 1970.
+    pub expires_at: Option<i64>,
+    /// Its last use, to within an hour, in milliseconds since 1970.
+    pub used_at: Option<i64>,
+}
+
+list_request! {
+    /// Lists the users.
+    pub struct ListUsers {}
+}
+endpoint!(ListUsers => UserList, GET "/v1/users", Query);
+
+/// A page of users.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct UserList {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The rows.
+    pub users: Vec<User>,
+}
+
+/// Creates a user.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct AddUser {
+    /// At most 64 letters, digits and `._-@`.
+    pub name: String,
+    /// 8 to 1,024 bytes.
+    pub password: String,
+    /// `viewer` if absent.
+    pub role: Option<Role>,
+    /// The places where the rights apply, such as `service:shop*`.
+    pub patterns: Option<TextList>,
+    /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
+    pub digest_md5: Option<bool>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(AddUser => User, POST "/v1/users", Json);
+
+/// Changes a user. Absent fields stay as they are.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ChangeUser {
+    /// The user.
+    #[serde(skip)]
+    pub name: String,
+    /// 8 to 1,024 bytes. A new one ends all sessions of the user.
+    pub password: Option<String>,
+    /// Its rights.
+    pub role: Option<Role>,
+    /// The places where the rights apply; empty for all.
+    pub patterns: Option<TextList>,
+    /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5. A change needs `password`.
+    pub digest_md5: Option<bool>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(ChangeUser => User, PUT "/v1/users/{name}", Json, path(name));
+
+/// Removes a user.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RemoveUser {
+    /// The user.
+    #[serde(skip)]
+    pub name: String,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(RemoveUser => User, DELETE "/v1/users/{name}", Query, path(name));
+
+list_request! {
+    /// Lists the tokens.
+    pub struct ListTokens {}
+}
+endpoint!(ListTokens => TokenList, GET "/v1/tokens", Query);
+
+/// A page of tokens.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct TokenList {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The rows.
+    pub tokens: Vec<Token>,
+}
+
+/// Creates a token and shows it once.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct AddToken {
+    /// At most 64 letters, digits and `._-@`.
+    pub name: String,
+    /// `viewer` if absent.
+    pub role: Option<Role>,
+    /// The places where the rights apply, such as `service:shop*`.
+    pub patterns: Option<TextList>,
+    /// Its lifetime; endless if absent.
+    #[serde(rename = "for")]
+    pub duration: Option<TimeSpan>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(AddToken => NewToken, POST "/v1/tokens", Json);
+
+/// A token with its secret.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct NewToken {
+    /// Name and rights.
+    #[serde(flatten)]
+    pub account: Token,
+    /// The value for `Authorization: Bearer`. The server keeps only its hash.
+    pub token: String,
+}
+
+/// Revokes a token.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RemoveToken {
+    /// The token.
+    #[serde(skip)]
+    pub name: String,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(RemoveToken => Token, DELETE "/v1/tokens/{name}", Query, path(name));
+
+/// Creates an administrator with the setup secret, and logs in.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct SetUp {
+    /// From the server's log, or from `orana users reset`.
+    pub secret: String,
+    /// A new or an existing user.
+    pub name: String,
+    /// 8 to 1,024 bytes.
+    pub password: String,
+}
+endpoint!(SetUp => Login, POST "/v1/setup", Json);
+
+/// Logs in.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct LogIn {
+    /// The user.
+    pub name: String,
+    /// Its password.
+    pub password: String,
+}
+endpoint!(LogIn => Login, POST "/v1/session", Json);
+
+/// A new session. The response also sets the ticket as a cookie.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Login {
+    /// The user.
+    #[serde(flatten)]
+    pub user: User,
+    /// The value for the cookie or for `Authorization: Bearer`.
+    pub ticket: String,
+}
+
+/// Shows the user and the role of this client, and extends its session.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetSession {
+    /// The ticket; if absent, the one in `Authorization` or in the cookie.
+    pub ticket: Option<String>,
+}
+endpoint!(GetSession => Session, GET "/v1/session", Query);
+
+/// The client of a request. The response also sets the ticket as a cookie.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Session {
+    /// `null` for an anonymous client.
+    pub name: Option<String>,
+    /// `null` if the client may do nothing but log in.
+    pub role: Option<Role>,
+    /// The places where the role applies; empty for all.
+    pub patterns: Vec<String>,
+    /// Whether there is no administrator yet.
+    pub needs_setup: bool,
+    /// Why this member refuses writes.
+    pub read_only: Option<String>,
+    /// The extended ticket.
+    pub ticket: Option<String>,
+}
+
+/// Logs out.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct LogOut {
+    /// The ticket; if absent, the one in `Authorization` or in the cookie.
+    pub ticket: Option<String>,
+}
+endpoint!(LogOut => EndedSession, DELETE "/v1/session", Query);
+
+/// The end of a session. The response also removes the cookie.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct EndedSession {
+    /// Always empty.
+    pub ticket: String,
+}
+
+/// The name of the cookie with the ticket. With the prefix `__Host-`, a browser accepts it only from this host
+/// and over TLS.
+pub fn session_cookie_name(is_encrypted: bool) -> &'static str {
+    if is_encrypted {
+        "__Host-orana-session"
+    } else {
+        "orana-session"
+    }
+}

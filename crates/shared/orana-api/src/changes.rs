@@ -1,0 +1,395 @@
+//! Changes of rules and configurations: intents, their effect, undo, and the audit log.
+
+use serde::{Deserialize, Serialize};
+
+use crate::configs::ConfigName;
+use crate::{ExportFormat, ListOptions, ListRequest, PointInTime, TextList, TimeSpan};
+
+/// What an operator wants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum IntentKind {
+    /// Gives the selected instances a `weight`.
+    Weight,
+    /// Gives the selected instances `percent` of the calls.
+    Share,
+    /// Sets the load balancer `balance`.
+    Balance,
+    /// Sets the `timeout` of calls.
+    Timeout,
+    /// Sets the number of `retries`.
+    Retries,
+    /// Disables the selected instances.
+    Disable,
+    /// Lets only the hosts in `allow` call, or all but those in `deny`.
+    Access,
+    /// Gives the selected instances a `tag`.
+    Tag,
+    /// Sends the calls that match `when` to the providers that match `then`.
+    Route,
+}
+display_as_name!(IntentKind);
+
+/// A load balancer of Dubbo.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum LoadBalancer {
+    /// At random, by weight.
+    Random,
+    /// In turn, by weight.
+    RoundRobin,
+    /// The provider with the fewest running calls.
+    LeastActive,
+    /// The provider that has answered fastest.
+    ShortestResponse,
+    /// By the first argument.
+    ConsistentHash,
+}
+display_as_name!(LoadBalancer);
+
+/// The timeout of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(untagged, expecting = "expected milliseconds, or a duration such as `2s`")]
+pub enum CallTimeout {
+    /// In milliseconds.
+    Millis(u32),
+    /// With a unit.
+    Span(TimeSpan),
+}
+
+/// Writes the rules for an intent.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ApplyIntent {
+    /// What the operator wants.
+    pub intent: IntentKind,
+    /// The ids of Dubbo services. Name either this or `application`.
+    pub service: Option<TextList>,
+    /// An application, for all services that it provides.
+    pub application: Option<String>,
+    /// The namespace of the services, unless their ids have it.
+    pub namespace: Option<String>,
+    /// Selects instances by `HOST` or `HOST:PORT`.
+    pub address: Option<TextList>,
+    /// The same as `address`.
+    pub addresses: Option<TextList>,
+    /// Selects instances by `PARAMETER=VALUE`.
+    #[serde(rename = "where")]
+    pub condition: Option<String>,
+    /// Limits `timeout`, `retries` or `balance` to one method.
+    pub method: Option<String>,
+    /// From 0 to 1,000,000.
+    pub weight: Option<u32>,
+    /// From 0 to 100.
+    pub percent: Option<u32>,
+    /// The load balancer.
+    pub balance: Option<LoadBalancer>,
+    /// From 1 ms to 1 hour.
+    pub timeout: Option<CallTimeout>,
+    /// From 0 to 100.
+    pub retries: Option<u32>,
+    /// Hosts such as `10.0.0.7` or `10.0.1.*`.
+    pub allow: Option<TextList>,
+    /// Hosts such as `10.0.0.7` or `10.0.1.*`.
+    pub deny: Option<TextList>,
+    /// The name of the tag.
+    pub tag: Option<String>,
+    /// A condition on the consumer or the call, such as `method=find`.
+    pub when: Option<String>,
+    /// A condition on the provider, such as `region=west`.
+    pub then: Option<String>,
+    /// Whether calls fail if no provider matches a route or a tag.
+    pub force: Option<bool>,
+    /// Removes the setting instead.
+    #[serde(default)]
+    pub remove: bool,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The server undoes the change after this time.
+    pub revert_after: Option<TimeSpan>,
+    /// A second request with this key within a day writes nothing.
+    pub idempotency_key: Option<String>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(ApplyIntent => ChangeResult, POST "/v1/changes", Json, dry_run(dry_run));
+
+impl ApplyIntent {
+    /// An intent whose other fields are absent.
+    pub fn new(intent: IntentKind) -> ApplyIntent {
+        ApplyIntent {
+            intent,
+            service: None,
+            application: None,
+            namespace: None,
+            address: None,
+            addresses: None,
+            condition: None,
+            method: None,
+            weight: None,
+            percent: None,
+            balance: None,
+            timeout: None,
+            retries: None,
+            allow: None,
+            deny: None,
+            tag: None,
+            when: None,
+            then: None,
+            force: None,
+            remove: false,
+            dry_run: false,
+            revert_after: None,
+            idempotency_key: None,
+            reason: None,
+        }
+    }
+}
+
+/// A change that was made, or that a dry run has planned.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ChangeResult {
+    /// The id for an undo; `null` if nothing was written.
+    pub id: Option<String>,
+    /// The number of its command, or of the latest one if nothing was written.
+    pub revision: i64,
+    /// Whether it was only planned.
+    pub dry_run: bool,
+    /// When the server undoes it, in milliseconds since 1970.
+    pub revert_at: Option<i64>,
+    /// The configurations that it changes.
+    pub writes: Vec<ConfigWrite>,
+    /// Its effect on consumers; `null` if it changes no rule.
+    pub effect: Option<ChangeEffect>,
+    /// What may surprise the operator.
+    pub warnings: Vec<String>,
+}
+
+/// The change of one configuration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigWrite {
+    /// The configuration.
+    #[serde(flatten)]
+    pub name: ConfigName,
+    /// The value for the next `If-Match`.
+    pub etag: String,
+    /// The difference of the texts, in the unified format.
+    pub diff: String,
+}
+
+/// The effect of changed rules on the registered consumers.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ChangeEffect {
+    /// The number of services that the rules concern.
+    pub services: usize,
+    /// Their providers.
+    pub instances: InstanceEffect,
+    /// Their consumers.
+    pub consumers: ConsumerEffect,
+    /// The consumers for which the effect is unknown.
+    pub not_judged: Vec<UnjudgedConsumers>,
+}
+
+/// The providers that remain after a change.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct InstanceEffect {
+    /// The number of listed instances.
+    pub of: usize,
+    /// Of each service, the instances of the consumer with the shortest list that is not empty.
+    pub remain: usize,
+}
+
+/// The consumers that a change affects.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConsumerEffect {
+    /// The number of consumers whose calls were tried.
+    pub judged: usize,
+    /// Those whose providers, weights or settings change.
+    pub affected: usize,
+    /// Those that lose their last provider.
+    pub without_provider: usize,
+    /// The first of the latter, as `APPLICATION@HOST`.
+    pub names: Vec<String>,
+}
+
+/// Consumers whose calls a dry run has not tried.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct UnjudgedConsumers {
+    /// The reason.
+    pub why: String,
+    /// Their number.
+    pub count: usize,
+}
+
+/// Whether a request had an effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum AuditResult {
+    /// It was carried out.
+    Done,
+    /// It was refused.
+    Refused,
+}
+display_as_name!(AuditResult);
+
+/// An entry of the audit log.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct AuditEntry {
+    /// The revision as a text; the id of a change.
+    pub id: String,
+    /// The number of the command.
+    pub revision: i64,
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// `null` for an anonymous client, and for the server.
+    pub user: Option<String>,
+    /// The protocol of the client.
+    pub frontend: Option<String>,
+    /// The address of the client.
+    pub client: Option<String>,
+    /// The session of a ZooKeeper client.
+    pub session: Option<String>,
+    /// Such as `write`, `drain` or `add user`.
+    pub action: String,
+    /// What the action concerns.
+    pub subject: String,
+    /// The namespaces that it concerns; empty if it concerns the server as a whole.
+    pub namespaces: Vec<String>,
+    /// The reason that the client has given, or that of the refusal.
+    pub reason: Option<String>,
+    /// Whether it had an effect.
+    pub result: AuditResult,
+    /// The configurations that it has written.
+    pub texts: Vec<ConfigName>,
+    /// The changed values, as `OLD -> NEW`.
+    pub change: Option<String>,
+}
+
+/// Declares a request that searches the audit log.
+macro_rules! audit_request {
+    ($(#[$meta:meta])* $name:ident) => {
+        $(#[$meta])*
+        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+        #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+        #[serde(deny_unknown_fields)]
+        pub struct $name {
+            /// Words that must all occur in the entry or in its changed lines.
+            pub q: Option<String>,
+            /// Only entries that concern this namespace.
+            pub namespace: Option<String>,
+            /// The earliest time.
+            pub from: Option<PointInTime>,
+            /// The latest time.
+            pub to: Option<PointInTime>,
+            /// Only entries with a lower revision: the `next` of the previous page.
+            pub before: Option<i64>,
+            /// The most entries; 50 if absent.
+            pub size: Option<u32>,
+            /// Answers with a file of all entries instead of a page.
+            pub format: Option<ExportFormat>,
+        }
+
+        impl ListRequest for $name {
+            fn options(&self) -> ListOptions {
+                ListOptions {
+                    size: self.size,
+                    wants_all_rows: self.format.is_some(),
+                    ..ListOptions::default()
+                }
+            }
+
+            fn format_mut(&mut self) -> &mut Option<ExportFormat> {
+                &mut self.format
+            }
+        }
+    };
+}
+
+audit_request! {
+    /// Lists changes and refusals, the newest one first.
+    ListAudit
+}
+endpoint!(ListAudit => AuditLog, GET "/v1/audit", Query);
+
+/// A page of the audit log.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct AuditLog {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// The value of `before` for the following page.
+    pub next: Option<i64>,
+    /// The rows.
+    pub entries: Vec<AuditEntry>,
+}
+
+audit_request! {
+    /// Lists the changes of rules and configurations, the newest one first.
+    ListChanges
+}
+endpoint!(ListChanges => ChangeList, GET "/v1/changes", Query);
+
+/// A page of changes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ChangeList {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// The value of `before` for the following page.
+    pub next: Option<i64>,
+    /// The rows.
+    pub changes: Vec<AuditEntry>,
+}
+
+/// Shows one change with its differences.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetChange {
+    /// The id of the change.
+    #[serde(skip)]
+    pub id: String,
+}
+endpoint!(GetChange => ChangeDetails, GET "/v1/changes/{id}", Query, path(id));
+
+/// One change.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ChangeDetails {
+    /// Its entry in the audit log.
+    #[serde(flatten)]
+    pub entry: AuditEntry,
+    /// Its differences, as far as the history still has them.
+    pub writes: Vec<ConfigWrite>,
+    /// When the server undoes it, in milliseconds since 1970.
+    pub revert_at: Option<i64>,
+}
+
+/// Writes the previous versions again, with their attributes.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct UndoChange {
+    /// The id of the change.
+    #[serde(skip)]
+    pub id: String,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(UndoChange => ChangeResult, POST "/v1/changes/{id}/undo", Json, path(id), dry_run(dry_run));

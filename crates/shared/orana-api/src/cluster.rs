@@ -1,0 +1,236 @@
+//! The members of the cluster, their load, changes of the membership, and backups. Ids are hexadecimal text.
+
+use serde::{Deserialize, Serialize};
+
+/// The path of the backup. The answer is a stream of bytes for `orana restore`.
+pub const BACKUP_PATH: &str = "/v1/backup";
+
+/// The role of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum MemberRole {
+    /// Takes part in elections and majorities, and leads.
+    Leader,
+    /// Takes part in elections and majorities.
+    Follower,
+    /// Receives the log only.
+    Learner,
+}
+display_as_name!(MemberRole);
+
+/// Lists the members of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetCluster {}
+endpoint!(GetCluster => Cluster, GET "/v1/cluster", Query);
+
+/// The cluster, as one member sees it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Cluster {
+    /// Its id; `null` for a server that was never a member of a cluster.
+    pub cluster: Option<String>,
+    /// The member that has answered.
+    pub member: String,
+    /// The leader, if there is one.
+    pub leader: Option<String>,
+    /// All members.
+    pub members: Vec<ClusterMember>,
+    /// The reason, if this member was removed. The other fields are then out of date.
+    pub removal: Option<String>,
+}
+
+/// A member of the cluster.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ClusterMember {
+    /// Its id.
+    pub id: String,
+    /// Its role.
+    pub role: MemberRole,
+    /// Its address for other members.
+    pub address: String,
+    /// Its address for clients, if its operator has declared one.
+    pub client_address: Option<String>,
+    /// Whether the leader reaches it; `null` if the leader did not answer.
+    pub reachable: Option<bool>,
+    /// The number of log entries that it lacks.
+    pub lag: Option<u64>,
+    /// Its version of Orana.
+    pub version: Option<String>,
+    /// Its client connections; `null` if it did not answer.
+    pub connections: Option<u64>,
+    /// Its disk; `null` if it did not answer.
+    pub disk: Option<MemberDisk>,
+}
+
+/// The disk of a member.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct MemberDisk {
+    /// Free bytes.
+    pub free: Option<u64>,
+    /// Whether the free space is below the reserve.
+    pub writes_refused: bool,
+    /// Whether the disk does not work.
+    pub failed: bool,
+}
+
+/// Gives the member at an address its vote, or tells how to start one there.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct AddMember {
+    /// `HOST:PORT` under which the others reach the new member.
+    pub address: String,
+}
+endpoint!(AddMember => MemberAddition, POST "/v1/cluster/add", Json);
+
+/// The result of [`AddMember`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(untagged)]
+pub enum MemberAddition {
+    /// Status 200: the member votes.
+    Added(Cluster),
+    /// Status 202: no server runs at the address.
+    NotRunning(JoinCommand),
+}
+
+/// How to start a new member.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct JoinCommand {
+    /// The command line.
+    pub command: String,
+}
+
+/// Removes a member.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RemoveMember {
+    /// Its id.
+    pub member: String,
+}
+endpoint!(RemoveMember => Cluster, POST "/v1/cluster/remove", Json);
+
+/// Replaces a member with a learner.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ReplaceMember {
+    /// The id of the member that leaves.
+    pub member: String,
+    /// The id of the learner.
+    pub replacement: String,
+}
+endpoint!(ReplaceMember => Cluster, POST "/v1/cluster/replace", Json);
+
+/// Makes a member the leader.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct TransferLeadership {
+    /// Its id.
+    pub member: String,
+}
+endpoint!(TransferLeadership => Cluster, POST "/v1/cluster/transfer", Json);
+
+/// Gives a learner its vote.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PromoteMember {
+    /// Its id.
+    pub member: String,
+}
+endpoint!(PromoteMember => Cluster, POST "/v1/cluster/promote", Json);
+
+/// Lists the members with their load.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetCentre {}
+endpoint!(GetCentre => Centre, GET "/v1/centre", Query);
+
+/// The members with their load.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Centre {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// Whether a majority of the members is connected.
+    pub majority: bool,
+    /// All members.
+    pub members: Vec<CentreMember>,
+}
+
+/// Whether a member works.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum MemberState {
+    /// It answers and can write.
+    Ok,
+    /// Its disk is full or does not work.
+    ReadOnly,
+    /// It does not answer.
+    Unreachable,
+}
+display_as_name!(MemberState);
+
+/// A member with its load.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CentreMember {
+    /// Its id.
+    pub id: String,
+    /// Whether it works.
+    pub state: MemberState,
+    /// Its role.
+    pub role: MemberRole,
+    /// Its address for other members.
+    pub address: String,
+    /// The number of log entries that it lacks.
+    pub lag: Option<u64>,
+    /// Its version of Orana.
+    pub version: Option<String>,
+    /// Its client connections.
+    pub connections: Option<u64>,
+    /// The free space of its disk.
+    pub disk_free_bytes: Option<u64>,
+    /// Its load.
+    #[serde(flatten)]
+    pub load: MemberLoad,
+}
+
+/// The load of a member. Each field is `null` if the member did not answer.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct MemberLoad {
+    /// The time since its start.
+    pub uptime_ms: Option<u64>,
+    /// The number of leases in the cluster.
+    pub leases: Option<usize>,
+    /// The number of its watches.
+    pub watches: Option<usize>,
+    /// Its resident memory.
+    pub memory_bytes: Option<u64>,
+    /// Its ZooKeeper clients.
+    pub zookeeper_connections: Option<usize>,
+    /// Its Nacos clients with gRPC.
+    pub nacos_connections: Option<usize>,
+    /// Its clients of the Dubbo registry port.
+    pub dubbo_connections: Option<usize>,
+    /// The ZooKeeper and Dubbo requests since its start.
+    pub requests: Option<u64>,
+    /// The events and lists that it has sent to those clients.
+    pub pushes: Option<u64>,
+    /// The average duration of a ZooKeeper request.
+    pub average_ms: Option<f64>,
+    /// The longest one.
+    pub slowest_ms: Option<f64>,
+}

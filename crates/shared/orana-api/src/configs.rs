@@ -1,0 +1,529 @@
+//! Configurations with their versions, gray releases and drafts. A rule is a configuration that Dubbo reads,
+//! so each request for one configuration also has a path below `/v1/rules`.
+
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::changes::ChangeResult;
+use crate::{Page, PathField, PathValues, Problem, Protocol, TimeSpan, Written};
+
+/// The largest text of a configuration, for all protocols.
+pub const MAX_CONFIG_BYTES: usize = 10 << 20;
+
+/// The name of a configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigName {
+    /// Such as `public`.
+    pub namespace: String,
+    /// Such as `DEFAULT_GROUP` or `dubbo`.
+    pub group: String,
+    /// The key; Nacos calls it the data id.
+    pub key: String,
+}
+
+/// The configuration that a request concerns.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConfigPath {
+    /// `/v1/configs/{namespace}/{group}/{key}`.
+    Config(ConfigName),
+    /// `/v1/rules/{key}`: a rule in the namespace `public`, in the group where Dubbo reads it.
+    Rule(String),
+}
+
+impl ConfigPath {
+    /// The path of any configuration.
+    pub fn new(namespace: &str, group: &str, key: &str) -> ConfigPath {
+        ConfigPath::Config(ConfigName {
+            namespace: namespace.to_owned(),
+            group: group.to_owned(),
+            key: key.to_owned(),
+        })
+    }
+}
+
+impl Default for ConfigPath {
+    fn default() -> ConfigPath {
+        ConfigPath::Config(ConfigName::default())
+    }
+}
+
+impl PathField for ConfigPath {
+    fn write(&self, _: &str, values: &mut PathValues) {
+        match self {
+            ConfigPath::Rule(key) => key.write("key", values),
+            ConfigPath::Config(name) => {
+                name.namespace.write("namespace", values);
+                name.group.write("group", values);
+                name.key.write("key", values);
+            }
+        }
+    }
+
+    fn read(_: &str, values: &PathValues) -> Result<ConfigPath, Box<Problem>> {
+        let key = String::read("key", values)?;
+        match values.get("namespace") {
+            Some(namespace) => Ok(ConfigPath::new(namespace, &String::read("group", values)?, &key)),
+            None => Ok(ConfigPath::Rule(key)),
+        }
+    }
+}
+
+/// What a version has besides its text.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigAttributes {
+    /// Such as `text`, `yaml`, `json` or `properties`; Nacos calls it the type.
+    pub format: String,
+    /// Empty if it has none.
+    pub description: String,
+    /// For searches.
+    pub tags: Vec<String>,
+    /// The application that it belongs to; empty if none is named.
+    pub application: String,
+}
+
+/// A version of a configuration, without its text. Fields are `null` if the history no longer has them.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct VersionSummary {
+    /// Its number, from 1.
+    pub version: Option<u64>,
+    /// When it was written, in milliseconds since 1970.
+    pub at: Option<i64>,
+    /// The size of its text; 0 for a deletion.
+    pub bytes: Option<usize>,
+    /// Its attributes.
+    #[serde(flatten)]
+    pub attributes: ConfigAttributes,
+    /// The id of the change that has written it.
+    pub id: Option<String>,
+    /// The action of that change, such as `write` or `undo`.
+    pub action: Option<String>,
+    /// Its author.
+    pub user: Option<String>,
+    /// The protocol of the author.
+    pub frontend: Option<String>,
+    /// The address of the author.
+    pub client: Option<String>,
+    /// The reason that the author has given.
+    pub reason: Option<String>,
+}
+
+/// A configuration with its present version.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigSummary {
+    /// Its name.
+    #[serde(flatten)]
+    pub name: ConfigName,
+    /// Its present version.
+    #[serde(flatten)]
+    pub current: VersionSummary,
+}
+
+list_request! {
+    /// Lists the configurations that are no rules. `q` also searches their texts.
+    pub struct ListConfigs {
+        /// Only this namespace; all if absent.
+        pub namespace: Option<String>,
+        /// Only this group.
+        pub group: Option<String>,
+    }
+}
+endpoint!(ListConfigs => ConfigList, GET "/v1/configs", Query);
+
+/// A page of configurations.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigList {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The rows.
+    pub configs: Vec<ConfigSummary>,
+    /// False if the search had no time for all texts.
+    pub complete: bool,
+}
+
+/// Whether a rule has an effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum RuleState {
+    /// Registered processes read it.
+    InForce,
+    /// It says `enabled: false`.
+    Disabled,
+    /// No registered service or application has its name.
+    NoMatch,
+    /// Its text has an error.
+    Invalid,
+    /// It is stored outside the group where Dubbo looks.
+    Misplaced,
+}
+display_as_name!(RuleState);
+
+/// A rule with its state.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RuleSummary {
+    /// The configuration.
+    #[serde(flatten)]
+    pub config: ConfigSummary,
+    /// The end of its key, such as `configurators` or `tag-router`.
+    pub kind: String,
+    /// The application, or `INTERFACE:VERSION:GROUP`.
+    pub subject: String,
+    /// Whether it has an effect.
+    pub state: RuleState,
+    /// The number of services that it concerns.
+    pub services: usize,
+}
+
+list_request! {
+    /// Lists the rules.
+    pub struct ListRules {
+        /// Only this namespace; all if absent.
+        pub namespace: Option<String>,
+        /// Only the rules that concern this service.
+        pub service: Option<String>,
+        /// Only the rules that concern the services of this application.
+        pub application: Option<String>,
+    }
+}
+endpoint!(ListRules => RuleList, GET "/v1/rules", Query);
+
+/// A page of rules.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RuleList {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The rows.
+    pub rules: Vec<RuleSummary>,
+}
+
+/// Shows a configuration with its listeners.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetConfig {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+}
+endpoint!(GetConfig => Config, GET "/v1/configs/{namespace}/{group}/{key}" | "/v1/rules/{key}", Query, path(config));
+
+/// A configuration with its text.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Config {
+    /// Its name and its present version.
+    #[serde(flatten)]
+    pub summary: ConfigSummary,
+    /// Its text. Viewers see no secrets.
+    pub text: String,
+    /// The value for `If-Match`.
+    pub etag: String,
+    /// The number of the command that has written it.
+    pub revision: i64,
+    /// Findings about its syntax.
+    pub warnings: Vec<String>,
+    /// The clients of all members that follow it.
+    pub listeners: Vec<ConfigListener>,
+    /// The clients that get the text of a gray release.
+    pub gray_addresses: Option<Vec<String>>,
+}
+
+/// A client that follows a configuration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigListener {
+    /// Its protocol.
+    pub frontend: Protocol,
+    /// Its connection.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub address: SocketAddr,
+    /// Whether it was told of the latest change.
+    pub current: bool,
+    /// Its application, if it has sent one.
+    pub application: Option<String>,
+    /// The name and version of its client library, if it has sent them.
+    pub client_version: Option<String>,
+}
+
+/// Checks and writes a configuration. Absent attributes stay as they are.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PutConfig {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// Its new text, of at most 10 MiB.
+    #[serde(skip)]
+    pub text: String,
+    /// Such as `text`, `yaml`, `json` or `properties`.
+    pub format: Option<String>,
+    /// For people.
+    pub description: Option<String>,
+    /// Tags, with commas between them.
+    pub tags: Option<String>,
+    /// The application that it belongs to.
+    pub application: Option<String>,
+    /// The `etag` of the text that this one replaces, or `*` for any.
+    pub if_match: Option<String>,
+    /// `*` if the configuration must be new.
+    pub if_none_match: Option<String>,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The server undoes the change after this time.
+    pub revert_after: Option<TimeSpan>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(
+    PutConfig => WrittenConfig, PUT "/v1/configs/{namespace}/{group}/{key}" | "/v1/rules/{key}", Text,
+    path(config), text(text), dry_run(dry_run)
+);
+
+/// The result of a write of one configuration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct WrittenConfig {
+    /// The change.
+    #[serde(flatten)]
+    pub change: ChangeResult,
+    /// The value for the next `If-Match`.
+    pub etag: String,
+    /// Whether the configuration is new.
+    pub created: bool,
+}
+
+/// Deletes a configuration.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DeleteConfig {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The `etag` that it must have.
+    pub if_match: Option<String>,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The server undoes the change after this time.
+    pub revert_after: Option<TimeSpan>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(
+    DeleteConfig => ChangeResult, DELETE "/v1/configs/{namespace}/{group}/{key}" | "/v1/rules/{key}", Query,
+    path(config), dry_run(dry_run)
+);
+
+/// Shows a text to the Nacos clients at some addresses first.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct StartGrayRelease {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The text for those clients.
+    #[serde(skip)]
+    pub text: String,
+    /// Their IP addresses, with commas between them.
+    pub addresses: String,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(
+    StartGrayRelease => GrayResult, PUT "/v1/configs/{namespace}/{group}/{key}/gray" | "/v1/rules/{key}/gray", Text,
+    path(config), text(text)
+);
+
+/// Ends a gray release.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct EndGrayRelease {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(
+    EndGrayRelease => GrayResult, DELETE "/v1/configs/{namespace}/{group}/{key}/gray" | "/v1/rules/{key}/gray", Query,
+    path(config)
+);
+
+/// The start or the end of a gray release.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct GrayResult {
+    /// The number of the command.
+    pub revision: i64,
+    /// Findings about the syntax of the text.
+    pub warnings: Vec<String>,
+}
+
+list_request! {
+    /// Lists the history of a configuration, the newest version first.
+    pub struct ListVersions {
+        /// The configuration.
+        #[serde(skip)]
+        pub config: ConfigPath,
+    }
+}
+endpoint!(
+    ListVersions => VersionList, GET "/v1/configs/{namespace}/{group}/{key}/versions" | "/v1/rules/{key}/versions",
+    Query, path(config)
+);
+
+/// A page of versions.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct VersionList {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The rows.
+    pub versions: Vec<VersionSummary>,
+}
+
+/// Shows one version of a configuration.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetVersion {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The version.
+    #[serde(skip)]
+    pub number: u64,
+}
+endpoint!(
+    GetVersion => ConfigVersion,
+    GET "/v1/configs/{namespace}/{group}/{key}/versions/{number}" | "/v1/rules/{key}/versions/{number}", Query,
+    path(config, number)
+);
+
+/// A version with its text.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigVersion {
+    /// Its number, author and attributes.
+    #[serde(flatten)]
+    pub summary: VersionSummary,
+    /// Its text; empty for a deletion. Viewers see no secrets.
+    pub text: String,
+}
+
+/// Shows the difference between two versions.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DiffVersions {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The new version.
+    #[serde(skip)]
+    pub number: u64,
+    /// The old version; the previous one if absent.
+    pub with: Option<u64>,
+}
+endpoint!(
+    DiffVersions => VersionDiff,
+    GET "/v1/configs/{namespace}/{group}/{key}/versions/{number}/diff" | "/v1/rules/{key}/versions/{number}/diff", Query,
+    path(config, number)
+);
+
+/// The difference between two versions.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct VersionDiff {
+    /// The new version.
+    pub version: u64,
+    /// The old version.
+    pub with: u64,
+    /// In the unified format.
+    pub diff: String,
+}
+
+/// Shows the client's draft of a configuration, and its other editors.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetDraft {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+}
+endpoint!(
+    GetDraft => DraftStatus, GET "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Query,
+    path(config)
+);
+
+/// The drafts of a configuration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DraftStatus {
+    /// The client's own draft.
+    pub draft: Option<Draft>,
+    /// The other users that have saved a draft in the last minutes.
+    pub editors: Vec<String>,
+}
+
+/// An unpublished text.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Draft {
+    /// The text.
+    pub text: String,
+    /// The `etag` of the text that the author started from.
+    pub based_on: Option<String>,
+    /// When it was saved, in milliseconds since 1970.
+    pub at: i64,
+}
+
+/// Saves a draft.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PutDraft {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The text, of at most 128 KiB.
+    #[serde(skip)]
+    pub text: String,
+    /// The `etag` of the text that the author started from.
+    pub based_on: Option<String>,
+}
+endpoint!(
+    PutDraft => Written, PUT "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Text,
+    path(config), text(text)
+);
+
+/// Discards the client's draft.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DeleteDraft {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+}
+endpoint!(
+    DeleteDraft => Written, DELETE "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Query,
+    path(config)
+);

@@ -1,0 +1,169 @@
+//! Drains: an address leaves all lists, and the operator learns when it is safe to stop it.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Page, Protocol, TimeSpan};
+
+/// A drained address.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Drain {
+    /// The same as `address`.
+    pub id: String,
+    /// `HOST` or `HOST:PORT`.
+    pub address: String,
+    /// The namespaces of its services. The drain itself holds in all namespaces.
+    pub namespaces: Vec<String>,
+    /// The number of the command that has started it.
+    pub revision: i64,
+    /// Its start, in milliseconds since 1970.
+    pub at: i64,
+    /// Its end, in milliseconds since 1970.
+    pub until: Option<i64>,
+    /// Whether it ends with the process.
+    pub until_exit: bool,
+    /// The user, or the address of an anonymous client.
+    pub by: String,
+    /// Empty if none was given.
+    pub reason: String,
+    /// The number of services that the address had.
+    pub services: usize,
+}
+
+/// The progress of a drain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum DrainState {
+    /// Some subscribers still have the old list.
+    Telling,
+    /// All have read the new list, and need some time to use it.
+    Applying,
+    /// The instance can be stopped.
+    Safe,
+}
+display_as_name!(DrainState);
+
+/// A drain with its progress.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DrainStatus {
+    /// The drain.
+    #[serde(flatten)]
+    pub drain: Drain,
+    /// Its progress.
+    pub state: DrainState,
+    /// Whether the instance can be stopped.
+    pub safe: bool,
+    /// The time from which it can, in milliseconds since 1970; `null` while `telling`.
+    pub safe_at: Option<i64>,
+    /// The subscribers of its services.
+    pub consumers: DrainConsumers,
+    /// The number of members that did not answer.
+    pub silent_members: usize,
+    /// The calls that it has reported; `null` if it sends no statistics.
+    pub calls_last_minute: Option<u64>,
+}
+
+/// The subscribers of the services of a drained address.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DrainConsumers {
+    /// Their number.
+    pub total: usize,
+    /// The number of those with the new list.
+    pub told: usize,
+    /// The first of the others.
+    pub missing: Vec<MissingConsumer>,
+}
+
+/// A subscriber that still has the old list.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct MissingConsumer {
+    /// Its IP address.
+    pub client: String,
+    /// Its protocol.
+    pub frontend: Protocol,
+    /// Its application, if that is known.
+    pub application: Option<String>,
+}
+
+list_request! {
+    /// Lists the drained addresses.
+    pub struct ListDrains {
+        /// Only drains of services in this namespace; all if absent.
+        pub namespace: Option<String>,
+    }
+}
+endpoint!(ListDrains => DrainList, GET "/v1/drains", Query);
+
+/// A page of drains.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DrainList {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The rows.
+    pub drains: Vec<Drain>,
+}
+
+/// Takes an address out of all lists.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct StartDrain {
+    /// `HOST` or `HOST:PORT`.
+    pub address: String,
+    /// The drain ends after this time.
+    #[serde(rename = "for")]
+    pub duration: Option<TimeSpan>,
+    /// The drain ends with the process.
+    #[serde(default)]
+    pub until_exit: bool,
+    /// Also drains the last instance of a service, or an address without instances.
+    #[serde(default)]
+    pub force: bool,
+    /// Waits this long, at most 2 minutes, until it is safe to stop the instance.
+    pub wait: Option<TimeSpan>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(StartDrain => DrainStatus, POST "/v1/drains", Json);
+
+/// Shows whether it is safe to stop a drained instance.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetDrain {
+    /// `HOST` or `HOST:PORT`.
+    #[serde(skip)]
+    pub address: String,
+    /// Waits this long, at most 2 minutes, until it is safe.
+    pub wait: Option<TimeSpan>,
+}
+endpoint!(GetDrain => DrainStatus, GET "/v1/drains/{address}", Query, path(address));
+
+/// Lists a drained address again.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct EndDrain {
+    /// `HOST` or `HOST:PORT`.
+    #[serde(skip)]
+    pub address: String,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(EndDrain => EndedDrain, DELETE "/v1/drains/{address}", Query, path(address));
+
+/// The end of a drain.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct EndedDrain {
+    /// `HOST` or `HOST:PORT`.
+    pub address: String,
+    /// The number of the command.
+    pub revision: i64,
+}

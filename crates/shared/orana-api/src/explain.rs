@@ -1,0 +1,106 @@
+//! Why a call of a consumer goes where it goes.
+
+use serde::{Deserialize, Serialize};
+
+/// Shows the providers that a consumer reaches, and why.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ExplainCall {
+    /// The id or the name of the service.
+    #[serde(skip)]
+    pub id: String,
+    /// Its namespace, unless `id` has it.
+    pub namespace: Option<String>,
+    /// Its group, unless `id` has it.
+    pub group: Option<String>,
+    /// `APPLICATION` or `APPLICATION@HOST`; the first registered consumer if absent.
+    #[serde(rename = "as")]
+    pub consumer: Option<String>,
+    /// The first method of the service if absent.
+    pub method: Option<String>,
+}
+endpoint!(ExplainCall => CallExplanation, GET "/v1/services/{id}/explain", Query, path(id));
+
+/// Every step from the registry's list to one provider.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CallExplanation {
+    /// The consumer, as `APPLICATION@HOST`.
+    #[serde(rename = "as")]
+    pub consumer: String,
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// The number of providers in the consumer's list.
+    pub registered: usize,
+    /// The number of providers that the registry leaves out.
+    pub not_listed: usize,
+    /// The stages that remove providers, in order.
+    pub stages: Vec<RoutingStage>,
+    /// The remaining providers.
+    pub candidates: Vec<CallCandidate>,
+    /// The load balancer.
+    pub loadbalance: TextSetting,
+    /// The cluster strategy.
+    pub cluster: TextSetting,
+    /// The number of retries at other providers.
+    pub retries: NumberSetting,
+    /// The timeout of one attempt, in milliseconds.
+    pub timeout: NumberSetting,
+    /// The consumer's setting `mock`.
+    pub mock: Option<TextSetting>,
+    /// Further remarks.
+    pub notes: Vec<String>,
+    /// Why the call would fail.
+    pub no_provider_reason: Option<String>,
+}
+
+/// What a part of a rule has removed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RoutingStage {
+    /// The router, such as `tag` or `condition`.
+    pub name: String,
+    /// The rule and its line.
+    pub rule: String,
+    /// The number of providers before this stage.
+    #[serde(rename = "in")]
+    pub before: usize,
+    /// The number of providers after it.
+    #[serde(rename = "out")]
+    pub after: usize,
+    /// The addresses of the removed providers.
+    pub removed: Vec<String>,
+}
+
+/// A provider that can receive the call.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CallCandidate {
+    /// `HOST:PORT`.
+    pub address: String,
+    /// Its present weight.
+    pub weight: u32,
+    /// Its chance to get the call, from 0 to 1, if the load balancer can tell.
+    pub probability: Option<f64>,
+}
+
+/// A text with its origin.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct TextSetting {
+    /// The value.
+    pub value: String,
+    /// A rule, a provider, the consumer, or `default`.
+    pub origin: String,
+}
+
+/// A number with its origin.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct NumberSetting {
+    /// The value.
+    pub value: u64,
+    /// A rule, a provider, the consumer, or `default`.
+    pub origin: String,
+}

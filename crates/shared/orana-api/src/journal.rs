@@ -1,0 +1,104 @@
+//! The journal: when and why instances came, changed and went.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{ExportFormat, ListOptions, ListRequest, Page, PointInTime, Side};
+
+/// What has happened to an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum JournalEvent {
+    /// A client has registered it.
+    Registered,
+    /// A client or a health check has changed its data.
+    Changed,
+    /// A client has removed it.
+    Removed,
+    /// Its session or connection was closed.
+    Closed,
+    /// Its lease has expired.
+    Expired,
+    /// Its lease is overdue, but it stays listed, because many clients fell silent together.
+    HeldBack,
+    /// Its client has stopped to send beats.
+    Silent,
+    /// Its client renews the lease again.
+    Renewed,
+    /// An operator has taken it out of the lists.
+    Drained,
+    /// Its drain has ended.
+    Restored,
+}
+display_as_name!(JournalEvent);
+
+/// One event of one instance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct JournalEntry {
+    /// The number of the command.
+    pub revision: i64,
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// What has happened.
+    pub event: JournalEvent,
+    /// `HOST:PORT`.
+    pub address: String,
+    /// The namespace of the service.
+    pub namespace: String,
+    /// The name of the service, or the Dubbo interface.
+    pub service: String,
+    /// Provider or consumer.
+    pub side: Side,
+    /// The user that has caused the event.
+    pub user: Option<String>,
+    /// The protocol of that client.
+    pub frontend: Option<String>,
+    /// The address of that client.
+    pub client: Option<String>,
+}
+
+/// Lists when and why instances came, changed and went, the newest entry first.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ListJournal {
+    /// Addresses, hosts or names of services, with commas between them.
+    pub subject: Option<String>,
+    /// Only this namespace; all if absent.
+    pub namespace: Option<String>,
+    /// The earliest time.
+    pub from: Option<PointInTime>,
+    /// The latest time.
+    pub to: Option<PointInTime>,
+    /// The most entries; 50 if absent.
+    pub size: Option<u32>,
+    /// Answers with a file.
+    pub format: Option<ExportFormat>,
+}
+endpoint!(ListJournal => Journal, GET "/v1/journal", Query);
+
+impl ListRequest for ListJournal {
+    fn options(&self) -> ListOptions {
+        ListOptions {
+            size: self.size,
+            wants_all_rows: self.format.is_some(),
+            ..ListOptions::default()
+        }
+    }
+
+    fn format_mut(&mut self) -> &mut Option<ExportFormat> {
+        &mut self.format
+    }
+}
+
+/// The newest entries of the journal.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Journal {
+    /// The number of entries.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The rows.
+    pub entries: Vec<JournalEntry>,
+}

@@ -1,0 +1,38 @@
+//! The requests and responses of the server's HTTP API below `/v1`, one module for each topic. Server,
+//! console, command line and SDK share them, so the compiler checks that they agree.
+//!
+//! Each request of an operator is one struct that implements [`Endpoint`]. Requests refuse unknown fields,
+//! because a misspelt `dry_run` must not cause a write. Responses accept them, because new versions add fields.
+//! Times are milliseconds since 1970. This crate knows nothing of the server's state.
+
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
+
+#[macro_use]
+mod endpoint;
+#[macro_use]
+mod values;
+#[macro_use]
+mod list;
+
+pub mod accounts;
+pub mod applications;
+pub mod changes;
+pub mod cluster;
+pub mod configs;
+pub mod drains;
+pub mod explain;
+pub mod imports;
+pub mod instances;
+pub mod journal;
+pub mod monitor;
+pub mod overview;
+mod problem;
+pub mod processes;
+pub mod services;
+pub mod status;
+pub mod test_calls;
+
+pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues, RequestInput, encode_segment};
+pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};
+pub use problem::{CurrentText, ExplainProblem, Problem, ProblemAdvice, ProblemCode, TextError};
+pub use values::{InvalidTime, PointInTime, Protocol, Side, TextList, TimeSpan, Written};

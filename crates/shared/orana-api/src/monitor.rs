@@ -1,0 +1,207 @@
+//! Statistics of calls, from the reports of Dubbo applications or from a Prometheus server.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Page, PointInTime, Side, TimeSpan};
+
+/// The calls of a period. Each field is `null` if there are no statistics.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CallStatistics {
+    /// The number of calls.
+    pub calls: Option<u64>,
+    /// Their rate.
+    pub calls_per_minute: Option<f64>,
+    /// The number of failed calls.
+    pub errors: Option<u32>,
+    /// Their share, from 0 to 1.
+    pub error_share: Option<f64>,
+    /// The average duration.
+    pub average_ms: Option<f64>,
+    /// The longest duration.
+    pub slowest_ms: Option<u32>,
+    /// The most calls at one time.
+    pub most_concurrent: Option<u32>,
+}
+
+/// What the rows of a top list are.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Grouping {
+    /// Services.
+    #[default]
+    Service,
+    /// Names are `SERVICE METHOD`.
+    Method,
+    /// The applications that have reported the calls.
+    Application,
+    /// The addresses of providers.
+    Host,
+    /// Names are `APPLICATION SERVICE`.
+    CallerAndService,
+}
+display_as_name!(Grouping);
+
+/// Where statistics come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum StatisticsSource {
+    /// The reports that applications send to the monitor service.
+    Reports,
+    /// A Prometheus server with the metrics of Dubbo 3.
+    Prometheus,
+}
+display_as_name!(StatisticsSource);
+
+/// Shows calls, errors and times over time.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetSeries {
+    /// The side that has reported the calls; providers, or else consumers, if absent.
+    pub side: Option<Side>,
+    /// Only this service.
+    pub service: Option<String>,
+    /// Only this method.
+    pub method: Option<String>,
+    /// Only the reports of this application.
+    pub application: Option<String>,
+    /// Only this host or address of a provider.
+    pub host: Option<String>,
+    /// The start; an hour before `to` if absent.
+    pub from: Option<PointInTime>,
+    /// The end; now if absent.
+    pub to: Option<PointInTime>,
+    /// The shortest time between two points.
+    pub step: Option<TimeSpan>,
+    /// Prometheus, if the server has one, unless this is `reports`.
+    pub source: Option<StatisticsSource>,
+}
+endpoint!(GetSeries => Series, GET "/v1/monitor/series", Query);
+
+/// Calls over time.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Series {
+    /// Where the numbers come from.
+    pub source: StatisticsSource,
+    /// The start, in milliseconds since 1970.
+    pub from: i64,
+    /// The end, in milliseconds since 1970.
+    pub to: i64,
+    /// The time between two points.
+    pub step_ms: i64,
+    /// The steps with calls.
+    pub points: Vec<SeriesPoint>,
+    /// Releases, drains and changes in this period.
+    pub marks: Vec<SeriesMark>,
+}
+
+/// The calls of one step.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct SeriesPoint {
+    /// Its start, in milliseconds since 1970.
+    pub at: i64,
+    /// False while reports may still arrive.
+    pub complete: bool,
+    /// Its calls.
+    #[serde(flatten)]
+    pub calls: CallStatistics,
+}
+
+/// An event that may explain a change in a chart.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct SeriesMark {
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// `release`, or the action in the audit log.
+    pub kind: String,
+    /// The host, or the subject in the audit log.
+    pub subject: String,
+}
+
+list_request! {
+    /// Lists calls by service, method, application or host, the most calls first.
+    pub struct ListTop {
+        /// What the rows are; services if absent.
+        pub by: Option<Grouping>,
+        /// The side that has reported the calls; providers, or else consumers, if absent.
+        pub side: Option<Side>,
+        /// Only this service.
+        pub service: Option<String>,
+        /// Only this method.
+        pub method: Option<String>,
+        /// Only the reports of this application.
+        pub application: Option<String>,
+        /// Only this host or address of a provider.
+        pub host: Option<String>,
+        /// The start; an hour before `to` if absent.
+        pub from: Option<PointInTime>,
+        /// The end; now if absent.
+        pub to: Option<PointInTime>,
+        /// Prometheus, if the server has one, unless this is `reports`.
+        pub source: Option<StatisticsSource>,
+    }
+}
+endpoint!(ListTop => TopList, GET "/v1/monitor/top", Query);
+
+/// A page of a top list.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct TopList {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The rows.
+    pub rows: Vec<TopRow>,
+}
+
+/// The calls of one service, method, application or host.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct TopRow {
+    /// Its name.
+    pub name: String,
+    /// Its calls.
+    #[serde(flatten)]
+    pub calls: CallStatistics,
+}
+
+/// Lists the QoS ports of Dubbo 3 processes, for Prometheus' `http_sd_configs`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ListPrometheusTargets {
+    /// Only this namespace; all if absent.
+    pub namespace: Option<String>,
+    /// The port of processes that register none; 22222 if absent.
+    pub port: Option<u16>,
+    /// The path of the metrics; `/metrics` if absent.
+    pub path: Option<String>,
+}
+endpoint!(ListPrometheusTargets => Vec<PrometheusTargets>, GET "/v1/prometheus/targets", Query);
+
+/// The processes of one application.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct PrometheusTargets {
+    /// `HOST:PORT` of each.
+    pub targets: Vec<String>,
+    /// Their labels.
+    pub labels: PrometheusLabels,
+}
+
+/// The labels of the processes of one application.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct PrometheusLabels {
+    /// The application.
+    pub application: String,
+    /// The path of the metrics.
+    #[serde(rename = "__metrics_path__")]
+    pub metrics_path: String,
+}

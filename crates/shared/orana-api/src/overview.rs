@@ -1,0 +1,203 @@
+//! The entries to the API: the problems that need an operator, the search over everything, and the self-check.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::changes::AuditEntry;
+use crate::services::ServiceState;
+
+/// Shows totals, and the problems that need an operator.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetOverview {
+    /// Only this namespace; all if absent.
+    pub namespace: Option<String>,
+}
+endpoint!(GetOverview => Overview, GET "/v1/now", Query);
+
+/// Totals and problems.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Overview {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// The number of services.
+    pub services: usize,
+    /// The number of services that are blocked or have no provider.
+    pub failing_services: usize,
+    /// The number of processes: the sum over the list of applications.
+    pub instances: usize,
+    /// The number of rows in the list of applications.
+    pub applications: usize,
+    /// The most urgent one first, and at most 12 of a kind.
+    pub problems: Vec<OpenProblem>,
+    /// The latest changes.
+    pub changes: Vec<AuditEntry>,
+    /// The address of each front-end of this member.
+    pub ports: BTreeMap<String, String>,
+}
+
+/// The kind of a problem that needs an operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum OpenProblemKind {
+    /// A member does not answer.
+    Unreachable,
+    /// A member cannot write.
+    ReadOnly,
+    /// A service has consumers but no instances.
+    NoProvider,
+    /// A service has instances, but none takes calls.
+    OnlyDrained,
+    /// A rule leaves consumers of a service without a provider.
+    Blocked,
+    /// Leases of a host have expired lately.
+    Expired,
+    /// The expiry of leases of a host is held back.
+    HeldBack,
+    /// A rule has an error.
+    Invalid,
+    /// No registered service or application has the name of a rule.
+    NoMatch,
+    /// A rule is stored where Dubbo does not look.
+    Misplaced,
+    /// An address is drained.
+    Drained,
+    /// A stored record cannot be decoded.
+    Undecodable,
+}
+display_as_name!(OpenProblemKind);
+
+/// Something that needs an operator.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct OpenProblem {
+    /// Its kind.
+    pub kind: OpenProblemKind,
+    /// The address of a member or a host, the id of a service, or the key of a rule.
+    pub subject: String,
+    /// The namespaces that it concerns.
+    pub namespaces: Vec<String>,
+    /// The consumers of a service, or the registrations of a host.
+    pub count: Option<usize>,
+    /// The applications that call the service.
+    pub called_by: Vec<String>,
+    /// Since when, in milliseconds since 1970.
+    pub at: Option<i64>,
+    /// The end of a drain, in milliseconds since 1970.
+    pub until: Option<i64>,
+    /// The author of a rule or a drain.
+    pub by: Option<String>,
+    /// The reason of a drain, or the blocking rule.
+    pub reason: Option<String>,
+}
+
+/// Finds services, applications, addresses and configurations.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Search {
+    /// Words that must all occur, in any case. `*` and `?` are wildcards.
+    pub q: String,
+    /// Only this namespace; all if absent.
+    pub namespace: Option<String>,
+}
+endpoint!(Search => SearchResult, GET "/v1/search", Query);
+
+/// The first hits of each kind.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct SearchResult {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// The number of all matching services.
+    pub services: usize,
+    /// The hits.
+    pub hits: Vec<SearchHit>,
+}
+
+/// What a search has found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum SearchHitKind {
+    /// A host or a process.
+    Address,
+    /// An application.
+    Application,
+    /// A service.
+    Service,
+    /// A rule.
+    Rule,
+    /// Another configuration.
+    Config,
+}
+display_as_name!(SearchHitKind);
+
+/// One hit of a search.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct SearchHit {
+    /// What it is.
+    pub kind: SearchHitKind,
+    /// The address, the name, the id of the service, or the key.
+    pub id: String,
+    /// `null` for an address.
+    pub namespace: Option<String>,
+    /// The group of a service or a configuration.
+    pub group: Option<String>,
+    /// The key of a configuration.
+    pub key: Option<String>,
+    /// The services of an address, or the providers of a service.
+    pub count: Option<usize>,
+    /// The state of a service.
+    pub state: Option<ServiceState>,
+}
+
+/// Shows open ports, defaults in use, and clients that bypass the API.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetSelfCheck {}
+endpoint!(GetSelfCheck => SelfCheck, GET "/v1/self-check", Query);
+
+/// The result of the self-check.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct SelfCheck {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// The most serious one first.
+    pub findings: Vec<Finding>,
+}
+
+/// How serious a finding is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum FindingLevel {
+    /// Needs a change now.
+    Danger,
+    /// Needs a decision.
+    Warning,
+    /// For information.
+    Ok,
+}
+display_as_name!(FindingLevel);
+
+/// One finding of the self-check.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Finding {
+    /// How serious it is.
+    pub level: FindingLevel,
+    /// What it concerns.
+    pub subject: String,
+    /// What was found.
+    pub finding: String,
+    /// What to do; empty if nothing.
+    pub advice: String,
+}
