@@ -228,6 +228,7 @@ mod tests {
                     directory: format!("/services/{service}").into(),
                     name: process.to_string().into(),
                     protocol: ClientProtocol::Http,
+                    client: None,
                 },
                 kind: InstanceKind::Plain,
                 record: Vec::new(),
@@ -246,7 +247,7 @@ mod tests {
         let mut detector = MassExpiryDetector::new(MassExpiryConfig {
             describe_client: |registration| {
                 Some(ClientDescription {
-                    address: registration.name.to_owned(),
+                    address: registration.name.to_string(),
                     renewal_interval: None,
                 })
             },

@@ -100,6 +100,10 @@ pub struct ServerConfig {
     pub mass_expiry_percent: usize,
     /// Time within which they fall silent; zero for their renewal interval.
     pub mass_expiry_interval: Duration,
+    /// Time after which a service without instances, subscribers and settings is removed. Zero keeps it.
+    pub empty_service_timeout: Duration,
+    /// Memory for the encoded lists that clients share.
+    pub list_cache_bytes: usize,
     /// How long a mass expiry is held back.
     pub mass_expiry_hold: Duration,
     /// Time after which the lease of a lost connection ends; zero if it lasts its whole period.
@@ -165,6 +169,14 @@ pub struct LoadedConfig {
 }
 
 impl ServerConfig {
+    /// The settings of the catalog.
+    pub(crate) fn catalog(&self) -> orana_catalog::CatalogConfig {
+        orana_catalog::CatalogConfig {
+            list_cache_bytes: self.list_cache_bytes,
+            empty_service_timeout: self.empty_service_timeout,
+        }
+    }
+
     /// Merges `sources` with the defaults and validates the result.
     pub fn load(sources: &ConfigSources) -> Result<LoadedConfig, ServerConfigError> {
         let mut config = ServerConfig::default();
@@ -325,6 +337,8 @@ impl Default for ServerConfig {
             mass_expiry_clients: mass_expiry.min_clients,
             mass_expiry_percent: mass_expiry.percent,
             mass_expiry_interval: mass_expiry.interval,
+            empty_service_timeout: Duration::from_secs(600),
+            list_cache_bytes: 32 << 20,
             mass_expiry_hold: mass_expiry.hold,
             lost_connection_grace: Duration::ZERO,
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.

@@ -10,7 +10,7 @@ pub mod config;
 #[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 pub mod frontend;
 mod http;
-mod instances;
+mod member_addresses;
 mod peer_transport;
 
 pub use app::{ServerError, run};

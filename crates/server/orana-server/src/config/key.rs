@@ -311,6 +311,16 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::Size(|c| &mut c.journal_bytes, 0..=1 << 30),
     },
     SettingKey {
+        name: "list-cache-bytes",
+        doc: "Memory for encoded lists of instances; a list that does not fit is encoded for each request",
+        field: SettingField::Size(|c| &mut c.list_cache_bytes, 0..=1 << 30),
+    },
+    SettingKey {
+        name: "empty-service-timeout",
+        doc: "Time after which a service without instances, subscribers and settings is removed; 0 keeps it",
+        field: SettingField::Duration(|c| &mut c.empty_service_timeout, ANY_DURATION),
+    },
+    SettingKey {
         name: "tick-time",
         doc: "Interval at which session expiry is checked; a session ends at most one tick after its time-out",
         field: SettingField::Duration(|c| &mut c.tick_time, POSITIVE),

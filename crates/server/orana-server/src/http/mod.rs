@@ -1,4 +1,4 @@
-//! The HTTP ports: listener, guard and login. The front-ends bring their routes.
+//! The HTTP ports: listener, guard and login. Each front-end brings an [`HttpProtocol`] and its routes.
 
 mod access;
 mod listener;
@@ -8,51 +8,73 @@ mod server;
 
 use std::sync::{Arc, OnceLock};
 
-use axum::extract::FromRequestParts;
-use axum::http::StatusCode;
-use axum::http::request::Parts;
+use axum::Router;
+use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
+use orana_access::{AccessControl, AccessDenied, Frontend, Role};
 use orana_member::StartProgress;
 use tokio::sync::watch;
 
-use crate::app::RunningServer;
-
-pub(crate) use access::current_caller;
+pub(crate) use access::is_read;
 pub(crate) use listener::{HttpConnection, HttpListener};
 pub(crate) use orana_operations::{ApiError, shorten};
 pub(crate) use request_body::{read_body, read_limited_body};
 pub(crate) use request_guard::RequestGuard;
 pub(crate) use server::serve;
 
-/// State shared by all handlers.
-pub(crate) type HttpState = Arc<ServerLifecycle>;
+/// What an HTTP port must know of a front-end before a request reaches its routes.
+pub(crate) struct HttpProtocol {
+    pub(crate) frontend: Frontend,
+    /// The beginning of its paths.
+    pub(crate) prefix: &'static str,
+    pub(crate) access: fn(&Method, &str) -> PathAccess,
+    /// Whether a request changes no data.
+    pub(crate) only_reads: fn(&Method, &str) -> bool,
+    /// A refusal in the form that its clients understand.
+    pub(crate) refuse: fn(AccessDenied, &Uri) -> Response,
+    /// The answer to a path while the server starts or stops, with the reason.
+    pub(crate) answer_when_down: fn(&str, &str) -> Response,
+}
 
-/// The server from its start to its end.
-pub(crate) struct ServerLifecycle {
+/// The clients that may send a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PathAccess {
+    /// All, also those with credentials that are no longer valid.
+    Public,
+    /// Those with at least this role. The catalog checks the patterns, because only the handler knows the service.
+    Role(Role),
+    /// Those without wrong credentials. The route checks the role.
+    CheckedByRoute,
+}
+
+/// One HTTP port from the start of the server to its end.
+pub(crate) struct HttpSite {
+    /// The first one whose prefix matches serves a path.
+    pub(crate) protocols: Vec<&'static HttpProtocol>,
+    pub(crate) guard: RequestGuard,
     /// Empty until the data are loaded.
-    pub(crate) running: OnceLock<RunningServer>,
+    pub(crate) routes: OnceLock<SiteRoutes>,
     pub(crate) starting: watch::Receiver<StartProgress>,
     pub(crate) stopping: watch::Receiver<bool>,
 }
 
-impl ServerLifecycle {
-    /// The server while it runs, otherwise the reason why it does not.
-    pub(crate) fn running_server(&self) -> Result<RunningServer, String> {
+/// The routes of a running server. Each request gets its `Caller` as an extension.
+pub(crate) struct SiteRoutes {
+    pub(crate) access: Arc<AccessControl>,
+    pub(crate) router: Router,
+}
+
+impl HttpSite {
+    fn protocol_of(&self, path: &str) -> Option<&'static HttpProtocol> {
+        self.protocols.iter().copied().find(|protocol| path.starts_with(protocol.prefix))
+    }
+
+    /// The routes while the server runs, otherwise the reason why it does not.
+    fn running(&self) -> Result<&SiteRoutes, String> {
         if *self.stopping.borrow() {
             return Err("stopping".to_owned());
         }
-        let running = self.running.get().cloned();
-        running.ok_or_else(|| format!("starting: {}", *self.starting.borrow()))
-    }
-}
-
-/// Handlers with this argument are called only while the server runs. During the start, clients get status
-/// 503 with the progress.
-impl FromRequestParts<HttpState> for RunningServer {
-    type Rejection = Response;
-
-    async fn from_request_parts(_parts: &mut Parts, state: &HttpState) -> Result<RunningServer, Response> {
-        state.running_server().map_err(unavailable)
+        self.routes.get().ok_or_else(|| format!("starting: {}", *self.starting.borrow()))
     }
 }
 

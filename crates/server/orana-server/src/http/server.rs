@@ -9,21 +9,21 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
-use hyper::service::{Service, service_fn};
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
-use hyper_util::service::TowerToHyperService;
 use orana_access::{ClientOrigin, Frontend};
 use orana_member::panic_policy::isolate_future;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tower::ServiceExt;
 
 use super::access;
 use super::listener::HttpStream;
-use super::{ApiError, HttpConnection, HttpListener, HttpState, RequestGuard};
-use crate::frontend::nacos;
+use super::{ApiError, HttpConnection, HttpListener, HttpSite};
 
 /// Maximum size of the head of a request. Nacos clients put metadata into the query.
 const MAX_HEAD_BYTES: usize = 96 << 10;
@@ -32,26 +32,17 @@ const MAX_HEAD_BYTES: usize = 96 << 10;
 struct ConnectionHandler {
     ends: HttpConnection,
     origin: ClientOrigin,
-    router: TowerToHyperService<Router>,
-    state: HttpState,
-    guard: RequestGuard,
+    site: Arc<HttpSite>,
 }
 
 /// Serves requests until the server stops, then waits up to `timeout` for the connections to close.
-pub(crate) async fn serve(
-    mut listener: HttpListener,
-    routes: Router<HttpState>,
-    state: HttpState,
-    guard: RequestGuard,
-    timeout: Duration,
-) {
-    let router = routes.with_state(state.clone());
+pub(crate) async fn serve(mut listener: HttpListener, site: Arc<HttpSite>, timeout: Duration) {
     let mut connections = JoinSet::new();
-    let mut stop = pin!(stopped(state.stopping.clone()));
+    let mut stop = pin!(stopped(site.stopping.clone()));
     loop {
         tokio::select! {
             stream = listener.accept() => {
-                let handler = ConnectionHandler::new(&stream, &router, &state, &guard);
+                let handler = ConnectionHandler::new(&stream, site.clone());
                 connections.spawn(serve_connection(stream, Arc::new(handler)));
             }
             Some(_) = connections.join_next() => {}
@@ -68,7 +59,7 @@ pub(crate) async fn serve(
 
 async fn serve_connection(stream: HttpStream, handler: Arc<ConnectionHandler>) {
     let client = stream.ends.client;
-    let stop = stopped(handler.state.stopping.clone());
+    let stop = stopped(handler.site.stopping.clone());
     let service = service_fn(move |request: Request<Incoming>| {
         let handler = handler.clone();
         async move { Ok::<_, Infallible>(handler.answer(request.map(Body::new)).await) }
@@ -91,10 +82,9 @@ async fn serve_connection(stream: HttpStream, handler: Arc<ConnectionHandler>) {
 }
 
 /// Passes a request to its handler. If the handler of a reading request panics, the answer has status 500.
-async fn route(router: &TowerToHyperService<Router>, request: Request) -> Response {
+async fn route(router: &Router, request: Request, only_reads: bool) -> Response {
     let uri = request.uri().clone();
-    let only_reads = access::only_reads(request.method(), uri.path());
-    let handler = router.call(request);
+    let handler = router.clone().oneshot(request);
     let outcome = if only_reads {
         isolate_future(uri.path(), handler).await
     } else {
@@ -112,58 +102,51 @@ async fn stopped(mut stopping: watch::Receiver<bool>) {
 }
 
 impl ConnectionHandler {
-    fn new(stream: &HttpStream, router: &Router, state: &HttpState, guard: &RequestGuard) -> ConnectionHandler {
+    fn new(stream: &HttpStream, site: Arc<HttpSite>) -> ConnectionHandler {
         ConnectionHandler {
             ends: stream.ends,
             origin: ClientOrigin {
                 frontend: Frontend::Http,
                 address: stream.ends.client.ip(),
-                is_loopback_port: guard.is_loopback(),
+                is_loopback_port: site.guard.is_loopback(),
                 is_encrypted: stream.is_encrypted(),
             },
-            router: TowerToHyperService::new(router.clone()),
-            state: state.clone(),
-            guard: guard.clone(),
+            site,
         }
     }
 
     async fn answer(&self, mut request: Request) -> Response {
-        if let Err(refusal) = self.guard.check_request(&request) {
+        if let Err(refusal) = self.site.guard.check_request(&request) {
             return refusal.into_response();
         }
+        let method = request.method();
+        let uri = request.uri();
+        let Some(protocol) = self.site.protocol_of(uri.path()) else {
+            return StatusCode::NOT_FOUND.into_response();
+        };
         // Without the accounts, no request can be checked.
-        let Some(server) = self.state.running.get() else {
-            return self.answer_during_start(request.uri().path()).await;
+        let routes = match self.site.running() {
+            Ok(routes) => routes,
+            Err(reason) => return (protocol.answer_when_down)(uri.path(), &reason),
         };
-        let admitted = access::admit(
-            &server.access,
-            self.origin,
-            request.method(),
-            request.uri(),
-            request.headers(),
-        );
-        let caller = match admitted.await {
+        let origin = ClientOrigin {
+            frontend: protocol.frontend,
+            ..self.origin
+        };
+        let required = (protocol.access)(method, uri.path());
+        let caller = match access::admit(&routes.access, origin, required, method, uri, request.headers()).await {
             Ok(caller) => caller,
-            Err(denial) => return access::refusal(denial, request.uri()),
+            Err(denial) => return (protocol.refuse)(denial, uri),
         };
+        let only_reads = (protocol.only_reads)(method, uri.path());
         request.extensions_mut().insert(ConnectInfo(self.ends));
-        caller.scope(route(&self.router, request)).await
-    }
-
-    async fn answer_during_start(&self, path: &str) -> Response {
-        let reason = format!("starting: {}", *self.state.starting.borrow());
-        match access::frontend_of(path) {
-            _ if path == "/health/live" => crate::frontend::api::live().await.into_response(),
-            Frontend::Nacos => nacos::server_down(&reason).into_response(),
-            _ if path.starts_with("/v1/instances") => ApiError::unavailable(reason).into_response(),
-            _ => super::unavailable(reason),
-        }
+        request.extensions_mut().insert(caller);
+        route(&routes.router, request, only_reads).await
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use axum::http::StatusCode;
     use axum::routing::any;
     use futures_util::FutureExt;
 
@@ -174,24 +157,12 @@ mod tests {
         async fn faulty() {
             panic!("on purpose");
         }
-        let router = TowerToHyperService::new(Router::new().fallback(any(faulty)));
-        for (method, path, is_answered) in [
-            ("GET", "/v1/services", true),
-            ("HEAD", "/eureka/apps", true),
-            ("POST", "/nacos/v1/cs/configs/listener", true),
-            ("POST", "/nacos/v1/cs/configs", false),
-            ("DELETE", "/v1/instances/shop", false),
-        ] {
-            let request = Request::builder().method(method).uri(path).body(Body::empty()).unwrap();
-            let outcome = std::panic::AssertUnwindSafe(route(&router, request))
-                .catch_unwind()
-                .await;
+        let router = Router::new().fallback(any(faulty));
+        for only_reads in [true, false] {
+            let answer = route(&router, Request::new(Body::empty()), only_reads);
+            let outcome = std::panic::AssertUnwindSafe(answer).catch_unwind().await;
             let status = outcome.ok().map(|response| response.status());
-            assert_eq!(
-                status,
-                is_answered.then_some(StatusCode::INTERNAL_SERVER_ERROR),
-                "{method} {path}"
-            );
+            assert_eq!(status, only_reads.then_some(StatusCode::INTERNAL_SERVER_ERROR));
         }
     }
 }

@@ -302,6 +302,8 @@ fn is_covered(command: &Command) {
         CommandAction::ReportSilence { .. }
         | CommandAction::HoldBack { .. }
         | CommandAction::Audited(_)
+        | CommandAction::SetInstance(_)
+        | CommandAction::RemoveDirectory(_)
         | CommandAction::UpdateRegistration { .. } => {}
         CommandAction::Register(registration) => match registration.owner {
             RegistrationOwner::Persistent | RegistrationOwner::Lease(_) | RegistrationOwner::OwnLease { .. } => {}
@@ -345,6 +347,66 @@ fn the_encoding_of_commands_is_stable() {
     let read: Vec<Command> = postcard::from_bytes(&golden_bytes).expect(COMMANDS_CHANGED);
     assert!(read == commands, "{COMMANDS_CHANGED}");
     assert!(bytes == golden_bytes, "{COMMANDS_CHANGED}");
+}
+
+#[test]
+fn the_encoding_of_the_commands_of_format_2_is_stable() {
+    use orana_state::setting::*;
+    let directory = orana_state::ServiceDirectory::new("public", "/services/shop");
+    let statuses = [
+        ServingStatus::Up,
+        ServingStatus::OutOfService,
+        ServingStatus::Down,
+        ServingStatus::Starting,
+        ServingStatus::Unknown,
+    ];
+    let http = CheckMethod::Http {
+        path: "/health".into(),
+        headers: vec![("A".into(), "1".into())],
+    };
+    let methods = [CheckMethod::Manual, CheckMethod::Tcp, http].into_iter().cycle();
+    let set = |(status, method)| {
+        let setting = InstanceSetting {
+            switch: Some(InstanceSwitch {
+                status,
+                by: "ann".into(),
+                at: 5,
+                holders: ["a1".into()].into(),
+            }),
+            weight: Some(250.0),
+            metadata: [("zone".into(), "a".into())].into(),
+            check: Some(HealthCheck { method, port: Some(81) }),
+            checked: Some(CheckOutcome {
+                is_healthy: false,
+                check: "TCP".into(),
+            }),
+            vacant_since: Some(7),
+        };
+        CommandAction::SetInstance(Box::new(SettingWrite {
+            directory: directory.clone(),
+            instance: InstanceKey::of_address(&orana_state::InstanceAddress::parse("h:1")),
+            setting,
+            expected: Zxid(3),
+            note: Some(Default::default()),
+        }))
+    };
+    let of_client = RegistrationKey {
+        client: Some(LEASE),
+        ..registration_key(ClientProtocol::Nacos)
+    };
+    let others = [
+        CommandAction::RemoveDirectory(directory.clone()),
+        CommandAction::Deregister {
+            key: of_client,
+            ends_lease: false,
+        },
+    ];
+    let actions = statuses.into_iter().zip(methods).map(set).chain(others);
+    let commands: Vec<Command> = actions.map(Command::of_server).collect();
+    let bytes = postcard::to_stdvec(&commands).expect("commands can be written");
+    let golden_bytes = golden("commands-2.bin", &bytes);
+    let read: Vec<Command> = postcard::from_bytes(&golden_bytes).expect(COMMANDS_CHANGED);
+    assert!(read == commands && bytes == golden_bytes, "{COMMANDS_CHANGED}");
 }
 
 #[test]

@@ -7,11 +7,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Frontend};
+use orana_catalog::{ClientLabel, Following, Subscriber, SubscriberSource};
 use orana_core::LogThrottle;
+use orana_core::registry::tree;
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
-use orana_operations::ServiceSubscriber;
 use orana_rpc::dubbo::CallerConnection;
+use orana_state::ServiceDirectory;
+use orana_state::registration::PUBLIC_NAMESPACE;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -131,31 +134,41 @@ impl DubboFrontend {
     pub(crate) fn session_count(&self) -> usize {
         self.sessions.lock().len()
     }
+}
 
+impl SubscriberSource for DubboFrontend {
     /// A subscriber has the present list once it has answered all notifications.
-    pub(crate) fn subscribers(&self, directories: &[&str]) -> Vec<ServiceSubscriber> {
-        let interfaces: Vec<_> = directories
-            .iter()
-            .filter_map(|path| orana_core::registry::tree::interface_in_path("/dubbo", path))
-            .collect();
-        let (sessions, mut found) = (Vec::from_iter(self.sessions.lock().values().cloned()), Vec::new());
+    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
+        let mut positions: HashMap<String, Vec<usize>> = HashMap::new();
+        for (position, directory) in directories.iter().enumerate() {
+            if *directory.namespace == *PUBLIC_NAMESPACE
+                && let Some(interface) = tree::interface_in_path(tree::DEFAULT_ROOT, &directory.path)
+            {
+                positions.entry(interface.to_string()).or_default().push(position);
+            }
+        }
+        let sessions = Vec::from_iter(self.sessions.lock().values().cloned());
+        let mut found = Vec::new();
         for session in sessions {
             let (lease, subscriptions) = session.subscriptions();
-            let wanted = subscriptions.iter().filter(|subscription| {
-                subscription
-                    .query
-                    .categories()
-                    .iter()
-                    .any(|category| **category == *"providers")
-                    && interfaces.iter().any(|name| **name == **subscription.query.interface())
-            });
-            let revisions = wanted.map(|subscription| if subscription.is_delivering() { 0 } else { i64::MAX });
-            found.extend(revisions.map(|revision| ServiceSubscriber {
-                frontend: Frontend::Dubbo,
-                address: session.peer,
-                revision,
-                lease,
-            }));
+            for subscription in subscriptions {
+                let query = &subscription.query;
+                let wants_providers = query.categories().iter().any(|category| **category == *"providers");
+                let Some(directories) = positions.get(&**query.interface()).filter(|_| wants_providers) else {
+                    continue;
+                };
+                found.push(Following {
+                    subscriber: Subscriber {
+                        frontend: Frontend::Dubbo,
+                        address: session.peer,
+                        label: ClientLabel::default(),
+                        revision: if subscription.is_delivering() { 0 } else { i64::MAX },
+                        lease,
+                        service: None,
+                    },
+                    directories: directories.clone(),
+                });
+            }
         }
         found
     }

@@ -1,52 +1,72 @@
-//! All instances as Eureka clients see them, with the changes of the last minutes. It is read from the state,
-//! so each member of a cluster has the same one.
+//! All instances as Eureka clients see them, with the changes of the last minutes. It shares the listings of the
+//! catalog, and remembers only when each instance has changed.
 //!
 //! Clients fetch the changes, apply them to their copy, and compare its hash with that of the registry. So a
-//! list of changes may contain more than the client has missed, but never less. After a start, the deletions
-//! of the last minutes are unknown. Clients that have missed one notice it by the hash, because all instances
-//! that were added or changed since are listed.
+//! list of changes may contain more than the client has missed, but never less. A new list does not know what
+//! was removed before it. All its instances count as new, so a client with a removed one has another hash.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, OnceLock};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ahash::RandomState;
-use orana_member::MemberHandle;
-use orana_state::ClientProtocol;
-use orana_wire::eureka::{ActionType, ApplicationsHead, DocumentFormat, InstanceDetail, InstanceInfo, hash_code};
+use bytes::Bytes;
+use orana_catalog::{Catalog, ListReader, ListedEntry, Listing};
+use orana_state::{ClientProtocol, ServiceDirectory, path};
+use orana_wire::eureka::{
+    ActionType, ApplicationsHead, DocumentFormat, InstanceDetail, InstanceInfo, InstanceStatus, hash_code,
+};
 
 use super::instance_record::to_listed;
-use super::service_index::{ChangedServices, ServiceIndex};
-use crate::instances::ServiceInstances;
 
 /// How long the list of changes contains a change. Clients that poll less often fetch everything.
 const CHANGE_RETENTION: Duration = Duration::from_secs(180);
 
-/// The applications at one moment.
+static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
+
+/// How a client wants its documents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct DocumentStyle {
+    pub(super) format: DocumentFormat,
+    pub(super) detail: InstanceDetail,
+}
+
+/// The applications at one moment. A copy is cheap.
 #[derive(Clone, Default)]
 pub(super) struct ApplicationList {
-    /// [`ServiceIndex::generation`] before the list was read.
+    /// [`Catalog::generation`] before the list was read.
     generation: Option<u64>,
-    /// By name in upper case.
-    applications: BTreeMap<Arc<str>, Arc<Application>>,
+    /// By name in capitals.
+    applications: Arc<BTreeMap<Arc<str>, Arc<Application>>>,
     /// Instances that were removed, by application.
-    removed: BTreeMap<Arc<str>, Vec<RemovedInstance>>,
+    removed: Arc<BTreeMap<Arc<str>, Vec<RemovedInstance>>>,
     /// The last change of the state that the list reflects.
     revision: i64,
 }
 
-/// One application with its instances.
+/// The services whose names differ only in case.
 pub(super) struct Application {
     name: Arc<str>,
-    instances: Vec<ListedInstance>,
-    encoded: [OnceLock<String>; 4],
+    serial: u64,
+    listings: Vec<Arc<Listing>>,
+    /// One for each of [`Application::entries`].
+    changes: Vec<LastChange>,
 }
 
-struct ListedInstance {
-    info: InstanceInfo,
+/// One instance of an application.
+pub(super) struct ApplicationEntry<'a> {
+    app: &'a str,
+    pub(super) directory: &'a ServiceDirectory,
+    pub(super) listed: ListedEntry<'a>,
+}
+
+#[derive(Clone, Copy)]
+struct LastChange {
+    status: InstanceStatus,
     action: ActionType,
     /// Milliseconds since 1970.
-    changed_at: i64,
+    at: i64,
 }
 
 #[derive(Clone)]
@@ -58,161 +78,138 @@ struct RemovedInstance {
 
 impl ApplicationList {
     /// Whether nothing has changed since the list was read.
-    pub(super) fn is_current(&self, index: &ServiceIndex) -> bool {
-        self.generation == Some(index.generation())
+    pub(super) fn is_current(&self, catalog: &Catalog) -> bool {
+        self.generation == Some(catalog.generation())
     }
 
-    /// Reads the services that have changed. `now` is in milliseconds since 1970.
-    pub(super) fn update(&mut self, member: &MemberHandle, index: &ServiceIndex, now: i64) {
+    /// Follows the catalog. `now` is in milliseconds since 1970. Blocks.
+    pub(super) fn update(&mut self, catalog: &Catalog, now: i64) {
         // Before the first read, so that no change is missed.
-        let generation = index.generation();
-        let ChangedServices { all, names } = index.take_changed();
-        let mut changed: BTreeSet<String> = names.iter().map(|name| name.to_uppercase()).collect();
-        if all {
-            changed.extend(index.all_names().iter().map(|name| name.to_uppercase()));
-            changed.extend(self.applications.keys().map(|name| name.to_string()));
-        }
-        let is_first = self.generation.is_none();
-        for name in changed {
-            let mut instances = Vec::new();
-            for service in index.services(&name) {
-                let read = member.read(|state| ServiceInstances::read(state, &service));
-                self.revision = self.revision.max(read.revision);
-                let visible = read.visible_to(ClientProtocol::Eureka);
-                instances.extend(visible.map(|instance| to_listed(&name, service.service(), instance)));
-            }
-            self.replace(&name, instances, now, is_first);
-        }
-        self.generation = Some(generation);
-        self.forget_removed(now);
+        self.generation = Some(catalog.generation());
+        self.replace(catalog.application_listings(), now);
     }
 
-    /// Replaces the instances of an application. In the `first` list, the state knows when they have changed.
-    fn replace(&mut self, name: &str, instances: Vec<InstanceInfo>, now: i64, is_first: bool) {
-        let previous = self.applications.remove(name);
-        let mut known: HashMap<&str, &ListedInstance, RandomState> = HashMap::default();
-        let previous_instances = previous.iter().flat_map(|application| &application.instances);
-        known.extend(previous_instances.map(|listed| (listed.info.instance_id.as_str(), listed)));
-        let mut seen = BTreeSet::new();
-        let mut listed = Vec::with_capacity(instances.len());
-        for info in instances {
-            // Clients identify instances by their ids. The first one was registered through Eureka.
-            if !seen.insert(info.instance_id.clone()) {
-                continue;
+    fn replace(&mut self, listings: Vec<Arc<Listing>>, now: i64) {
+        let mut by_name: BTreeMap<String, Vec<Arc<Listing>>> = BTreeMap::new();
+        for listing in listings {
+            self.revision = self.revision.max(listing.revision);
+            if !listing.groups.is_empty() {
+                let name = service_name(&listing.directory).to_uppercase();
+                by_name.entry(name).or_default().push(listing);
             }
-            let (action, changed_at) = match known.remove(info.instance_id.as_str()) {
-                Some(previous) if previous.info == info => (previous.action, previous.changed_at),
-                Some(_) => (ActionType::Modified, now),
-                None if is_first => (ActionType::Added, info.last_updated.cast_signed()),
-                None => (ActionType::Added, now),
-            };
-            listed.push(ListedInstance {
-                info,
-                action,
-                changed_at,
-            });
         }
-        let name: Arc<str> = name.into();
-        let removed = self.removed.entry(name.clone()).or_default();
-        removed.retain(|removed| !seen.contains(&removed.info.instance_id));
-        removed.extend(known.into_values().map(|gone| RemovedInstance {
-            info: Arc::new(gone.info.clone()),
-            removed_at: now,
-        }));
-        if !listed.is_empty() {
-            let application = Application {
-                name: name.clone(),
-                instances: listed,
-                encoded: Default::default(),
-            };
-            self.applications.insert(name, Arc::new(application));
+        for name in self.applications.keys() {
+            if !by_name.contains_key(&**name) {
+                by_name.insert(name.to_string(), Vec::new());
+            }
         }
-    }
-
-    fn forget_removed(&mut self, now: i64) {
+        for (name, mut listings) in by_name {
+            listings.sort_by(|one, other| other.directory.path.cmp(&one.directory.path));
+            let previous = self.applications.get(&*name).cloned();
+            if !previous.as_ref().is_some_and(|previous| previous.is_made_of(&listings)) {
+                self.replace_application(name.into(), listings, previous.as_deref(), now);
+            }
+        }
         let since = retained_since(now);
-        self.removed.retain(|_, removed| {
+        Arc::make_mut(&mut self.removed).retain(|_, removed| {
             removed.retain(|removed| removed.removed_at >= since);
             !removed.is_empty()
         });
     }
 
-    /// One application by its name in upper case.
-    pub(super) fn application(&self, name: &str) -> Option<&Application> {
-        self.applications.get(name).map(|application| &**application)
-    }
-
-    /// The instances with this id in all applications.
-    pub(super) fn instances_with_id(&self, id: &str) -> impl Iterator<Item = &InstanceInfo> {
-        let applications = self.applications.values();
-        applications.filter_map(move |application| application.instance(id))
-    }
-
-    /// The instances that callers find under a name, as a document.
-    pub(super) fn encode_vip(
-        &self,
-        name: &str,
-        is_secure: bool,
-        format: DocumentFormat,
-        detail: InstanceDetail,
-    ) -> String {
-        let has_name = |instance: &InstanceInfo| {
-            let names = match is_secure {
-                true => &instance.secure_vip_address,
-                false => &instance.vip_address,
-            };
-            let mut names = names.iter().flat_map(|names| names.split(','));
-            names.any(|vip| vip.trim().to_uppercase() == name.to_uppercase())
+    fn replace_application(&mut self, name: Arc<str>, listings: Vec<Arc<Listing>>, previous: Option<&Application>, now: i64) {
+        let mut application = Application {
+            name: name.clone(),
+            serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
+            listings,
+            changes: Vec::new(),
         };
-        self.encode_selected(&has_name, format, detail)
+        let known = previous.into_iter().flat_map(Application::entries_with_changes);
+        let mut known: HashMap<_, _, RandomState> = known
+            .map(|(entry, change)| (entry.listed.registration.id(), (entry, change)))
+            .collect();
+        let removed = Arc::make_mut(&mut self.removed).entry(name.clone()).or_default();
+        let mut changes = Vec::new();
+        for entry in application.entries() {
+            let id = entry.listed.registration.id();
+            let change = |action| LastChange {
+                status: entry.info().status,
+                action,
+                at: now,
+            };
+            changes.push(match known.remove(&*id) {
+                Some((before, change)) if before.is_same(&entry) => change,
+                Some(_) => change(ActionType::Modified),
+                None => {
+                    removed.retain(|removed| removed.info.instance_id != id);
+                    change(ActionType::Added)
+                }
+            });
+        }
+        removed.extend(known.into_values().map(|(gone, _)| RemovedInstance {
+            info: Arc::new(gone.info()),
+            removed_at: now,
+        }));
+        application.changes = changes;
+        let applications = Arc::make_mut(&mut self.applications);
+        if application.listings.is_empty() {
+            applications.remove(&name);
+        } else {
+            applications.insert(name, Arc::new(application));
+        }
     }
 
-    /// Some of the instances, as a document.
-    pub(super) fn encode_selected(
-        &self,
-        is_wanted: &dyn Fn(&InstanceInfo) -> bool,
-        format: DocumentFormat,
-        detail: InstanceDetail,
-    ) -> String {
+    /// One application by its name in capitals.
+    pub(super) fn application(&self, name: &str) -> Option<&Application> {
+        let application = self.applications.get(name)?;
+        (!application.changes.is_empty()).then_some(&**application)
+    }
+
+    /// The applications with instances.
+    pub(super) fn applications(&self) -> impl Iterator<Item = &Application> {
+        let all = self.applications.values().map(|application| &**application);
+        all.filter(|application| !application.changes.is_empty())
+    }
+
+    /// Some of the instances, as a document. `select` returns the wanted ones.
+    pub(super) fn encode_selected(&self, style: DocumentStyle, select: impl Fn(&ApplicationEntry<'_>) -> Option<InstanceInfo>) -> String {
         let mut statuses = Vec::new();
         let mut applications = Vec::new();
-        for application in self.applications.values() {
-            let found: Vec<_> = application.infos().filter(|instance| is_wanted(instance)).collect();
+        for application in self.applications() {
+            let found: Vec<_> = application.entries().iter().filter_map(&select).collect();
             if !found.is_empty() {
                 statuses.extend(found.iter().map(|instance| instance.status));
-                let found = found.into_iter().map(|instance| (instance, instance.action));
-                applications.push(format.encode_application(detail, &application.name, found));
+                let found = found.iter().map(|instance| (instance, instance.action));
+                applications.push(style.format.encode_application(style.detail, &application.name, found));
             }
         }
         let hash_code = hash_code(statuses.into_iter());
-        format.applications(self.head(&hash_code), applications.iter().map(String::as_str))
+        style.format.applications(self.head(&hash_code), applications.iter().map(String::as_str))
     }
 
     /// All applications, as a document.
-    pub(super) fn encode_all(&self, format: DocumentFormat, detail: InstanceDetail) -> String {
-        let applications = self.applications.values();
-        let encoded = applications.map(|application| application.encoded(format, detail));
-        format.applications(self.head(&self.hash_code()), encoded)
+    pub(super) fn encode_all(&self, catalog: &Catalog, style: DocumentStyle) -> String {
+        let parts: Vec<Bytes> = self.applications().map(|application| application.encoded(catalog, style)).collect();
+        style.format.applications(self.head(&self.hash_code()), parts.iter().map(|part| as_text(part)))
     }
 
     /// The instances that have changed, as a document.
-    pub(super) fn encode_changes(&self, format: DocumentFormat, detail: InstanceDetail, now: i64) -> String {
+    pub(super) fn encode_changes(&self, style: DocumentStyle, now: i64) -> String {
         let since = retained_since(now);
         let names: BTreeSet<&Arc<str>> = self.applications.keys().chain(self.removed.keys()).collect();
         let encoded = names.into_iter().filter_map(|name| {
-            let instances = self.applications.get(name).into_iter().flat_map(|list| &list.instances);
-            let changed = instances.filter(|instance| instance.changed_at >= since);
-            let changed = changed.map(|instance| (&instance.info, instance.action));
+            let changed = self.applications.get(name).map_or(Vec::new(), |application| application.changed_since(since));
+            let changed = changed.iter().map(|(info, action)| (info, *action));
             // Java clients add an application that they do not know with all its entries, deleted ones
             // included, at the first entry that was not deleted. They remove only those that follow.
             let removed = self.removed.get(name).into_iter().flatten();
-            let removed = removed.map(|removed| (&*removed.info, ActionType::Deleted));
-            let mut entries = changed.chain(removed).peekable();
+            let removed = removed.filter(|removed| removed.removed_at >= since);
+            let mut entries = changed.chain(removed.map(|removed| (&*removed.info, ActionType::Deleted))).peekable();
             entries.peek()?;
-            Some(format.encode_application(detail, name, entries))
+            Some(style.format.encode_application(style.detail, name, entries))
         });
         let encoded: Vec<String> = encoded.collect();
-        format.applications(self.head(&self.hash_code()), encoded.iter().map(String::as_str))
+        style.format.applications(self.head(&self.hash_code()), encoded.iter().map(String::as_str))
     }
 
     fn head<'a>(&self, hash_code: &'a str) -> ApplicationsHead<'a> {
@@ -224,35 +221,137 @@ impl ApplicationList {
 
     /// Clients compute the same from all instances that they got, whatever their status.
     fn hash_code(&self) -> String {
-        let instances = self.applications.values().flat_map(|application| application.infos());
-        hash_code(instances.map(|instance| instance.status))
+        let changes = self.applications.values().flat_map(|application| &application.changes);
+        hash_code(changes.map(|change| change.status))
     }
+}
+
+impl Application {
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn is_made_of(&self, listings: &[Arc<Listing>]) -> bool {
+        let serial = |listing: &Arc<Listing>| listing.serial;
+        self.listings.iter().map(serial).eq(listings.iter().map(serial))
+    }
+
+    /// Clients identify instances by their ids. Of several with one id, that of a Eureka client counts.
+    pub(super) fn entries(&self) -> Vec<ApplicationEntry<'_>> {
+        let mut entries = Vec::new();
+        for listing in &self.listings {
+            entries.extend(listing.listed(ListReader::Eureka).into_iter().map(|listed| ApplicationEntry {
+                app: &self.name,
+                directory: &listing.directory,
+                listed,
+            }));
+        }
+        entries.sort_by_key(|entry| entry.listed.registration.protocol != Some(ClientProtocol::Eureka));
+        let mut seen = HashSet::<_, RandomState>::default();
+        entries.retain(|entry| seen.insert(entry.listed.registration.id()));
+        entries
+    }
+
+    /// The instance with this id.
+    pub(super) fn entry(&self, id: &str) -> Option<ApplicationEntry<'_>> {
+        self.entries().into_iter().find(|entry| entry.listed.registration.id() == id)
+    }
+
+    fn entries_with_changes(&self) -> impl Iterator<Item = (ApplicationEntry<'_>, LastChange)> {
+        self.entries().into_iter().zip(self.changes.iter().copied())
+    }
+
+    fn changed_since(&self, since: i64) -> Vec<(InstanceInfo, ActionType)> {
+        if self.changes.iter().all(|change| change.at < since) {
+            return Vec::new();
+        }
+        let changed = self.entries_with_changes().filter(|(_, change)| change.at >= since);
+        changed.map(|(entry, change)| (entry.info(), change.action)).collect()
+    }
+
+    /// The application as a part of a document.
+    pub(super) fn encoded(&self, catalog: &Catalog, style: DocumentStyle) -> Bytes {
+        catalog.encoded_document(&format!("eureka {style:?} {}", self.name), self.serial, || {
+            let instances = self.changed_since(i64::MIN);
+            let instances = instances.iter().map(|(info, action)| (info, *action));
+            style.format.encode_application(style.detail, &self.name, instances).into_bytes()
+        })
+    }
+}
+
+impl ApplicationEntry<'_> {
+    /// The instance in the form of Eureka. It is decoded at each call.
+    pub(super) fn info(&self) -> InstanceInfo {
+        to_listed(self.app, service_name(self.directory), &self.listed)
+    }
+
+    fn is_same(&self, other: &ApplicationEntry<'_>) -> bool {
+        self.listed.registration.version == other.listed.registration.version
+            && self.listed.instance.setting == other.listed.instance.setting
+    }
+}
+
+/// A part from [`Application::encoded`], which was a text.
+pub(super) fn as_text(part: &[u8]) -> &str {
+    str::from_utf8(part).unwrap_or_default()
+}
+
+fn service_name(directory: &ServiceDirectory) -> &str {
+    path::split(&directory.path).map_or("", |(_, name)| name)
 }
 
 fn retained_since(now: i64) -> i64 {
     now.saturating_sub_unsigned(CHANGE_RETENTION.as_millis() as u64)
 }
 
-impl Application {
-    /// The instance with this id.
-    pub(super) fn instance(&self, id: &str) -> Option<&InstanceInfo> {
-        self.infos().find(|instance| instance.instance_id == id)
-    }
+#[cfg(test)]
+mod tests {
+    use orana_catalog::application_directory;
+    use orana_state::{Command, CommandAction, InstanceKind, InstanceRecord, Registration, RegistrationOwner, State};
 
-    /// The application as a part of a document.
-    pub(super) fn encoded(&self, format: DocumentFormat, detail: InstanceDetail) -> &str {
-        let encode = || {
-            let instances = self.instances.iter().map(|listed| (&listed.info, listed.action));
-            format.encode_application(detail, &self.name, instances)
-        };
-        let index = 2 * usize::from(format == DocumentFormat::Xml) + usize::from(detail == InstanceDetail::Compact);
-        match self.encoded.get(index) {
-            Some(encoded) => encoded.get_or_init(encode),
-            None => "",
+    use super::super::instance_record::registration_key;
+    use super::*;
+
+    const MINUTE: i64 = 60_000;
+
+    fn listings(ids: &[&str]) -> Vec<Arc<Listing>> {
+        let directory = application_directory("shop");
+        let mut state = State::new();
+        for id in ids {
+            let registration = Registration {
+                key: registration_key(&directory, id),
+                kind: InstanceKind::Plain,
+                record: InstanceRecord::new(id, 80, BTreeMap::new()).encode(),
+                owner: RegistrationOwner::Persistent,
+            };
+            state.apply_command(&Command::of_server(CommandAction::Register(registration)), &mut Vec::new());
         }
+        vec![Arc::new(Listing::read(&state, &directory, None))]
     }
 
-    fn infos(&self) -> impl Iterator<Item = &InstanceInfo> {
-        self.instances.iter().map(|listed| &listed.info)
+    fn changes(list: &ApplicationList, now: i64) -> Vec<String> {
+        let style = DocumentStyle {
+            format: DocumentFormat::Json,
+            detail: InstanceDetail::Full,
+        };
+        let document: serde_json::Value = serde_json::from_str(&list.encode_changes(style, now)).unwrap();
+        let instances = document["applications"]["application"][0]["instance"].as_array();
+        let describe = |one: &serde_json::Value| format!("{} {}", one["actionType"], one["instanceId"]).replace('"', "");
+        instances.into_iter().flatten().map(describe).collect()
+    }
+
+    #[test]
+    fn a_new_list_has_every_instance_in_its_changes_for_three_minutes() {
+        let start = 1000 * MINUTE;
+        let mut list = ApplicationList::default();
+        list.replace(listings(&["a", "b"]), start);
+        assert_eq!(changes(&list, start + 3 * MINUTE), ["ADDED a", "ADDED b"]);
+        assert_eq!(changes(&list, start + 3 * MINUTE + 1), [""; 0]);
+
+        list.replace(listings(&["a"]), start + 4 * MINUTE);
+        assert_eq!(changes(&list, start + 7 * MINUTE), ["DELETED b"]);
+        assert_eq!(changes(&list, start + 7 * MINUTE + 1), [""; 0]);
+        list.replace(listings(&["a", "b"]), start + 5 * MINUTE);
+        assert_eq!(changes(&list, start + 5 * MINUTE), ["ADDED b"]);
     }
 }

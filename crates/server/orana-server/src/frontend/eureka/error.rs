@@ -2,8 +2,9 @@
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use orana_access::AccessDenied;
+use orana_catalog::CatalogError;
 use orana_member::MemberError;
-use orana_state::RefusalReason;
 use orana_wire::eureka::EurekaDecodeError;
 
 /// The reason. Its text is the body of the response, for people.
@@ -22,7 +23,7 @@ pub(super) enum EurekaError {
     #[error("{0}")]
     Failed(String),
     #[error(transparent)]
-    Denied(#[from] orana_access::AccessDenied),
+    Denied(#[from] AccessDenied),
 }
 
 impl EurekaError {
@@ -44,11 +45,19 @@ impl From<MemberError> for EurekaError {
     }
 }
 
-impl From<RefusalReason> for EurekaError {
-    fn from(reason: RefusalReason) -> EurekaError {
-        match reason {
-            RefusalReason::NoNode => EurekaError::NotFound,
-            reason => EurekaError::Failed(format!("the registry refused the write: {reason}")),
+impl From<CatalogError> for EurekaError {
+    fn from(error: CatalogError) -> EurekaError {
+        let reason = error.to_string();
+        match error {
+            CatalogError::Denied(denial) => EurekaError::Denied(denial),
+            CatalogError::Protected(_) => EurekaError::Denied(AccessDenied::Forbidden(reason)),
+            CatalogError::NotFound(_) => EurekaError::NotFound,
+            CatalogError::Invalid(_) | CatalogError::TooLarge(_) | CatalogError::Conflict(_) => EurekaError::Invalid(reason),
+            CatalogError::Replaced(_)
+            | CatalogError::Contested(_)
+            | CatalogError::Unavailable(_)
+            | CatalogError::Overloaded(_) => EurekaError::Unavailable(reason),
+            CatalogError::Damaged(_) | CatalogError::Refused(_) => EurekaError::Failed(reason),
         }
     }
 }

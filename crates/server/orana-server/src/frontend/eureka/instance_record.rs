@@ -2,13 +2,20 @@
 
 use std::net::IpAddr;
 
-use orana_state::{ClientProtocol, InstanceKind};
+use orana_catalog::{ListedEntry, NewRegistration, application_directory};
+use orana_state::setting::ServingStatus;
+use orana_state::{
+    ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner, ServiceDirectory,
+};
 use orana_wire::eureka::{
     DocumentFormat, InstanceDetail, InstanceInfo, InstancePort, InstanceStatus, LeaseInfo, decode_instance,
 };
 use serde::Deserialize;
 
-use crate::instances::{Instance, InstanceRecord};
+use super::status_rules::effective_status;
+
+/// The secure port that Spring's clients send if they have none.
+const UNUSED_SECURE_PORT: u16 = 443;
 
 /// The time of a registration and of its last change, in milliseconds since 1970.
 #[derive(Clone, Copy, Debug)]
@@ -17,30 +24,70 @@ pub(super) struct RecordTimes {
     pub(super) changed_at: i64,
 }
 
+/// The directory of an instance. Eureka knows the name of an application only in capitals. Spring Cloud sends
+/// its true spelling as the virtual address.
+pub(super) fn directory_of(instance: &InstanceInfo) -> ServiceDirectory {
+    let mut names = instance.vip_address.iter().flat_map(|names| names.split(','));
+    match names.find(|name| name.to_uppercase() == instance.app) {
+        Some(spelled) => application_directory(spelled),
+        None => application_directory(&instance.app.to_lowercase()),
+    }
+}
+
+pub(super) fn registration_key(directory: &ServiceDirectory, id: &str) -> RegistrationKey {
+    RegistrationKey {
+        namespace: directory.namespace.clone(),
+        directory: directory.path.clone(),
+        name: id.into(),
+        protocol: ClientProtocol::Eureka,
+        client: None,
+    }
+}
+
+/// The registration of an instance in another server, as a copy that its own one replaces.
+pub(crate) fn imported_registration(instance: &InstanceInfo, lease: LeaseId) -> NewRegistration {
+    let (kind, record) = to_record(instance);
+    NewRegistration {
+        key: RegistrationKey {
+            protocol: ClientProtocol::Import,
+            ..registration_key(&directory_of(instance), &instance.instance_id)
+        },
+        kind,
+        record,
+        owner: RegistrationOwner::Lease(lease),
+    }
+}
+
 /// The stored form of an instance that a Eureka client registers.
 pub(super) fn to_record(instance: &InstanceInfo) -> (InstanceKind, InstanceRecord) {
-    let port = match (instance.port, instance.secure_port) {
-        (port, secure) if !port.enabled && secure.enabled => secure.number,
-        (port, _) => port.number,
+    let tls_port = instance.secure_port.enabled.then_some(instance.secure_port.number);
+    let port = match tls_port {
+        Some(tls_port) if !instance.port.enabled => tls_port,
+        _ => instance.port.number,
     };
-    let mut record = InstanceRecord::new(callable_host(instance), port, instance.metadata.clone());
-    record.enabled = instance.status != InstanceStatus::OutOfService;
-    record.healthy = matches!(instance.status, InstanceStatus::Up | InstanceStatus::OutOfService);
-    record.details = Some(DocumentFormat::Json.instance(instance, InstanceDetail::Sparse));
-    let kind = match is_dubbo_port(instance, port) {
-        true => InstanceKind::DubboApplication,
-        false => InstanceKind::Plain,
+    let record = InstanceRecord {
+        enabled: instance.status != InstanceStatus::OutOfService,
+        healthy: matches!(instance.status, InstanceStatus::Up | InstanceStatus::OutOfService),
+        is_starting: instance.status == InstanceStatus::Starting,
+        tls_port,
+        details: Some(DocumentFormat::Json.instance(instance, InstanceDetail::Sparse)),
+        ..InstanceRecord::new(callable_host(instance), port, instance.metadata.clone())
     };
-    (kind, record)
+    if is_dubbo_port(instance, port) {
+        (InstanceKind::DubboApplication, record)
+    } else {
+        (InstanceKind::Plain, record)
+    }
 }
 
 /// Clients of other protocols may not know the host names of Eureka's clients, which are often those of
 /// containers. A host name that is an address was chosen on purpose.
 fn callable_host(instance: &InstanceInfo) -> &str {
     let is_address = |host: &str| host.parse::<IpAddr>().is_ok();
-    match !is_address(&instance.host_name) && is_address(&instance.ip_addr) {
-        true => &instance.ip_addr,
-        false => &instance.host_name,
+    if !is_address(&instance.host_name) && is_address(&instance.ip_addr) {
+        &instance.ip_addr
+    } else {
+        &instance.host_name
     }
 }
 
@@ -74,46 +121,90 @@ pub(crate) fn renewal_interval(record: &InstanceRecord) -> Option<std::time::Dur
 }
 
 /// An instance as Eureka clients see it. `service` is the name that callers look up.
-pub(super) fn to_listed(app: &str, service: &str, instance: &Instance) -> InstanceInfo {
-    let record = &instance.record;
+pub(super) fn to_listed(app: &str, service: &str, entry: &ListedEntry<'_>) -> InstanceInfo {
+    let registration = entry.registration;
+    let id = registration.id();
+    let record = entry.record();
     let times = RecordTimes {
-        registered_at: instance.registered_at,
-        changed_at: instance.changed_at,
+        registered_at: registration.registered_at,
+        changed_at: registration.changed_at,
     };
-    if matches!(instance.protocol, Some(ClientProtocol::Eureka | ClientProtocol::Import))
-        && let Some(own) = from_record(app, &instance.id, record.clone(), times)
-    {
-        return own;
+    let own = match registration.protocol {
+        Some(ClientProtocol::Eureka | ClientProtocol::Import) => from_record(app, &id, record.clone(), times),
+        _ => None,
+    };
+    let mut listed = own.unwrap_or_else(|| {
+        let status = match (entry.is_enabled(), entry.is_healthy()) {
+            (false, _) => InstanceStatus::OutOfService,
+            (true, true) => InstanceStatus::Up,
+            (true, false) if entry.is_starting() => InstanceStatus::Starting,
+            (true, false) => InstanceStatus::Down,
+        };
+        InstanceInfo {
+            instance_id: id.to_string(),
+            app: app.to_owned(),
+            status,
+            ..of_other_protocol(service, record, times)
+        }
+    });
+    let overridden = entry.set_status().map(to_eureka_status);
+    if overridden.is_some() || registration.protocol != Some(ClientProtocol::Import) {
+        lay_status_over(&mut listed, overridden);
     }
+    listed
+}
+
+/// Applies the status that an operator has set through any protocol.
+pub(super) fn lay_status_over(instance: &mut InstanceInfo, overridden: Option<InstanceStatus>) {
+    instance.status = effective_status(instance.status, overridden, None, false);
+    instance.overridden_status = overridden.unwrap_or_default();
+}
+
+/// The fields that Eureka clients need, apart from names and status.
+fn of_other_protocol(service: &str, record: InstanceRecord, times: RecordTimes) -> InstanceInfo {
+    let has_only_tls = record.tls_port == Some(record.port);
+    let scheme = if has_only_tls { "https" } else { "http" };
     let mut listed = InstanceInfo {
-        instance_id: instance.id.to_string(),
-        app: app.to_owned(),
+        home_page_url: Some(format!("{scheme}://{}/", record.address())),
         host_name: record.host.clone(),
-        ip_addr: record.host.clone(),
+        ip_addr: record.host,
         port: InstancePort {
             number: record.port,
-            enabled: true,
+            enabled: !has_only_tls,
         },
-        // The number that Spring's clients send if they have none.
         secure_port: InstancePort {
-            number: 443,
-            enabled: false,
+            number: record.tls_port.unwrap_or(UNUSED_SECURE_PORT),
+            enabled: record.tls_port.is_some(),
         },
-        status: match (record.enabled, record.healthy) {
-            (false, _) => InstanceStatus::OutOfService,
-            (true, false) => InstanceStatus::Down,
-            (true, true) => InstanceStatus::Up,
-        },
-        metadata: record.metadata.clone(),
+        metadata: record.metadata,
         vip_address: Some(service.to_owned()),
         secure_vip_address: Some(service.to_owned()),
-        home_page_url: Some(format!("http://{}/", record.address())),
         ..InstanceInfo::default()
     };
     set_times(&mut listed, times);
     listed.last_dirty = listed.last_updated;
     listed.lease.up_since = listed.lease.registered_at;
     listed
+}
+
+pub(super) fn to_eureka_status(status: ServingStatus) -> InstanceStatus {
+    match status {
+        ServingStatus::Up => InstanceStatus::Up,
+        ServingStatus::OutOfService => InstanceStatus::OutOfService,
+        ServingStatus::Down => InstanceStatus::Down,
+        ServingStatus::Starting => InstanceStatus::Starting,
+        ServingStatus::Unknown => InstanceStatus::Unknown,
+    }
+}
+
+pub(super) fn to_serving_status(status: InstanceStatus) -> ServingStatus {
+    match status {
+        InstanceStatus::Up => ServingStatus::Up,
+        InstanceStatus::OutOfService => ServingStatus::OutOfService,
+        InstanceStatus::Down => ServingStatus::Down,
+        InstanceStatus::Starting => ServingStatus::Starting,
+        InstanceStatus::Unknown => ServingStatus::Unknown,
+    }
 }
 
 fn set_times(instance: &mut InstanceInfo, times: RecordTimes) {
@@ -202,27 +293,42 @@ mod tests {
 
     #[test]
     fn an_instance_of_another_protocol_has_the_fields_that_eureka_clients_need() {
-        let mut other = Instance {
-            is_silent: false,
-            is_suspect: false,
-            id: "x".into(),
-            kind: InstanceKind::Plain,
-            protocol: Some(ClientProtocol::Http),
-            record: InstanceRecord::new("::1", 80, BTreeMap::new()),
-            lease: None,
+        let times = RecordTimes {
             registered_at: 1000,
             changed_at: 2000,
         };
-        let listed = to_listed("SHOP", "shop", &other);
-        assert_eq!(
-            (listed.app.as_str(), listed.vip_address.as_deref()),
-            ("SHOP", Some("shop"))
-        );
-        assert_eq!(listed.home_page_url.as_deref(), Some("http://[::1]:80/"));
-        assert_eq!((listed.status, listed.last_dirty), (InstanceStatus::Up, 2000));
-        other.record.healthy = false;
-        assert_eq!(to_listed("SHOP", "shop", &other).status, InstanceStatus::Down);
-        other.record.enabled = false;
-        assert_eq!(to_listed("SHOP", "shop", &other).status, InstanceStatus::OutOfService);
+        for (tls_port, page, port_enabled, secure) in [
+            (None, "http://[::1]:80/", true, (443, false)),
+            (Some(8443), "http://[::1]:80/", true, (8443, true)),
+            (Some(80), "https://[::1]:80/", false, (80, true)),
+        ] {
+            let record = InstanceRecord {
+                tls_port,
+                ..InstanceRecord::new("::1", 80, BTreeMap::new())
+            };
+            let listed = of_other_protocol("shop", record, times);
+            assert_eq!(listed.vip_address.as_deref(), Some("shop"));
+            assert_eq!(listed.home_page_url.as_deref(), Some(page));
+            assert_eq!(listed.port.enabled, port_enabled);
+            assert_eq!((listed.secure_port.number, listed.secure_port.enabled), secure);
+            assert_eq!(listed.last_dirty, 2000);
+        }
+    }
+
+    #[test]
+    fn the_virtual_address_spells_the_name_of_the_service() {
+        for (vip_address, expected) in [
+            (Some("userService"), "/services/userService"),
+            (Some("front,UserService"), "/services/UserService"),
+            (Some("front"), "/services/userservice"),
+            (None, "/services/userservice"),
+        ] {
+            let instance = InstanceInfo {
+                app: "USERSERVICE".into(),
+                vip_address: vip_address.map(str::to_owned),
+                ..instance()
+            };
+            assert_eq!(&*directory_of(&instance).path, expected);
+        }
     }
 }

@@ -6,18 +6,18 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use bytes::Bytes;
-use orana_member::MemberHandle;
-use orana_member::panic_policy::{Mutex, spawn_blocking};
-use orana_wire::eureka::{DocumentFormat, InstanceDetail};
-use tokio::sync::{OwnedMutexGuard, watch};
+use orana_catalog::Catalog;
+use orana_member::panic_policy::Mutex;
+use orana_member::unix_ms;
+use tokio::sync::watch;
 
-use super::application_list::ApplicationList;
+use super::application_list::{ApplicationList, DocumentStyle};
 use super::error::EurekaError;
-use super::service_index::ServiceIndex;
 use crate::frontend::gzip::compress;
 
 /// Answers that took less are never reused after a change, so that clients read what they have written.
@@ -30,19 +30,19 @@ const MAX_CHANGES_AGE: Duration = Duration::from_secs(30);
 /// Time after which a list that no client reads is forgotten.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 
+static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
+
 /// Which list, and how it is encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ListKey {
     pub(super) only_changes: bool,
-    pub(super) format: DocumentFormat,
-    pub(super) detail: InstanceDetail,
+    pub(super) style: DocumentStyle,
     pub(super) is_compressed: bool,
 }
 
 /// The lists.
 pub(super) struct ListCache {
-    member: MemberHandle,
-    index: Arc<ServiceIndex>,
+    catalog: Arc<Catalog>,
     list: Arc<tokio::sync::Mutex<ApplicationList>>,
     encoded: Mutex<HashMap<ListKey, Arc<EncodedSlot>, RandomState>>,
     last_used: Mutex<Instant>,
@@ -51,70 +51,88 @@ pub(super) struct ListCache {
 /// Locked while the answer is encoded, so that other clients wait for it.
 type EncodedSlot = tokio::sync::Mutex<Option<EncodedList>>;
 
+/// Describes an answer. Its bytes are in the cache of the catalog, as long as that has room.
+#[derive(Clone, Copy)]
 struct EncodedList {
-    /// [`ServiceIndex::generation`] before the list was read.
+    serial: u64,
+    /// [`Catalog::generation`] before the list was read.
     generation: u64,
+    /// The answer contains all changes up to this revision.
+    revision: i64,
     encoded_at: Instant,
     cost: Duration,
-    bytes: Bytes,
+}
+
+/// An answer.
+pub(super) struct ListDocument {
+    pub(super) bytes: Bytes,
+    /// It contains all changes up to this revision.
+    pub(super) revision: i64,
 }
 
 impl EncodedList {
     fn is_valid(&self, key: ListKey, generation: u64, now: Instant) -> bool {
         let age = now.saturating_duration_since(self.encoded_at);
-        match self.generation == generation {
-            true => !key.only_changes || age < MAX_CHANGES_AGE,
-            false => self.cost >= MIN_REUSED_COST && age < (self.cost * REUSE_FACTOR).min(MAX_REUSE),
+        if self.generation == generation {
+            !key.only_changes || age < MAX_CHANGES_AGE
+        } else {
+            self.cost >= MIN_REUSED_COST && age < (self.cost * REUSE_FACTOR).min(MAX_REUSE)
         }
     }
 }
 
 impl ListCache {
-    pub(super) fn new(member: MemberHandle, index: Arc<ServiceIndex>) -> ListCache {
+    pub(super) fn new(catalog: Arc<Catalog>) -> ListCache {
         ListCache {
-            member,
-            index,
+            catalog,
             list: Arc::default(),
             encoded: Mutex::default(),
             last_used: Mutex::new(Instant::now()),
         }
     }
 
-    /// The current list. Others wait while the caller uses it.
-    pub(super) async fn current(&self) -> Result<OwnedMutexGuard<ApplicationList>, EurekaError> {
+    /// The list with all changes up to this call.
+    pub(super) async fn current(&self) -> Result<ApplicationList, EurekaError> {
         *self.last_used.lock() = Instant::now();
         let mut list = self.list.clone().lock_owned().await;
-        if list.is_current(&self.index) {
-            return Ok(list);
+        if list.is_current(&self.catalog) {
+            return Ok(list.clone());
         }
-        let (member, index) = (self.member.clone(), self.index.clone());
-        blocking(move || {
-            list.update(&member, &index, unix_millis());
-            list
-        })
-        .await
+        let updated = self.catalog.blocking(move |catalog| {
+            list.update(catalog, unix_ms());
+            list.clone()
+        });
+        Ok(updated.await?)
     }
 
     /// A whole list.
-    pub(super) async fn encoded(&self, key: ListKey) -> Result<Bytes, EurekaError> {
+    pub(super) async fn encoded(&self, key: ListKey) -> Result<ListDocument, EurekaError> {
+        *self.last_used.lock() = Instant::now();
         let slot = self.encoded.lock().entry(key).or_default().clone();
         let mut slot = slot.lock().await;
-        let (generation, started) = (self.index.generation(), Instant::now());
-        if let Some(encoded) = &*slot
-            && encoded.is_valid(key, generation, started)
+        let name = format!("eureka {key:?}");
+        let revision = self.catalog.revision();
+        let generation = self.catalog.generation();
+        let started = Instant::now();
+        if let Some(encoded) = slot.filter(|encoded| encoded.is_valid(key, generation, started))
+            && let Some(bytes) = self.catalog.cached_document(&name, encoded.serial)
         {
-            return Ok(encoded.bytes.clone());
+            let is_current = encoded.generation == generation;
+            let revision = if is_current { revision } else { encoded.revision };
+            return Ok(ListDocument { bytes, revision });
         }
-        // Its applications are shared, so the copy is cheap.
-        let list = self.current().await?.clone();
-        let bytes = blocking(move || key.encode(&list)).await?;
+        let serial = NEXT_SERIAL.fetch_add(1, Ordering::Relaxed);
+        let list = self.current().await?;
+        let encode = move |catalog: &Catalog| catalog.encoded_document(&name, serial, || key.encode(catalog, &list));
+        let bytes = self.catalog.blocking(encode).await?;
         *slot = Some(EncodedList {
+            serial,
             generation,
+            revision,
             encoded_at: Instant::now(),
             cost: started.elapsed(),
-            bytes: bytes.clone(),
         });
-        Ok(bytes)
+        Ok(ListDocument { bytes, revision })
     }
 
     /// Forgets the lists when no client reads them any more. Runs until the server stops.
@@ -128,7 +146,6 @@ impl ListCache {
             if self.last_used.lock().elapsed() > IDLE_TIMEOUT {
                 let mut list = self.list.lock().await;
                 *list = ApplicationList::default();
-                self.index.ignore_changes();
                 self.encoded.lock().clear();
             }
         }
@@ -136,32 +153,24 @@ impl ListCache {
 }
 
 impl ListKey {
-    fn encode(self, list: &ApplicationList) -> Bytes {
-        let text = match self.only_changes {
-            true => list.encode_changes(self.format, self.detail, unix_millis()),
-            false => list.encode_all(self.format, self.detail),
+    fn encode(self, catalog: &Catalog, list: &ApplicationList) -> Vec<u8> {
+        let text = if self.only_changes {
+            list.encode_changes(self.style, unix_ms())
+        } else {
+            list.encode_all(catalog, self.style)
         };
-        match self.is_compressed {
-            true => compress(text.as_bytes()).into(),
-            false => text.into(),
+        if self.is_compressed {
+            compress(text.as_bytes())
+        } else {
+            text.into_bytes()
         }
     }
 }
 
-/// Runs a function that takes longer than a task may block its thread.
-async fn blocking<T: Send + 'static>(run: impl FnOnce() -> T + Send + 'static) -> Result<T, EurekaError> {
-    let result = spawn_blocking(run).await;
-    result.map_err(|error| EurekaError::Failed(error.to_string()))
-}
-
-/// Milliseconds since 1970.
-pub(super) fn unix_millis() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
-}
-
 #[cfg(test)]
 mod tests {
+    use orana_wire::eureka::{DocumentFormat, InstanceDetail};
+
     use super::*;
 
     #[test]
@@ -169,15 +178,15 @@ mod tests {
         let t0 = Instant::now();
         let key = |only_changes| ListKey {
             only_changes,
-            format: DocumentFormat::Json,
-            detail: InstanceDetail::Full,
+            style: DocumentStyle { format: DocumentFormat::Json, detail: InstanceDetail::Full },
             is_compressed: true,
         };
         let encoded = |cost| EncodedList {
             generation: 1,
             encoded_at: t0,
             cost: Duration::from_millis(cost),
-            bytes: Bytes::new(),
+            serial: 0,
+            revision: 0,
         };
         let is_valid = |cost, only_changes, generation, age| {
             encoded(cost).is_valid(key(only_changes), generation, t0 + Duration::from_millis(age))

@@ -1,44 +1,46 @@
 //! What Eureka clients change: their registrations, and the statuses that operators set.
 //!
-//! An instance is one record of the state, owned by a lease of its own. A status that an operator sets is
-//! kept beside it, by the id alone, as in Eureka. Of two registrations, the one with the later clock of the
-//! client wins, so that requests that reach several members or servers in another order have the same result.
+//! An instance is one registration with a lease of its own. A status that an operator sets is a setting in the
+//! catalog that ends with this registration. As in Eureka, it also replaces the status that the client has
+//! reported. Of two registrations, the one with the later clock of the client wins, so that requests that reach
+//! several members or servers in another order have the same result.
 
-use std::sync::Arc;
 use std::time::Instant;
 
-use orana_member::MemberHandle;
+use orana_access::Caller;
+use orana_catalog::{Author, Catalog, DamagedRecord, NewRegistration, ServiceId, SettingChange};
+use orana_member::unix_ms;
+use orana_state::setting::{InstanceKey, InstanceSwitch};
 use orana_state::{
-    ClientProtocol, CommandAction, CommandEffect, LeaseId, RecordWrite, Registration, RegistrationOwner, path,
+    ClientProtocol, InstanceAddress, InstanceRecord, LeaseId, RegistrationOwner, ServiceDirectory, State, path,
 };
 use orana_wire::eureka::{InstanceInfo, InstanceStatus, MetadataEntries};
 
 use super::error::EurekaError;
-use super::instance_record::{RecordTimes, from_record, to_record};
-use super::list_cache::unix_millis;
+use super::instance_record::{
+    RecordTimes, directory_of, from_record, lay_status_over, registration_key, to_eureka_status, to_record,
+    to_serving_status,
+};
 use super::request::InstanceName;
-use super::service_index::ServiceIndex;
 use super::status_rules::effective_status;
-use crate::instances::{InstanceRecord, ServicePath};
 
-/// The area of the system part with the statuses that operators have set, by instance id.
-const OVERRIDES: [&str; 2] = ["eureka", "overrides"];
 /// Maximum length of the names of applications and instances.
 const MAX_NAME_CHARS: usize = 1000;
-/// Time after which the status of an instance that does not exist is forgotten, in milliseconds.
-const OVERRIDE_RETENTION: i64 = 3_600_000;
 
-/// Changes the registrations.
-pub(super) struct EurekaRegistrar {
-    member: MemberHandle,
-    index: Arc<ServiceIndex>,
+/// Changes the registrations for one client.
+pub(super) struct EurekaRegistrar<'r> {
+    pub(super) catalog: &'r Catalog,
+    pub(super) caller: &'r Caller,
 }
 
 /// A registration in the state.
 struct StoredInstance {
-    service: ServicePath,
+    directory: ServiceDirectory,
+    key: InstanceKey,
     instance: InstanceInfo,
     lease: Option<LeaseId>,
+    /// What an operator has set for it, through any protocol.
+    switch: Option<InstanceSwitch>,
 }
 
 /// What a client or another server sends with a renewal.
@@ -59,290 +61,254 @@ pub(super) enum RenewalResult {
     Newer(Box<InstanceInfo>),
 }
 
-impl EurekaRegistrar {
-    pub(super) fn new(member: MemberHandle, index: Arc<ServiceIndex>) -> EurekaRegistrar {
-        EurekaRegistrar { member, index }
+impl StoredInstance {
+    fn read(state: &State, directory: ServiceDirectory, name: &InstanceName) -> Result<Option<Self>, DamagedRecord> {
+        let Some(registration) = state.registration(&registration_key(&directory, &name.id)) else {
+            return Ok(None);
+        };
+        let damaged = || DamagedRecord {
+            name: format!("{}/{}", directory.path, name.id),
+            reason: "its format is unknown".to_owned(),
+        };
+        let times = RecordTimes {
+            registered_at: registration.registered_at,
+            changed_at: registration.changed_at,
+        };
+        let record = InstanceRecord::decode(registration.record).ok_or_else(damaged)?;
+        let key = instance_key(&record);
+        let setting = state.setting(&directory, &key).and_then(|stored| stored.setting);
+        Ok(Some(StoredInstance {
+            instance: from_record(&name.app, &name.id, record, times).ok_or_else(damaged)?,
+            switch: setting.and_then(|setting| setting.switch_for(Some(ClientProtocol::Eureka), &name.id).cloned()),
+            lease: registration.lease,
+            directory,
+            key,
+        }))
     }
 
+    /// The status that was set through Eureka. Those of other protocols never enter the registration.
+    fn status_override(&self) -> Option<InstanceStatus> {
+        let switch = self.switch.as_ref().filter(|switch| !switch.holders.is_empty())?;
+        Some(to_eureka_status(switch.status))
+    }
+}
+
+impl EurekaRegistrar<'_> {
     /// Registers an instance, or replaces its registration.
     pub(super) async fn register(&self, mut instance: InstanceInfo, is_replicated: bool) -> Result<(), EurekaError> {
         check_name("app", &instance.app)?;
         check_name("instanceId", &instance.instance_id)?;
         if instance.last_dirty == 0 {
-            instance.last_dirty = unix_millis().unsigned_abs();
+            instance.last_dirty = unix_ms().unsigned_abs();
         }
-        let existing = self.find(&name_of(&instance));
-        let (service, existing) = match existing {
-            Some(existing) => (existing.service, Some(existing.instance)),
-            None => (self.index.service_for(&instance.app), None),
-        };
-        let existing_status = existing.as_ref().map(|existing| existing.status);
-        if let Some(existing) = existing {
-            instance.lease.up_since = existing.lease.up_since;
-            if existing.last_dirty > instance.last_dirty {
-                instance = existing;
+        // The client was registered at another server, which knew the status.
+        let brought = Some(instance.overridden_status).filter(|status| *status != InstanceStatus::Unknown);
+        let existing = self.find(&name_of(&instance))?;
+        let existing_status = existing.as_ref().map(|existing| existing.instance.status);
+        let kept = existing.as_ref().and_then(StoredInstance::status_override);
+        let mut overridden = kept.or(brought);
+        match &existing {
+            Some(existing) if existing.instance.last_dirty > instance.last_dirty => {
+                instance = existing.instance.clone();
+                overridden = kept;
             }
-        } else {
-            instance.lease.up_since = 0;
-        }
-        let mut overridden = self.status_override(&instance.instance_id);
-        if overridden.is_none() && instance.overridden_status != InstanceStatus::Unknown {
-            // The client was registered at another server, which knew the status.
-            overridden = Some(instance.overridden_status);
-            self.write_override(&instance.instance_id, overridden).await?;
+            Some(existing) => instance.lease.up_since = existing.instance.lease.up_since,
+            None => instance.lease.up_since = 0,
         }
         instance.overridden_status = overridden.unwrap_or_default();
         instance.status = effective_status(instance.status, overridden, existing_status, is_replicated);
-        self.store(service, instance).await
-    }
 
-    /// The registration of an instance in another server.
-    pub(super) fn copy(&self, instance: &InstanceInfo, lease: LeaseId) -> Registration {
-        let (kind, record) = to_record(instance);
-        let service = self.index.service_for(&instance.app);
-        Registration {
-            key: service.key(ClientProtocol::Import, &instance.instance_id),
-            kind,
-            record: record.encode(),
-            owner: RegistrationOwner::Lease(lease),
+        let directory = directory_of(&instance);
+        let id = instance.instance_id.clone();
+        let key = self.store(&directory, instance).await?;
+        let has_moved = existing.as_ref().is_some_and(|old| old.directory != directory || old.key != key);
+        if overridden.is_some() && (kept.is_none() || has_moved) {
+            self.write_status(&directory, &key, overridden, Some(&id)).await?;
         }
+        if let Some(old) = existing.filter(|old| old.directory != directory) {
+            self.remove(&old).await?;
+        }
+        Ok(())
     }
 
     /// Renews the lease of an instance. A client registers again after [`EurekaError::NotFound`].
     pub(super) async fn renew(&self, name: &InstanceName, renewal: Renewal) -> Result<RenewalResult, EurekaError> {
-        if !self.member.has_majority() {
+        let member = self.catalog.member();
+        if !member.has_majority() {
             let reason = "no majority of the members is connected, so the leader does not learn of the renewal";
             return Err(EurekaError::Unavailable(reason.to_owned()));
         }
         let mut stored = self.require(name).await?;
         let is_newer = |stored: &StoredInstance| renewal.last_dirty.is_some_and(|at| at > stored.instance.last_dirty);
-        if is_newer(&stored) && self.member.has_other_members() {
+        if is_newer(&stored) && member.has_other_members() {
             // The client may have registered at another member a moment ago.
-            self.member.catch_up().await?;
+            member.catch_up().await?;
             stored = self.require(name).await?;
         }
         if is_newer(&stored) {
-            if renewal.is_replicated
-                && let Some(status) = renewal.overridden_status
-                && status != InstanceStatus::Unknown
-            {
-                self.write_override(&name.id, Some(status)).await?;
+            let brought = renewal.overridden_status.filter(|status| *status != InstanceStatus::Unknown);
+            if renewal.is_replicated && brought.is_some() {
+                self.write_status(&stored.directory, &stored.key, brought, Some(&name.id)).await?;
             }
             return Err(EurekaError::NotFound);
         }
         let lease = stored.lease.ok_or(EurekaError::NotFound)?;
-        if !self.member.renew_lease(lease, Instant::now()) {
+        if !member.renew_lease(lease, Instant::now()) {
             return Err(EurekaError::NotFound);
         }
         let current = stored.instance.status;
-        let overridden = self.status_override(&name.id);
+        let overridden = stored.status_override();
         let status = effective_status(current, overridden, Some(current), renewal.is_replicated);
         if status == InstanceStatus::Unknown {
             // An operator has given up a status, and only the client knows the right one.
             return Err(EurekaError::NotFound);
         }
         if status != current {
-            let mut instance = stored.instance.clone();
-            instance.status = status;
-            instance.overridden_status = overridden.unwrap_or_default();
-            self.store(stored.service, instance).await?;
+            let instance = InstanceInfo {
+                status,
+                overridden_status: overridden.unwrap_or_default(),
+                ..stored.instance.clone()
+            };
+            self.store(&stored.directory, instance).await?;
         }
         let is_older = renewal.last_dirty.is_some_and(|at| at < stored.instance.last_dirty);
-        Ok(match is_older && renewal.is_replicated {
-            true => RenewalResult::Newer(Box::new(stored.instance)),
-            false => RenewalResult::Renewed,
-        })
+        if is_older && renewal.is_replicated {
+            return Ok(RenewalResult::Newer(Box::new(stored.instance)));
+        }
+        Ok(RenewalResult::Renewed)
     }
 
-    /// Removes an instance.
+    /// Removes an instance, and with it the status that was set.
     pub(super) async fn cancel(&self, name: &InstanceName) -> Result<(), EurekaError> {
-        let stored = self.require(name).await?;
-        self.propose(CommandAction::Deregister {
-            key: stored.service.key(ClientProtocol::Eureka, &name.id),
-            ends_lease: true,
-        })
-        .await?;
-        match self.status_override(&name.id) {
-            Some(_) => self.write_override(&name.id, None).await,
-            None => Ok(()),
+        if self.remove(&self.require(name).await?).await? {
+            Ok(())
+        } else {
+            Err(EurekaError::NotFound)
         }
     }
 
     /// Sets the status for all clients, whatever the application reports.
-    pub(super) async fn set_status(
-        &self,
-        name: &InstanceName,
-        status: InstanceStatus,
-        last_dirty: Option<u64>,
-    ) -> Result<(), EurekaError> {
-        let StoredInstance {
-            service, mut instance, ..
-        } = self.require(name).await?;
-        self.write_override(&name.id, Some(status)).await?;
-        (instance.status, instance.overridden_status) = (status, status);
-        instance.last_dirty = instance.last_dirty.max(last_dirty.unwrap_or_default());
-        self.store(service, instance).await?;
-        self.forget_old_overrides().await
+    pub(super) async fn set_status(&self, name: &InstanceName, status: InstanceStatus, last_dirty: Option<u64>) -> Result<(), EurekaError> {
+        let stored = self.require(name).await?;
+        self.write_status(&stored.directory, &stored.key, Some(status), Some(&name.id)).await?;
+        let instance = InstanceInfo {
+            status,
+            overridden_status: status,
+            last_dirty: stored.instance.last_dirty.max(last_dirty.unwrap_or_default()),
+            ..stored.instance
+        };
+        self.store(&stored.directory, instance).await.map(drop)
     }
 
     /// Gives up a status that was set. Until the application registers again, `status` takes its place.
-    pub(super) async fn delete_status(
-        &self,
-        name: &InstanceName,
-        status: Option<InstanceStatus>,
-        last_dirty: Option<u64>,
-    ) -> Result<(), EurekaError> {
-        let StoredInstance {
-            service, mut instance, ..
-        } = self.require(name).await?;
-        if self.status_override(&name.id).is_none() {
+    pub(super) async fn delete_status(&self, name: &InstanceName, status: Option<InstanceStatus>, last_dirty: Option<u64>) -> Result<(), EurekaError> {
+        let stored = self.require(name).await?;
+        if stored.switch.is_none() {
             return Ok(());
         }
-        self.write_override(&name.id, None).await?;
-        (instance.status, instance.overridden_status) = (status.unwrap_or_default(), InstanceStatus::Unknown);
-        instance.last_dirty = instance.last_dirty.max(last_dirty.unwrap_or_default());
-        self.store(service, instance).await
+        self.write_status(&stored.directory, &stored.key, None, None).await?;
+        let instance = InstanceInfo {
+            status: status.unwrap_or_default(),
+            overridden_status: InstanceStatus::Unknown,
+            last_dirty: stored.instance.last_dirty.max(last_dirty.unwrap_or_default()),
+            ..stored.instance
+        };
+        self.store(&stored.directory, instance).await.map(drop)
     }
 
-    /// Adds metadata to an instance, or replaces them.
+    /// Adds metadata to an instance, or replaces them. As in Eureka, they last until its client registers again.
     pub(super) async fn set_metadata(&self, name: &InstanceName, entries: MetadataEntries) -> Result<(), EurekaError> {
-        let StoredInstance {
-            service, mut instance, ..
-        } = self.require(name).await?;
-        instance.metadata.extend(entries);
-        self.store(service, instance).await
+        let mut stored = self.require(name).await?;
+        stored.instance.metadata.extend(entries);
+        self.store(&stored.directory, stored.instance).await.map(drop)
     }
 
-    /// An instance that was registered through Eureka.
-    pub(super) fn instance(&self, name: &InstanceName) -> Option<InstanceInfo> {
-        self.find(name).map(|stored| stored.instance)
+    /// An instance that was registered through Eureka, also if it is drained.
+    pub(super) fn instance(&self, name: &InstanceName) -> Result<Option<InstanceInfo>, EurekaError> {
+        Ok(self.find(name)?.map(|mut stored| {
+            lay_status_over(&mut stored.instance, stored.switch.map(|switch| to_eureka_status(switch.status)));
+            stored.instance
+        }))
     }
 
-    /// The statuses that operators have set, by instance id.
-    pub(super) fn status_overrides(&self) -> Vec<(String, InstanceStatus)> {
-        self.member.read(|state| {
-            let records = state.records(&OVERRIDES);
-            let statuses = records.filter_map(|record| Some((record.name.to_owned(), read_status(record.data)?)));
-            statuses.collect()
-        })
+    /// Sets a status, or gives it up. With a `holder`, it ends with the registration that has this id.
+    pub(super) async fn write_status(
+        &self,
+        directory: &ServiceDirectory,
+        instance: &InstanceKey,
+        status: Option<InstanceStatus>,
+        holder: Option<&str>,
+    ) -> Result<(), EurekaError> {
+        let change = SettingChange {
+            status: Some(status.map(to_serving_status)),
+            holder: holder.map(str::to_owned),
+            ..SettingChange::default()
+        };
+        let service = ServiceId::of_directory(directory, None);
+        self.catalog.change_setting(self.caller, &service, instance, &change).await?;
+        Ok(())
     }
 
-    fn find(&self, name: &InstanceName) -> Option<StoredInstance> {
-        let services = self.index.services(&name.app);
-        let (service, record, times, lease) = self.member.read(|state| {
-            services.into_iter().find_map(|service| {
-                let registration = state.registration(&service.key(ClientProtocol::Eureka, &name.id))?;
-                let times = RecordTimes {
-                    registered_at: registration.registered_at,
-                    changed_at: registration.changed_at,
-                };
-                Some((service, registration.record.to_vec(), times, registration.lease))
-            })
-        })?;
-        let record = InstanceRecord::decode(&record)?;
-        Some(StoredInstance {
-            instance: from_record(&name.app, &name.id, record, times)?,
-            service,
-            lease,
-        })
+    fn find(&self, name: &InstanceName) -> Result<Option<StoredInstance>, EurekaError> {
+        for directory in self.catalog.applications_named(&name.app) {
+            let stored = self.catalog.member().read(|state| StoredInstance::read(state, directory, name));
+            if let Some(stored) = stored.map_err(|error| EurekaError::Failed(error.to_string()))? {
+                self.caller.check_path(&stored.directory.namespace, &stored.directory.path)?;
+                return Ok(Some(stored));
+            }
+        }
+        Ok(None)
     }
 
     /// Finds an instance, also if it was registered at another member a moment ago.
     async fn require(&self, name: &InstanceName) -> Result<StoredInstance, EurekaError> {
-        if let Some(stored) = self.find(name) {
+        if let Some(stored) = self.find(name)? {
             return Ok(stored);
         }
-        if self.member.has_other_members() {
-            self.member.catch_up().await?;
+        if self.catalog.member().has_other_members() {
+            self.catalog.member().catch_up().await?;
         }
-        self.find(name).ok_or(EurekaError::NotFound)
+        self.find(name)?.ok_or(EurekaError::NotFound)
     }
 
-    async fn store(&self, service: ServicePath, mut instance: InstanceInfo) -> Result<(), EurekaError> {
+    async fn store(&self, directory: &ServiceDirectory, mut instance: InstanceInfo) -> Result<InstanceKey, EurekaError> {
         if instance.status == InstanceStatus::Up && instance.lease.up_since == 0 {
-            instance.lease.up_since = unix_millis().unsigned_abs();
+            instance.lease.up_since = unix_ms().unsigned_abs();
         }
-        let mut secret = [0; 16];
-        getrandom::fill(&mut secret)
-            .map_err(|error| EurekaError::Failed(format!("the system provides no random numbers: {error}")))?;
         let (kind, record) = to_record(&instance);
-        let registration = Registration {
-            key: service.key(ClientProtocol::Eureka, &instance.instance_id),
+        let key = instance_key(&record);
+        let registration = NewRegistration {
+            key: registration_key(directory, &instance.instance_id),
             kind,
-            record: record.encode(),
+            record,
             owner: RegistrationOwner::OwnLease {
                 period_ms: lease_period(instance.lease.duration),
-                secret,
+                secret: rand::random(),
             },
         };
-        self.propose(CommandAction::Register(registration)).await.map(drop)
+        self.catalog.register(self.caller, registration).await?;
+        Ok(key)
     }
 
-    fn status_override(&self, id: &str) -> Option<InstanceStatus> {
-        let [area, kind] = OVERRIDES;
-        self.member.read(|state| {
-            state
-                .record(&[area, kind, id])
-                .and_then(|record| read_status(record.data))
-        })
-    }
-
-    async fn write_override(&self, id: &str, status: Option<InstanceStatus>) -> Result<(), EurekaError> {
-        let write = RecordWrite {
-            names: OVERRIDES.into_iter().chain([id]).map(Arc::from).collect(),
-            data: status.map(|status| status.name().as_bytes().to_vec()),
-            expected: None,
-        };
-        match self.propose(CommandAction::WriteRecord(write)).await {
-            // Another request has removed it.
-            Err(EurekaError::NotFound) => Ok(()),
-            written => written.map(drop),
-        }
-    }
-
-    /// Statuses outlive a crash of their instance. Those of instances that have not come back are removed
-    /// here, because their number grows only here.
-    async fn forget_old_overrides(&self) -> Result<(), EurekaError> {
-        let before = unix_millis() - OVERRIDE_RETENTION;
-        let old: Vec<String> = self.member.read(|state| {
-            let old = state.records(&OVERRIDES).filter(|record| record.changed_at < before);
-            old.map(|record| record.name.to_owned()).collect()
-        });
-        if old.is_empty() {
-            return Ok(());
-        }
-        let names = self.index.all_names();
-        for id in old {
-            let is_registered = self.member.read(|state| {
-                let mut keys = names
-                    .iter()
-                    .map(|name| ServicePath::public(name).key(ClientProtocol::Eureka, &id));
-                keys.any(|key| state.registration(&key).is_some())
-            });
-            if !is_registered {
-                self.write_override(&id, None).await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn propose(&self, action: CommandAction) -> Result<CommandEffect, EurekaError> {
-        self.member.wait_for_capacity().await;
-        let command = orana_access::Caller::current_command(action);
-        Ok(self.member.propose(command).await?.result?)
+    async fn remove(&self, stored: &StoredInstance) -> Result<bool, EurekaError> {
+        let key = registration_key(&stored.directory, &stored.instance.instance_id);
+        Ok(self.catalog.deregister(Author::Client(self.caller), key, true).await?)
     }
 }
 
+fn instance_key(record: &InstanceRecord) -> InstanceKey {
+    InstanceKey::of_address(&InstanceAddress {
+        host: record.host.as_str().into(),
+        port: record.port,
+    })
+}
+
 /// The name under which an instance is registered.
-pub(super) fn name_of(instance: &InstanceInfo) -> InstanceName {
+fn name_of(instance: &InstanceInfo) -> InstanceName {
     InstanceName {
         app: instance.app.clone(),
         id: instance.instance_id.clone(),
     }
-}
-
-fn read_status(data: &[u8]) -> Option<InstanceStatus> {
-    InstanceStatus::from_name(std::str::from_utf8(data).ok()?)
 }
 
 /// The time without a renewal after which an instance is removed, in milliseconds. Eureka waits twice as long
@@ -354,13 +320,13 @@ fn lease_period(seconds: u64) -> u32 {
 /// Names are parts of paths that ZooKeeper clients can read.
 fn check_name(field: &str, name: &str) -> Result<(), EurekaError> {
     let is_valid = !name.contains('/') && path::is_valid(&format!("/{name}")) && !name.is_empty();
-    match is_valid && name.chars().count() <= MAX_NAME_CHARS {
-        true => Ok(()),
-        false => Err(EurekaError::Invalid(format!(
-            "`{field}` must have 1 to {MAX_NAME_CHARS} characters, without `/`, control characters and characters \
-             beyond U+FFFF, and must not be `.` or `..`"
-        ))),
+    if is_valid && name.chars().count() <= MAX_NAME_CHARS {
+        return Ok(());
     }
+    Err(EurekaError::Invalid(format!(
+        "`{field}` must have 1 to {MAX_NAME_CHARS} characters, without `/`, control characters and characters beyond \
+         U+FFFF, and must not be `.` or `..`"
+    )))
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ const MAX_CONCURRENT_OPERATIONS: usize = 250;
 /// Applies the operations of a batch. Those of one instance follow one another, because a cancellation must
 /// not overtake its registration. The results have the order of the batch.
 pub(super) async fn apply_batch(
-    registrar: &EurekaRegistrar,
+    registrar: &EurekaRegistrar<'_>,
     operations: Vec<ReplicatedOperation>,
 ) -> Vec<ReplicationResult> {
     let mut by_instance = BTreeMap::<_, Vec<_>>::new();
@@ -34,7 +34,7 @@ pub(super) async fn apply_batch(
 
 /// Each operation and its result have their position in the batch.
 async fn apply_in_order(
-    registrar: &EurekaRegistrar,
+    registrar: &EurekaRegistrar<'_>,
     operations: Vec<(usize, ReplicatedOperation)>,
 ) -> Vec<(usize, ReplicationResult)> {
     let mut results = Vec::with_capacity(operations.len());
@@ -44,7 +44,7 @@ async fn apply_in_order(
     results
 }
 
-async fn apply(registrar: &EurekaRegistrar, operation: ReplicatedOperation) -> ReplicationResult {
+async fn apply(registrar: &EurekaRegistrar<'_>, operation: ReplicatedOperation) -> ReplicationResult {
     let mut newer = None;
     let applied = match apply_operation(registrar, operation).await {
         Ok(RenewalResult::Renewed) => Ok(()),
@@ -66,7 +66,7 @@ async fn apply(registrar: &EurekaRegistrar, operation: ReplicatedOperation) -> R
 }
 
 async fn apply_operation(
-    registrar: &EurekaRegistrar,
+    registrar: &EurekaRegistrar<'_>,
     operation: ReplicatedOperation,
 ) -> Result<RenewalResult, EurekaError> {
     let name = InstanceName {

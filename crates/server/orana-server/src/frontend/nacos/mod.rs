@@ -1,22 +1,134 @@
 //! Serves Nacos clients over HTTP and gRPC.
 //!
 //! ```text
-//!  http, grpc ─▶ naming ─▶ instances of all clients
-//!            ╰─▶ config ─▶ nodes of the tree
+//!  http, grpc ─▶ naming ─▶ catalog: instances and services
+//!            ╰─▶ config ─▶ catalog: configurations
 //! ```
 
-pub(crate) mod config;
+mod config;
 pub(crate) mod grpc;
 mod http;
-pub(crate) mod naming;
+mod naming;
+
+use std::sync::Arc;
 
 use axum::Router;
+use axum::http::{Method, StatusCode};
+use axum::response::IntoResponse;
+use orana_access::{AccessControl, Frontend, Role};
+use orana_catalog::Catalog;
+use tokio::sync::watch;
 
-pub(crate) use http::{UdpPushes, is_public, server_down};
+pub(crate) use naming::{beat_interval, imported_registration};
 
-use crate::http::HttpState;
+use self::grpc::NacosGrpcFrontend;
+use self::http::UdpPushes;
+use self::naming::NamingService;
+use crate::config::ServerConfig;
+use crate::http::{HttpProtocol, PathAccess, is_read};
+
+/// A `POST` that only waits for changes.
+const LONG_POLL: &str = "/nacos/v1/cs/configs/listener";
 
 /// The paths below `/nacos`, on the port for Nacos clients and on the port of the HTTP API.
-pub(crate) fn routes() -> Router<HttpState> {
-    http::routes().merge(config::routes())
+pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
+    frontend: Frontend::Nacos,
+    prefix: "/nacos/",
+    access,
+    only_reads,
+    // After this status, Nacos clients log in again.
+    refuse: |denial, _| (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
+    answer_when_down: |_, reason| http::server_down(reason).into_response(),
+};
+
+/// The front-end of one member.
+pub(crate) struct NacosFrontend {
+    catalog: Arc<Catalog>,
+    access: Arc<AccessControl>,
+    naming: Arc<NamingService>,
+    udp_pushes: UdpPushes,
+    stopping: watch::Receiver<bool>,
+    pub(crate) grpc: Arc<NacosGrpcFrontend>,
+}
+
+impl NacosFrontend {
+    /// Returns the front-end and its task, which runs until the server stops.
+    pub(crate) fn start(
+        catalog: Arc<Catalog>,
+        access: Arc<AccessControl>,
+        config: Arc<ServerConfig>,
+        stopping: watch::Receiver<bool>,
+    ) -> (Arc<NacosFrontend>, impl Future<Output = ()>) {
+        let naming = NamingService::new(catalog.clone());
+        let (udp_pushes, push_task) = UdpPushes::new(naming.clone());
+        let frontend = Arc::new(NacosFrontend {
+            grpc: NacosGrpcFrontend::new(catalog.clone(), config, access.clone(), naming.clone()),
+            catalog,
+            access,
+            naming,
+            udp_pushes,
+            stopping: stopping.clone(),
+        });
+        (frontend, push_task.run(stopping))
+    }
+
+    pub(crate) fn routes(self: &Arc<Self>) -> Router {
+        http::routes().merge(config::routes()).with_state(self.clone())
+    }
+}
+
+fn only_reads(method: &Method, path: &str) -> bool {
+    is_read(method) || path == LONG_POLL
+}
+
+fn access(method: &Method, path: &str) -> PathAccess {
+    if http::is_public(path) {
+        PathAccess::Public
+    } else if only_reads(method, path) {
+        PathAccess::Role(Role::Viewer)
+    } else if path.contains("/console/") {
+        PathAccess::Role(Role::Operator)
+    } else {
+        PathAccess::Role(Role::Client)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use orana_access::Caller;
+    use orana_member::{MemberConfig, MemberHandle};
+
+    use super::*;
+
+    /// A running catalog on a real member, and a client on its loopback port.
+    pub(super) async fn start_catalog(dir: &Path) -> (Arc<Catalog>, Arc<AccessControl>, Caller) {
+        let member = MemberHandle::start(MemberConfig::new(dir), Default::default()).await;
+        let member = member.expect("a member");
+        let config = ServerConfig::default();
+        let catalog = Catalog::new(member.clone(), config.catalog());
+        let (stop, stopping) = watch::channel(false);
+        let running = catalog.clone().run(stopping);
+        tokio::spawn(async move {
+            running.await;
+            drop(stop);
+        });
+        let access = AccessControl::new(member, config.anonymous_policy());
+        let caller = access.anonymous(config.origin(Frontend::Nacos, ([127, 0, 0, 1], 1).into(), false));
+        (catalog, access, caller)
+    }
+
+    #[test]
+    fn each_path_needs_a_role_unless_it_is_a_login_or_a_probe() {
+        for (method, path, expected) in [
+            (Method::POST, "/nacos/v1/auth/login", PathAccess::Public),
+            (Method::GET, "/nacos/v1/new", PathAccess::Role(Role::Viewer)),
+            (Method::POST, LONG_POLL, PathAccess::Role(Role::Viewer)),
+            (Method::POST, "/nacos/v1/cs/configs", PathAccess::Role(Role::Client)),
+            (Method::POST, "/nacos/v1/console/namespaces", PathAccess::Role(Role::Operator)),
+        ] {
+            assert_eq!(access(&method, path), expected, "{method} {path}");
+        }
+    }
 }

@@ -344,6 +344,7 @@ impl ClientConnection {
             lease: session.lease,
             identities,
             max_watches: self.frontend.config.max_watches_per_connection,
+            max_data_bytes: self.frontend.config.max_request_bytes,
         };
         match request {
             Ok(request) => {

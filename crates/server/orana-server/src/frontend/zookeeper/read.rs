@@ -3,6 +3,7 @@
 //! in order.
 
 use bytes::BytesMut;
+use orana_catalog::tree_data;
 use orana_member::{WatchHandle, WatchKind};
 use orana_state::system::SYSTEM_PREFIX;
 use orana_state::{ClientIdentity, LeaseId, NodeRef, Permission, State};
@@ -19,7 +20,6 @@ use super::command::{self, wire_stat};
 use super::response_cache::{ResponseCache, ResponseKind};
 use super::response_queue::ResponseQueue;
 use super::watch;
-use crate::instances::tree_data;
 
 /// Smaller directories and smaller data are encoded for each request instead of cached.
 const MIN_SHARED_CHILDREN: usize = 8;
@@ -33,6 +33,8 @@ pub(super) struct ReadContext<'a> {
     pub(super) lease: LeaseId,
     pub(super) identities: &'a [ClientIdentity],
     pub(super) max_watches: usize,
+    /// Clients close their connection if a reply has more data.
+    pub(super) max_data_bytes: usize,
 }
 
 impl ReadContext<'_> {
@@ -126,7 +128,7 @@ impl ReadContext<'_> {
             return queue.reply_code(xid, zxid, code);
         }
         match node {
-            Some(node) => queue.reply(xid, zxid, |body| stat_body(body, &node_stat(path, &node))),
+            Some(node) => queue.reply(xid, zxid, |body| stat_body(body, &node_stat(self.state, path, &node))),
             None => queue.reply_code(xid, zxid, ErrorCode::NoNode),
         }
     }
@@ -135,13 +137,14 @@ impl ReadContext<'_> {
         let Some(path) = request.path.as_deref() else {
             return self.refuse(xid, ErrorCode::MarshallingError, queue);
         };
-        let node = match self.readable_and_watch(path, request.watch, WatchKind::Data) {
+        let node = self.readable_and_watch(path, request.watch, WatchKind::Data);
+        let node = match node.and_then(|node| self.check_size(node)) {
             Ok(node) => node,
             Err(code) => return self.refuse_at(xid, code, path, queue),
         };
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
-        if let Some(data) = registration_data(path, &node) {
-            return queue.reply(xid, zxid, |body| data_body(body, Some(&data), &node_stat(path, &node)));
+        if let Some(data) = registration_data(self.state, path, &node) {
+            return queue.reply(xid, zxid, |body| data_body(body, Some(&data), &node_stat(self.state, path, &node)));
         }
         let encode = |body: &mut BytesMut| data_body(body, node.data(), &wire_stat(&node.stat()));
         if node.data().map_or(0, <[u8]>::len) < MIN_SHARED_DATA_BYTES {
@@ -178,6 +181,15 @@ impl ReadContext<'_> {
         let node = self.readable(path)?;
         if watch {
             self.add_watch(path, kind)?;
+        }
+        Ok(node)
+    }
+
+    /// Clients of other protocols can write larger configurations. A watch stays, so the client learns of a
+    /// smaller text.
+    fn check_size<'s>(&self, node: NodeRef<'s>) -> Result<NodeRef<'s>, ErrorCode> {
+        if node.data().is_some_and(|data| data.len() > self.max_data_bytes) {
+            return Err(ErrorCode::MarshallingError);
         }
         Ok(node)
     }
@@ -232,11 +244,11 @@ impl ReadContext<'_> {
             let result = match op {
                 MultiOp::GetData(request) => {
                     let path = request.path.as_deref().unwrap_or_default();
-                    let node = self.read_part(request, WatchKind::Data);
-                    registered = node.as_ref().ok().and_then(|node| registration_data(path, node));
+                    let node = self.read_part(request, WatchKind::Data).and_then(|node| self.check_size(node));
+                    registered = node.as_ref().ok().and_then(|node| registration_data(self.state, path, node));
                     node.map(|node| MultiResult::GetData {
                         data: registered.as_deref().or(node.data()),
-                        stat: node_stat(path, &node),
+                        stat: node_stat(self.state, path, &node),
                     })
                 }
                 MultiOp::GetChildren(request) => self
@@ -303,15 +315,13 @@ impl ReadContext<'_> {
 }
 
 /// The data of a node that stands for a registration of another protocol.
-fn registration_data(path: &str, node: &NodeRef<'_>) -> Option<Vec<u8>> {
-    let registration = node.registration()?;
-    let service = path.split('/').nth_back(1).unwrap_or_default();
-    Some(tree_data(service, &registration))
+fn registration_data(state: &State, path: &str, node: &NodeRef<'_>) -> Option<Vec<u8>> {
+    Some(tree_data(state, path, &node.registration()?))
 }
 
-fn node_stat(path: &str, node: &NodeRef<'_>) -> wire::Stat {
+fn node_stat(state: &State, path: &str, node: &NodeRef<'_>) -> wire::Stat {
     let mut stat = node.stat();
-    if let Some(data) = registration_data(path, node) {
+    if let Some(data) = registration_data(state, path, node) {
         stat.data_length = data.len() as i32;
     }
     wire_stat(&stat)

@@ -1,14 +1,15 @@
 //! Finds the ZooKeeper clients that follow a list. A client has the present list while its watch is set: a
 //! change removes the watch, and the next read sets it again.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_access::Frontend;
+use orana_catalog::{ClientLabel, ConfigId, ConfigListener, Following, Subscriber, SubscriberSource};
 use orana_member::WatchKind;
-use orana_operations::{ConfigListener, ServiceSubscriber};
-use orana_state::{State, drain, path};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{ServiceDirectory, State, drain, path};
 use orana_wire::zookeeper::ClientRequest;
 
 use super::client_connection::ClientConnection;
@@ -51,6 +52,11 @@ impl ClientConnection {
         }
     }
 
+    fn follows_nothing(&self) -> bool {
+        let has_no_watch = self.watcher.lock().as_ref().is_none_or(|watcher| watcher.is_empty());
+        has_no_watch && self.followed_lists.lock().revisions.is_empty()
+    }
+
     /// Whether a watch of this kind, or a persistent one, covers the path.
     fn is_watching(&self, path: &str, kind: WatchKind) -> bool {
         self.watcher.lock().as_ref().is_some_and(|watcher| {
@@ -78,35 +84,47 @@ impl ClientConnection {
     }
 }
 
-impl ZooKeeperFrontend {
-    pub(crate) fn subscribers(&self, directories: &[&str]) -> Vec<ServiceSubscriber> {
+impl SubscriberSource for ZooKeeperFrontend {
+    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
         let now = Instant::now();
-        let describe = |connection: &std::sync::Arc<ClientConnection>| {
-            let revision = directories
-                .iter()
-                .filter_map(|path| connection.known_revision(path, now))
-                .min()?;
-            Some(ServiceSubscriber {
-                frontend: Frontend::ZooKeeper,
-                address: connection.peer,
-                revision,
-                lease: connection.session.get().map(|session| session.lease),
-            })
-        };
-        self.all_connections().iter().filter_map(describe).collect()
+        let in_tree = directories.iter().enumerate();
+        let in_tree: Vec<_> = in_tree.filter(|(_, directory)| *directory.namespace == *PUBLIC_NAMESPACE).collect();
+        let mut found = Vec::new();
+        for connection in self.all_connections() {
+            if connection.follows_nothing() {
+                continue;
+            }
+            let mut by_revision: BTreeMap<i64, Vec<usize>> = BTreeMap::new();
+            for (position, directory) in &in_tree {
+                if let Some(revision) = connection.known_revision(&directory.path, now) {
+                    by_revision.entry(revision).or_default().push(*position);
+                }
+            }
+            found.extend(by_revision.into_iter().map(|(revision, directories)| Following {
+                subscriber: Subscriber {
+                    frontend: Frontend::ZooKeeper,
+                    address: connection.peer,
+                    label: ClientLabel::default(),
+                    revision,
+                    lease: connection.session.get().map(|session| session.lease),
+                    service: None,
+                },
+                directories,
+            }));
+        }
+        found
     }
 
-    pub(crate) fn config_listeners(&self, path: &str) -> Vec<ConfigListener> {
-        let watchers = self
-            .all_connections()
-            .into_iter()
-            .filter(|connection| connection.is_watching(path, WatchKind::Data));
-        watchers
-            .map(|connection| ConfigListener {
-                frontend: Frontend::ZooKeeper,
-                address: connection.peer,
-                current: true,
-            })
-            .collect()
+    fn listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
+        let path = self.member.read(|state| config.history_path(state));
+        let mut connections = self.all_connections();
+        connections.retain(|connection| path.starts_with('/') && connection.is_watching(&path, WatchKind::Data));
+        let listeners = connections.iter().map(|connection| ConfigListener {
+            frontend: Frontend::ZooKeeper,
+            address: connection.peer,
+            label: ClientLabel::default(),
+            is_current: true,
+        });
+        listeners.collect()
     }
 }

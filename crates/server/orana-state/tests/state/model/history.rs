@@ -119,6 +119,8 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::WriteRecord(_), result) => count("WriteRecord", result.map(drop)),
         (CommandAction::UpdateRegistration { .. }, result) => count("UpdateRegistration", result.map(drop)),
         (CommandAction::Audited(_), result) => count("Audited", result.map(drop)),
+        (CommandAction::SetInstance(_), result) => count("SetInstance", result.map(drop)),
+        (CommandAction::RemoveDirectory(_), result) => count("RemoveDirectory", result.map(drop)),
         (CommandAction::HoldBack { .. }, result) => count("HoldBack", result.map(drop)),
         (CommandAction::ReportSilence { .. }, result) => count("ReportSilence", result.map(drop)),
     }

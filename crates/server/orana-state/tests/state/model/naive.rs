@@ -127,6 +127,8 @@ impl Model {
             | CommandAction::ReportSilence { .. }
             | CommandAction::HoldBack { .. }
             | CommandAction::Audited(_)
+            | CommandAction::SetInstance(_)
+            | CommandAction::RemoveDirectory(_)
             | CommandAction::UpdateRegistration { .. } => {
                 unreachable!("the histories contain only commands of ZooKeeper clients")
             }

@@ -1,8 +1,8 @@
 //! Why a request to the configuration service fails, with the codes of all protocols in one place.
 
 use axum::http::StatusCode;
+use orana_catalog::{CatalogError, MAX_CONFIG_BYTES};
 use orana_member::MemberError;
-use orana_state::RefusalReason;
 
 /// An error for a client.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -16,12 +16,9 @@ pub(crate) enum ConfigError {
     /// Other clients changed the configuration at every attempt.
     #[error("other clients keep changing this configuration; retry later")]
     Contested,
-    /// An access control list, which only ZooKeeper clients set, protects the node.
-    #[error("ZooKeeper's access control list protects this configuration")]
-    Protected,
-    /// The state refused the write for another reason.
-    #[error("the configuration cannot be written: {0}")]
-    Refused(RefusalReason),
+    /// The state refused the write, or a record cannot be read.
+    #[error("{0}")]
+    Failed(String),
     /// This member cannot write now.
     #[error("the registry cannot write now: {0}; retry later")]
     Unavailable(#[from] MemberError),
@@ -34,9 +31,9 @@ impl ConfigError {
     pub(crate) fn status(&self) -> StatusCode {
         match self {
             ConfigError::Invalid(_) => StatusCode::BAD_REQUEST,
-            ConfigError::Protected | ConfigError::Denied(_) => StatusCode::FORBIDDEN,
+            ConfigError::Denied(_) => StatusCode::FORBIDDEN,
             // Clients of 1.x expect 500 when the text was replaced.
-            ConfigError::Replaced | ConfigError::Contested | ConfigError::Refused(_) => {
+            ConfigError::Replaced | ConfigError::Contested | ConfigError::Failed(_) => {
                 StatusCode::INTERNAL_SERVER_ERROR
             }
             ConfigError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
@@ -47,9 +44,9 @@ impl ConfigError {
     pub(crate) fn code(&self) -> i64 {
         match self {
             ConfigError::Invalid(_) => 20002,
-            ConfigError::Protected | ConfigError::Denied(_) => 10001,
+            ConfigError::Denied(_) => 10001,
             ConfigError::Replaced | ConfigError::Contested => 20005,
-            ConfigError::Refused(_) | ConfigError::Unavailable(_) => 30000,
+            ConfigError::Failed(_) | ConfigError::Unavailable(_) => 30000,
         }
     }
 
@@ -57,17 +54,25 @@ impl ConfigError {
     pub(crate) fn grpc_code(&self) -> i64 {
         match self {
             ConfigError::Invalid(_) => 400,
-            ConfigError::Protected | ConfigError::Denied(_) => 403,
+            ConfigError::Denied(_) => 403,
             _ => 500,
         }
     }
 }
 
-impl From<RefusalReason> for ConfigError {
-    fn from(refusal: RefusalReason) -> ConfigError {
-        match refusal {
-            RefusalReason::NoAuth => ConfigError::Protected,
-            refusal => ConfigError::Refused(refusal),
+impl From<CatalogError> for ConfigError {
+    fn from(error: CatalogError) -> ConfigError {
+        match error {
+            CatalogError::Denied(denial) => ConfigError::Denied(denial),
+            CatalogError::Protected(_) => ConfigError::Denied(orana_access::AccessDenied::Forbidden(error.to_string())),
+            CatalogError::Invalid(reason) => ConfigError::Invalid(reason),
+            CatalogError::TooLarge(_) => {
+                ConfigError::Invalid(format!("content is too long; the limit is {MAX_CONFIG_BYTES} bytes"))
+            }
+            CatalogError::Replaced(_) => ConfigError::Replaced,
+            CatalogError::Contested(_) => ConfigError::Contested,
+            CatalogError::Unavailable(error) => ConfigError::Unavailable(error),
+            other => ConfigError::Failed(other.to_string()),
         }
     }
 }

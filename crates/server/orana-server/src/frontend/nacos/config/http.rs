@@ -4,23 +4,22 @@ mod console;
 mod history;
 mod long_poll;
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use orana_wire::nacos::ConfigPublication;
+use orana_catalog::{Audience, ConfigId, StoredVersion};
 use orana_wire::nacos::config::NacosConfigKey;
+use orana_wire::nacos::{ConfigPublication, content_md5};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::error::ConfigError;
 use super::http_request::ConfigRequest;
-use super::place::ConfigId;
-use super::releases::ReleaseScope;
 use super::search::ConfigSearch;
-use super::service::ConfigChange;
-use super::stored_config::ConfigText;
-use crate::http::HttpState;
+use super::{ConfigError, find_release, format_of};
+use crate::frontend::nacos::NacosFrontend;
 
 /// The version of the API, which decides the form of an answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,7 +46,7 @@ const ATTRIBUTES: [&str; 11] = [
 ];
 
 /// The paths below `/nacos`.
-pub(crate) fn routes() -> Router<HttpState> {
+pub(crate) fn routes() -> Router<Arc<NacosFrontend>> {
     let v1 = get(get_or_search).post(publish_v1).delete(remove_v1);
     Router::new()
         .route("/nacos/v1/cs/configs", v1)
@@ -100,16 +99,12 @@ async fn get_or_search(request: ConfigRequest) -> Response {
 
 /// The text that a client gets.
 fn get_text(request: &ConfigRequest) -> Response {
-    let id = match request.config_id() {
-        Ok(id) => id,
+    let config = match request.config() {
+        Ok(config) => config,
         Err(error) => return failure(ApiVersion::V1, &error),
     };
-    let releases = request.server.configs.read(&id);
-    let release = match request.text(&["tag"]) {
-        "" => releases.select(&request.client()),
-        tag => releases.tagged(tag),
-    };
-    let Some((scope, text)) = release else {
+    let release = find_release(&config, &request.client(), request.text(&["tag"]));
+    let Some(release) = release else {
         return (StatusCode::NOT_FOUND, "config data not exist\n").into_response();
     };
     let mut headers = HeaderMap::new();
@@ -118,57 +113,47 @@ fn get_text(request: &ConfigRequest) -> Response {
             headers.insert(HeaderName::from_static(name), value);
         }
     };
-    set("content-md5", &text.md5());
-    set("config-type", kind_of(text));
-    set("last-modified", &http_date(text.modified_at));
-    if !text.attributes.encrypted_data_key.is_empty() {
-        set("encrypted-data-key", &text.attributes.encrypted_data_key);
+    let version = &release.stored.version;
+    set("content-md5", &content_md5(&version.text));
+    set("config-type", format_of(version));
+    set("last-modified", &http_date(release.stored.modified_at));
+    if !version.attributes.encrypted_data_key.is_empty() {
+        set("encrypted-data-key", &version.attributes.encrypted_data_key);
     }
-    match scope {
-        ReleaseScope::All => {}
-        ReleaseScope::Beta(_) => set("isbeta", "true"),
-        ReleaseScope::Tag(tag) => set("vipserver-tag", tag),
+    match release.audience {
+        None => {}
+        Some(Audience::Addresses(_)) => set("isbeta", "true"),
+        Some(Audience::Tag(tag)) => set("vipserver-tag", tag),
     }
     // Nacos names this type for all texts.
     headers.insert(
         header::CONTENT_TYPE,
         HeaderValue::from_static("text/plain;charset=UTF-8"),
     );
-    (headers, text.content.clone()).into_response()
-}
-
-fn kind_of(text: &ConfigText) -> &str {
-    match &*text.attributes.kind {
-        "" => "text",
-        kind => kind,
-    }
+    (headers, version.text.clone()).into_response()
 }
 
 fn get_beta(request: &ConfigRequest) -> Result<Response, ConfigError> {
-    let id = request.config_id()?;
-    let releases = request.server.configs.read(&id);
-    let data = releases.beta().map(|(scope, text)| {
-        let mut item = describe(&id, text);
-        if let (ReleaseScope::Beta(addresses), Some(fields)) = (scope, item.as_object_mut()) {
-            fields.insert("betaIps".into(), addresses.join(",").into());
-        }
-        item
+    let config = request.config()?;
+    let data = config.releases().find_map(|release| {
+        let Some(Audience::Addresses(addresses)) = release.audience else {
+            return None;
+        };
+        let mut item = describe(&config.id, release.stored);
+        item.as_object_mut()?.insert("betaIps".into(), addresses.join(",").into());
+        Some(item)
     });
     Ok(axum::Json(json!({"code": 200, "message": "query beta ok", "data": data})).into_response())
 }
 
 async fn get_v2(request: ConfigRequest) -> Response {
-    let id = match request.config_id() {
-        Ok(id) => id,
+    let config = match request.config() {
+        Ok(config) => config,
         Err(error) => return failure(ApiVersion::V2, &error),
     };
-    let releases = request.server.configs.read(&id);
-    let release = match request.text(&["tag"]) {
-        "" => releases.select(&request.client()),
-        tag => releases.tagged(tag),
-    };
+    let release = find_release(&config, &request.client(), request.text(&["tag"]));
     match release {
-        Some((_, text)) => success(&text.content),
+        Some(release) => success(&release.stored.version.text),
         None => not_found(),
     }
 }
@@ -179,21 +164,21 @@ fn not_found() -> Response {
 }
 
 async fn get_v3(request: ConfigRequest) -> Response {
-    let id = match request.config_id() {
-        Ok(id) => id,
+    let config = match request.config() {
+        Ok(config) => config,
         Err(error) => return failure(ApiVersion::V2, &error),
     };
-    let releases = request.server.configs.read(&id);
-    let Some((scope, text)) = releases.select(&request.client()) else {
+    let Some(release) = config.release_for(&request.client()) else {
         return not_found();
     };
+    let version = &release.stored.version;
     success(json!({
-        "content": text.content,
-        "contentType": kind_of(text),
-        "md5": text.md5(),
-        "lastModified": text.modified_at,
-        "encryptedDataKey": text.attributes.encrypted_data_key,
-        "beta": matches!(scope, ReleaseScope::Beta(_)),
+        "content": version.text,
+        "contentType": format_of(version),
+        "md5": content_md5(&version.text),
+        "lastModified": release.stored.modified_at,
+        "encryptedDataKey": version.attributes.encrypted_data_key,
+        "beta": matches!(release.audience, Some(Audience::Addresses(_))),
         "resultCode": 200,
         "errorCode": 0,
         "success": true,
@@ -219,7 +204,7 @@ async fn search(request: &ConfigRequest) -> Result<Value, ConfigError> {
         page: request.number("pageNo", 1)?,
         size: request.number("pageSize", 100)?,
     };
-    let page = request.server.configs.search(search).await;
+    let page = search.run(request.catalog(), &request.caller).await?;
     let items = page.items.iter().map(|(id, text)| describe(id, text));
     Ok(json!({
         "totalCount": page.total,
@@ -237,19 +222,20 @@ async fn search_v2(request: ConfigRequest) -> Response {
 }
 
 /// A configuration in a list.
-fn describe(id: &ConfigId, text: &ConfigText) -> Value {
+fn describe(id: &ConfigId, stored: &StoredVersion) -> Value {
+    let version = &stored.version;
     json!({
-        "id": text.id.to_string(),
-        "dataId": id.data_id,
+        "id": stored.created.0.to_string(),
+        "dataId": id.key,
         "group": id.group,
         "tenant": tenant(id),
-        "content": text.content,
-        "md5": text.md5(),
-        "type": kind_of(text),
-        "appName": text.attributes.application,
-        "encryptedDataKey": text.attributes.encrypted_data_key,
-        "createTime": text.created_at,
-        "lastModifiedTime": text.modified_at,
+        "content": version.text,
+        "md5": content_md5(&version.text),
+        "type": format_of(version),
+        "appName": version.attributes.application,
+        "encryptedDataKey": version.attributes.encrypted_data_key,
+        "createTime": stored.created_at,
+        "lastModifiedTime": stored.modified_at,
     })
 }
 
@@ -286,8 +272,7 @@ async fn publish(request: ConfigRequest) -> Result<(), ConfigError> {
         replaced_md5: request.header("casMd5").map(str::to_owned),
         attributes: attributes.collect(),
     };
-    let change = ConfigChange::new(publication, &request.client().address);
-    request.server.configs.publish(&id, &change).await
+    super::publish(request.catalog(), &request.caller, &id, publication).await
 }
 
 async fn remove_v1(request: ConfigRequest) -> Response {
@@ -298,12 +283,8 @@ async fn remove_v1(request: ConfigRequest) -> Response {
         return done(ApiVersion::V1, remove(&request).await);
     }
     let removed = async {
-        let scope = ReleaseScope::Beta(Vec::new());
-        request
-            .server
-            .configs
-            .remove_release(&request.config_id()?, &scope)
-            .await
+        let by_address = Some(Audience::Addresses(Vec::new()));
+        super::remove(request.catalog(), &request.caller, &request.config_id()?, by_address).await
     };
     match removed.await {
         Ok(()) => axum::Json(json!({"code": 200, "message": "stop beta ok", "data": true})).into_response(),
@@ -317,16 +298,9 @@ async fn remove_v2(request: ConfigRequest) -> Response {
 
 async fn remove(request: &ConfigRequest) -> Result<(), ConfigError> {
     let id = request.config_id()?;
-    match request.text(&["tag"]) {
-        "" => request.server.configs.remove(&id, &request.author()).await,
-        tag => {
-            request
-                .server
-                .configs
-                .remove_release(&id, &ReleaseScope::Tag(tag.to_owned()))
-                .await
-        }
-    }
+    let tag = request.text(&["tag"]);
+    let audience = (!tag.is_empty()).then(|| Audience::Tag(tag.to_owned()));
+    super::remove(request.catalog(), &request.caller, &id, audience).await
 }
 
 /// The time of a header.

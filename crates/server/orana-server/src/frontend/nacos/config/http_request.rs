@@ -1,22 +1,20 @@
 //! An HTTP request to the configuration service.
 
-use std::net::IpAddr;
+use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, FromRequest, FromRequestParts, Request};
+use axum::extract::{FromRequest, Request};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use orana_access::Caller;
+use orana_catalog::{Catalog, Config, ConfigClient, ConfigId, MAX_CONFIG_BYTES};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::error::ConfigError;
-use super::place::ConfigId;
-use super::releases::ConfigClient;
-use super::service::{ConfigAuthor, MAX_CONTENT_BYTES};
-use crate::app::RunningServer;
-use crate::frontend::nacos::http::{RequestParameters, running_server};
-use crate::http::{HttpConnection, HttpState};
+use super::{ConfigError, config_id};
+use crate::frontend::nacos::NacosFrontend;
+use crate::frontend::nacos::http::{RequestParameters, admitted_caller};
 
 /// A form has up to three bytes for each one of a text.
-const MAX_FORM_BYTES: usize = 3 * MAX_CONTENT_BYTES + (64 << 10);
+const MAX_FORM_BYTES: usize = 3 * MAX_CONFIG_BYTES + (64 << 10);
 
 /// Requests above this size wait until few enough others are in memory.
 const LARGE_FORM_BYTES: u64 = 1 << 20;
@@ -24,9 +22,9 @@ static LARGE_FORMS: Semaphore = Semaphore::const_new(16);
 
 /// Parameters and client of a request.
 pub(super) struct ConfigRequest {
-    pub(super) server: RunningServer,
+    pub(super) frontend: Arc<NacosFrontend>,
+    pub(super) caller: Caller,
     pub(super) parameters: RequestParameters,
-    client: IpAddr,
     _permit: Option<SemaphorePermit<'static>>,
 }
 
@@ -54,54 +52,50 @@ impl ConfigRequest {
 
     /// The configuration that the request names. Newer APIs use other names for tenant and group.
     pub(super) fn config_id(&self) -> Result<ConfigId, ConfigError> {
-        ConfigId::new(
+        config_id(
             self.text(&["tenant", "namespaceId"]),
             self.text(&["group", "groupName"]),
             self.text(&["dataId"]),
-        )?
-        .readable()
+        )
     }
 
-    pub(super) fn author(&self) -> ConfigAuthor {
-        ConfigAuthor {
-            user: self.text(&["src_user"]).to_owned(),
-            address: self.client().address,
-        }
+    pub(super) fn catalog(&self) -> &Arc<Catalog> {
+        &self.frontend.catalog
+    }
+
+    /// Reads the configuration that the request names.
+    pub(super) fn config(&self) -> Result<Config, ConfigError> {
+        Ok(self.catalog().read_config(&self.caller, &self.config_id()?)?)
     }
 
     pub(super) fn client(&self) -> ConfigClient {
         ConfigClient {
-            address: self.client.to_canonical().to_string(),
+            address: self.caller.origin().address.to_canonical().to_string(),
             tag: self.header("Vipserver-Tag").unwrap_or_default().to_owned(),
         }
     }
 }
 
-impl FromRequest<HttpState> for ConfigRequest {
+impl FromRequest<Arc<NacosFrontend>> for ConfigRequest {
     type Rejection = Response;
 
-    async fn from_request(request: Request, state: &HttpState) -> Result<ConfigRequest, Response> {
-        let server = running_server(state).map_err(IntoResponse::into_response)?;
-        let (mut parts, body) = request.into_parts();
-        let connection = ConnectInfo::<HttpConnection>::from_request_parts(&mut parts, state).await;
-        let ConnectInfo(connection) = connection.map_err(IntoResponse::into_response)?;
+    async fn from_request(request: Request, frontend: &Arc<NacosFrontend>) -> Result<ConfigRequest, Response> {
+        let caller = admitted_caller(frontend, &request).map_err(IntoResponse::into_response)?;
+        let (parts, body) = request.into_parts();
         let length = parts.headers.get(header::CONTENT_LENGTH);
         let length = length.and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
         let is_large = match length {
             Some(length) => length > LARGE_FORM_BYTES,
             None => parts.headers.contains_key(header::TRANSFER_ENCODING),
         };
-        let permit = match is_large {
-            // The semaphore is never closed.
-            true => LARGE_FORMS.acquire().await.ok(),
-            false => None,
-        };
+        // The semaphore is never closed.
+        let permit = if is_large { LARGE_FORMS.acquire().await.ok() } else { None };
         let parameters = RequestParameters::read(Request::from_parts(parts, body), MAX_FORM_BYTES).await;
         let parameters = parameters.map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()).into_response())?;
         Ok(ConfigRequest {
-            server,
+            frontend: frontend.clone(),
+            caller,
             parameters,
-            client: connection.client.ip(),
             _permit: permit,
         })
     }

@@ -1,16 +1,14 @@
 //! Searches configurations by name, for consoles and for SDKs that list them.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_member::panic_policy::spawn_blocking;
+use orana_catalog::{Catalog, CatalogError, Config, ConfigId, StoredVersion};
 use orana_state::State;
 use orana_state::registration::PUBLIC_NAMESPACE;
 
-use super::place::{CONFIG_ROOT, ConfigId, ConfigNodes, MAPPING_ROOT, METADATA_ROOT, namespace};
-use super::record::CONFIGS;
-use super::service::ConfigService;
-use super::stored_config::{ConfigText, StoredConfig};
+use super::ConfigError;
+use super::publication::{config_id, namespace};
 
 /// Maximum number of configurations on a page. Each one has its text.
 const MAX_PAGE_SIZE: usize = 500;
@@ -37,133 +35,107 @@ pub(crate) struct ConfigPage {
     pub(crate) total: usize,
     pub(crate) page: usize,
     pub(crate) pages: usize,
-    pub(crate) items: Vec<(ConfigId, ConfigText)>,
+    pub(crate) items: Vec<(ConfigId, StoredVersion)>,
 }
 
-impl ConfigService {
-    /// Finds configurations. Works on an immutable copy of the state, because a search can take long.
-    pub(crate) async fn search(&self, search: ConfigSearch) -> ConfigPage {
-        let (state, caller) = (self.member.clone_state(), Caller::current());
-        let found = spawn_blocking(move || search.run(&state, caller.as_ref()));
-        // Fails only if the search panics or the server stops.
-        found.await.unwrap_or_default()
+/// The configurations of one namespace or of all that Nacos clients can name, without a check of rights.
+pub(crate) fn config_ids(state: &State, tenant: Option<&str>) -> Vec<ConfigId> {
+    let namespace = tenant.map(namespace);
+    let mut ids = ConfigId::all(state, namespace);
+    if namespace.is_none_or(|namespace| namespace == PUBLIC_NAMESPACE) {
+        ids.extend(ConfigId::generated(state));
     }
+    ids.retain(|id| config_id(&id.namespace, &id.group, &id.key).is_ok() && !id.is_protected(state));
+    ids.sort();
+    ids.dedup();
+    ids
+}
 
-    /// The configurations of one namespace or of all that the current client may see, without their contents.
-    pub(crate) async fn list(&self, tenant: Option<&str>) -> Vec<(ConfigId, ConfigText)> {
-        let (state, caller, tenant) = (self.member.clone_state(), Caller::current(), tenant.map(str::to_owned));
-        let found = spawn_blocking(move || {
-            let tenants: BTreeSet<&str> = match &tenant {
-                Some(tenant) => [tenant.as_str()].into(),
-                None => state.record_names(&[CONFIGS]).chain([PUBLIC_NAMESPACE]).collect(),
-            };
-            let mut found = Vec::new();
-            for tenant in tenants {
-                let search = ConfigSearch {
-                    tenant: tenant.to_owned(),
-                    ..ConfigSearch::default()
-                };
-                let without_content = |(id, text)| {
-                    (
-                        id,
-                        ConfigText {
-                            content: String::new(),
-                            ..text
-                        },
-                    )
-                };
-                found.extend(search.matches(&state, caller.as_ref()).map(without_content));
-            }
-            found
-        });
-        found.await.unwrap_or_default()
+/// The version for all clients, if the caller may see one.
+fn visible_version(state: &State, caller: &Caller, id: &ConfigId) -> Result<Option<StoredVersion>, CatalogError> {
+    if !id.is_visible(&[], caller) {
+        return Ok(None);
     }
+    let config = Config::read(state, id)?;
+    let is_readable = config.releases().any(|release| release.audience.is_none());
+    Ok(config.current.filter(|_| is_readable))
+}
+
+/// The configurations of one namespace or of all that the caller may see, without their texts.
+pub(super) async fn list(
+    catalog: &Arc<Catalog>,
+    caller: &Caller,
+    tenant: Option<&str>,
+) -> Result<Vec<(ConfigId, StoredVersion)>, ConfigError> {
+    let caller = caller.clone();
+    let tenant = tenant.map(str::to_owned);
+    let found = catalog.blocking(move |catalog| {
+        let state = catalog.member().clone_state();
+        let mut found = Vec::new();
+        for id in config_ids(&state, tenant.as_deref()) {
+            if let Some(mut stored) = visible_version(&state, &caller, &id)? {
+                stored.version.text = String::new();
+                found.push((id, stored));
+            }
+        }
+        Ok::<_, CatalogError>(found)
+    });
+    Ok(found.await??)
 }
 
 impl ConfigSearch {
-    fn matches(&self, state: &State, caller: Option<&Caller>) -> impl Iterator<Item = (ConfigId, ConfigText)> {
-        let read = |id: ConfigId| {
-            let text = StoredConfig::read(state, &id).formal(&id)?;
-            Some((id, text))
-        };
-        self.candidates(state)
-            .into_iter()
-            .filter(move |id| {
-                self.matches_name(id) && caller.is_none_or(|caller| caller.sees(&id.namespace, &id.access_path()))
-            })
-            .filter_map(read)
-            .filter(|(_, text)| self.matches_attributes(text))
+    /// Finds configurations. Works on an immutable copy of the state, because a search can take long.
+    pub(super) async fn run(self, catalog: &Arc<Catalog>, caller: &Caller) -> Result<ConfigPage, ConfigError> {
+        let caller = caller.clone();
+        let page = catalog.blocking(move |catalog| self.page(&catalog.member().clone_state(), &caller));
+        Ok(page.await??)
     }
 
-    fn run(&self, state: &State, caller: Option<&Caller>) -> ConfigPage {
-        let mut found: Vec<_> = self.matches(state, caller).collect();
-        found.sort_by(|(one, first), (other, second)| (first.id, one).cmp(&(second.id, other)));
+    fn page(&self, state: &State, caller: &Caller) -> Result<ConfigPage, CatalogError> {
+        let mut found = Vec::new();
+        for id in self.candidates(state).into_iter().filter(|id| self.matches_name(id)) {
+            let stored = visible_version(state, caller, &id)?;
+            if let Some(stored) = stored.filter(|stored| self.matches_attributes(stored)) {
+                found.push((stored.created, id));
+            }
+        }
+        found.sort();
         let size = self.size.clamp(1, MAX_PAGE_SIZE);
         let page = self.page.max(1);
         let total = found.len();
-        ConfigPage {
+        // Only the texts of the page are kept in memory.
+        let mut items = Vec::new();
+        for (_, id) in found.into_iter().skip((page - 1).saturating_mul(size)).take(size) {
+            items.extend(visible_version(state, caller, &id)?.map(|stored| (id, stored)));
+        }
+        Ok(ConfigPage {
             total,
             page,
             pages: total.div_ceil(size),
-            items: found
-                .into_iter()
-                .skip((page - 1).saturating_mul(size))
-                .take(size)
-                .collect(),
-        }
+            items,
+        })
     }
 
     /// All configurations of the namespace, or the only one that can match.
     fn candidates(&self, state: &State) -> Vec<ConfigId> {
-        let namespace = namespace(&self.tenant);
         if !self.has_wildcards && !self.group.is_empty() && !self.data_id.is_empty() {
-            return ConfigId::new(namespace, &self.group, &self.data_id)
-                .into_iter()
-                .collect();
+            return Vec::from_iter(config_id(&self.tenant, &self.group, &self.data_id));
         }
-        let mut ids = Vec::new();
-        for group in state.record_names(&[CONFIGS, namespace]) {
-            let names = [CONFIGS, namespace, group];
-            let keys = state.record_names(&names);
-            let records = keys.filter_map(|data_id| ConfigId::new(namespace, group, data_id).ok());
-            // The others are nodes of the tree.
-            ids.extend(records.filter(|id| id.nodes() == ConfigNodes::None));
-        }
-        if namespace != PUBLIC_NAMESPACE {
-            return ids;
-        }
-        let names = |path: &str| -> Vec<String> {
-            let node = state.node(path);
-            let children = node.into_iter().flat_map(|node| node.children());
-            children.map(|child| child.name().into_owned()).collect()
-        };
-        for key in names(MAPPING_ROOT) {
-            ids.extend(ConfigId::of_node(MAPPING_ROOT, &[&key]));
-        }
-        for root in [CONFIG_ROOT, METADATA_ROOT] {
-            for parent in names(root) {
-                let keys = names(&format!("{root}/{parent}"));
-                ids.extend(keys.iter().filter_map(|key| ConfigId::of_node(root, &[&parent, key])));
-            }
-        }
-        ids.sort();
-        ids.dedup();
-        ids
+        config_ids(state, Some(&self.tenant))
     }
 
     fn matches_name(&self, id: &ConfigId) -> bool {
-        let matches = |wanted: &str, name: &str| match self.has_wildcards {
-            _ if wanted.is_empty() => true,
-            true => matches_pattern(wanted, name),
-            false => wanted == name,
+        let matches = |wanted: &str, name: &str| {
+            wanted.is_empty() || wanted == name || (self.has_wildcards && matches_pattern(wanted, name))
         };
-        matches(&self.group, &id.group) && matches(&self.data_id, &id.data_id)
+        matches(&self.group, &id.group) && matches(&self.data_id, &id.key)
     }
 
-    fn matches_attributes(&self, text: &ConfigText) -> bool {
+    fn matches_attributes(&self, stored: &StoredVersion) -> bool {
+        let attributes = &stored.version.attributes;
         let tags = |text: &str| -> Vec<String> { text.split(',').map(|tag| tag.trim().to_owned()).collect() };
-        let own_tags = tags(&text.attributes.config_tags);
-        (self.application.is_empty() || self.application == text.attributes.application)
+        let own_tags = tags(&attributes.tags);
+        (self.application.is_empty() || self.application == attributes.application)
             && (self.config_tags.is_empty() || tags(&self.config_tags).iter().any(|tag| own_tags.contains(tag)))
     }
 }

@@ -6,41 +6,61 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use orana_member::{MemberConfig, MemberHandle};
+use orana_access::Caller;
+use orana_catalog::{Audience, Catalog, ConfigClient, ConfigId};
+use orana_member::MemberHandle;
 use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
 use orana_wire::nacos::{ConfigPublication, content_md5};
 
-use super::error::ConfigError;
-use super::place::ConfigId;
-use super::releases::{ConfigClient, ReleaseScope};
 use super::search::ConfigSearch;
-use super::service::{ConfigAuthor, ConfigChange, ConfigService};
+use super::{ConfigError, config_id, history};
+use crate::frontend::nacos::tests::start_catalog;
 
-async fn service(dir: &Path) -> Arc<ConfigService> {
-    let member = MemberHandle::start(MemberConfig::new(dir), Default::default()).await;
-    ConfigService::new(member.expect("a member"))
+/// A catalog and one client of it.
+struct TestService {
+    catalog: Arc<Catalog>,
+    member: MemberHandle,
+    caller: Caller,
+}
+
+impl TestService {
+    async fn publish(&self, id: &ConfigId, publication: &ConfigPublication) -> Result<(), ConfigError> {
+        super::publish(&self.catalog, &self.caller, id, publication.clone()).await
+    }
+
+    async fn remove(&self, id: &ConfigId, audience: Option<Audience>) -> Result<(), ConfigError> {
+        super::remove(&self.catalog, &self.caller, id, audience).await
+    }
+}
+
+async fn service(dir: &Path) -> TestService {
+    let (catalog, _, caller) = start_catalog(dir).await;
+    TestService {
+        member: catalog.member().clone(),
+        catalog,
+        caller,
+    }
 }
 
 fn id(tenant: &str, group: &str, data_id: &str) -> ConfigId {
-    ConfigId::new(tenant, group, data_id).expect("a valid id")
+    config_id(tenant, group, data_id).expect("a valid id")
 }
 
-fn change(content: &str, replaced_md5: Option<&str>, attributes: &[(&str, &str)]) -> ConfigChange {
+fn change(content: &str, replaced_md5: Option<&str>, attributes: &[(&str, &str)]) -> ConfigPublication {
     let attributes = attributes
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-    let publication = ConfigPublication {
+    ConfigPublication {
         content: content.to_owned(),
         replaced_md5: replaced_md5.map(str::to_owned),
         attributes: attributes.collect::<BTreeMap<_, _>>(),
         ..ConfigPublication::default()
-    };
-    ConfigChange::new(publication, "10.0.0.1")
+    }
 }
 
-fn text(service: &ConfigService, id: &ConfigId) -> Option<String> {
-    let releases = service.read(id);
-    releases.formal().map(|(_, text)| text.content.clone())
+fn text(service: &TestService, id: &ConfigId) -> Option<String> {
+    let config = service.catalog.read_config(&service.caller, id).expect("a configuration");
+    config.version().map(|version| version.text.clone())
 }
 
 /// Writes as a ZooKeeper client.
@@ -116,11 +136,11 @@ async fn zookeeper_and_nacos_clients_share_configurations() {
         .await
         .expect("published");
     assert_eq!(text(&service, &metadata).as_deref(), Some("no document"));
-    assert_eq!(data("/dubbo/metadata/shop/1a"), None);
+    assert!(data("/dubbo/metadata/shop/1a").is_some(), "Dubbo's ZooKeeper clients still need it");
 
-    service.remove(&rule, &ConfigAuthor::default()).await.expect("removed");
+    service.remove(&rule, None).await.expect("removed");
     service
-        .remove(&rule, &ConfigAuthor::default())
+        .remove(&rule, None)
         .await
         .expect("it is gone already");
     assert_eq!(
@@ -143,7 +163,7 @@ async fn a_text_is_replaced_only_if_it_is_the_expected_one() {
         let (one, other) = (change("3", Some(&md5), &[]), change("4", Some(&md5), &[]));
         let (one, other) = tokio::join!(service.publish(&id, &one), service.publish(&id, &other));
         assert!(one.is_ok() != other.is_ok(), "{one:?} {other:?}");
-        service.remove(&id, &ConfigAuthor::default()).await.expect("removed");
+        service.remove(&id, None).await.expect("removed");
         assert_eq!(text(&service, &id), None);
     }
 }
@@ -179,36 +199,35 @@ async fn attributes_releases_and_history_belong_to_a_configuration() {
                 address: address.into(),
                 tag: tag.into(),
             };
-            let releases = service.read(&id);
-            releases
-                .select(&client)
-                .map(|(_, text)| (text.content.clone(), text.attributes.kind.clone()))
+            let config = service.catalog.read_config(&service.caller, &id).expect("a configuration");
+            let version = &config.release_for(&client)?.stored.version;
+            Some((version.text.clone(), version.attributes.format.clone()))
         };
         let text = |text: &str| Some((text.to_owned(), "yaml".to_owned()));
         assert_eq!(for_client("10.0.0.9", ""), text("beta"));
         assert_eq!(for_client("10.0.0.1", "t"), text("tagged"));
         assert_eq!(for_client("10.0.0.1", ""), text("2"));
-        let scope = ReleaseScope::Beta(Vec::new());
-        service.remove_release(&id, &scope).await.expect("removed");
-        service.remove_release(&id, &scope).await.expect("it is gone already");
+        let scope = Some(Audience::Addresses(Vec::new()));
+        service.remove(&id, scope.clone()).await.expect("removed");
+        service.remove(&id, scope.clone()).await.expect("it is gone already");
         assert_eq!(for_client("10.0.0.9", ""), text("2"));
 
-        let found = service
-            .search(ConfigSearch {
+        let found = ConfigSearch {
                 tenant: id.namespace.to_string(),
                 data_id: "d*".to_owned(),
                 config_tags: "b".to_owned(),
                 has_wildcards: true,
                 ..ConfigSearch::default()
-            })
-            .await;
+            }
+.run(&service.catalog, &service.caller).await.expect("a page");
         assert_eq!(found.items.iter().map(|(id, _)| id).collect::<Vec<_>>(), [&id]);
 
-        service.remove(&id, &ConfigAuthor::default()).await.expect("removed");
-        let entries = service.history.entries(&id);
+        service.remove(&id, None).await.expect("removed");
+        let kept = service.catalog.config_history(&service.caller, &id).expect("a history");
+        let entries = history::entries(&kept);
         let history: Vec<_> = entries
             .iter()
-            .map(|entry| (&*entry.record.operation, &*entry.record.content))
+            .map(|entry| (entry.operation, &*entry.version.text))
             .collect();
         assert_eq!(history, [("D", "2"), ("U", "1"), ("I", "1")]);
     }
@@ -218,15 +237,12 @@ async fn attributes_releases_and_history_belong_to_a_configuration() {
 async fn listeners_hear_of_changes_of_all_protocols() {
     let dir = tempfile::tempdir().expect("a directory");
     let service = service(dir.path()).await;
-    let (_stop, stopping) = tokio::sync::watch::channel(false);
-    tokio::spawn(service.clone().run(stopping));
     let (public, other) = (id("", "g", "d"), id("other", "g", "d"));
     let heard: [Arc<AtomicUsize>; 2] = Default::default();
     let listen = |id: &ConfigId, heard: &Arc<AtomicUsize>| {
         let heard = heard.clone();
-        service.listeners.listen(id, move || {
-            heard.fetch_add(1, Ordering::Relaxed);
-        })
+        let on_change = move || _ = heard.fetch_add(1, Ordering::Relaxed);
+        service.catalog.listen(&service.caller, id, None, on_change).expect("a subscription")
     };
     let subscriptions = [listen(&public, &heard[0]), listen(&other, &heard[1])];
     let client = ConfigClient::default();
@@ -260,5 +276,5 @@ async fn listeners_hear_of_changes_of_all_protocols() {
     write(&service.member, "/dubbo/config/g/d", None).await;
     wait([2, 2]).await;
     drop(subscriptions);
-    assert_eq!(service.listeners.len(), 0);
+    assert_eq!(service.catalog.listened_config_count(), 0);
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
+use orana_catalog::{ClientLabel, ConfigId, ConfigSubscription};
 use orana_member::panic_policy::Mutex;
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
@@ -15,7 +16,6 @@ use super::connection_lease::{ConnectionLease, LeaseError};
 use super::fuzzy_watch::FuzzyWatch;
 use super::push_queue::{Push, PushQueue};
 use super::service_topics::{TopicId, TopicSubscription};
-use crate::frontend::nacos::config::{ConfigId, ConfigSubscription};
 
 /// Time without a message after which the client is asked for a sign of life.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -86,6 +86,12 @@ impl ClientConnection {
             }),
             keeps_instances: AtomicBool::new(false),
         })
+    }
+
+    /// What the client has said about itself.
+    pub(super) fn label(&self) -> ClientLabel {
+        let application = self.setup.labels.get("AppName").map_or("", String::as_str);
+        ClientLabel::new(application, &self.setup.client_version)
     }
 
     /// The client has sent a message.

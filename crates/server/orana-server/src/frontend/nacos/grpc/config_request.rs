@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use orana_catalog::Audience;
 use orana_wire::nacos::config::{ConfigListenContext, NacosConfigKey};
 use orana_wire::nacos::server_response::{ChangedConfigs, NoFields, QueriedConfig, encode_failure, encode_success};
-use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload};
+use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload, content_md5};
 
 use super::push_queue::Push;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
-use crate::frontend::nacos::config::{ConfigAuthor, ConfigChange, ConfigError, ConfigId, ReleaseScope};
+use crate::frontend::nacos::config::{self, ConfigError, config_id_of_key, find_release, format_of};
 
 /// Maximum number of configurations that one connection listens to. Java clients open another connection
 /// after 3,000.
@@ -37,7 +38,7 @@ pub(super) async fn answer(
         ClientRequest::ListenToConfigs { contexts, .. } => {
             let mut configs = context.connection.configs.lock();
             for listened in contexts {
-                if let Ok(id) = ConfigId::from_key(&listened.key) {
+                if let Ok(id) = config_id_of_key(&listened.key) {
                     configs.remove(&id);
                 }
             }
@@ -59,32 +60,24 @@ fn failure(kind: &str, error: &ConfigError) -> Payload {
 }
 
 fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
-    let id = match ConfigId::from_key(key) {
-        Ok(id) => id,
+    let read = |id| Ok(context.frontend.catalog.read_config(&context.caller, &id)?);
+    let config = match config_id_of_key(key).and_then(read) {
+        Ok(config) => config,
         Err(error) => return failure(QUERIED, &error),
     };
-    let releases = context.frontend.configs.read(&id);
-    let release = match tag.trim() {
-        "" => releases.select(&context.client),
-        tag => releases.tagged(tag),
-    };
-    let Some((scope, text)) = release else {
+    let Some(release) = find_release(&config, &context.client, tag.trim()) else {
         return encode_failure(QUERIED, FAILURE, NOT_FOUND, "config data not exist");
     };
-    let attributes = &text.attributes;
+    let version = &release.stored.version;
     let response = QueriedConfig {
-        content: &text.content,
-        content_type: if attributes.kind.is_empty() {
-            "text"
-        } else {
-            &attributes.kind
-        },
-        md5: &text.md5(),
-        last_modified: text.modified_at,
-        encrypted_data_key: Some(&*attributes.encrypted_data_key).filter(|key| !key.is_empty()),
-        is_beta: matches!(scope, ReleaseScope::Beta(_)),
-        tag: match scope {
-            ReleaseScope::Tag(tag) => Some(tag),
+        content: &version.text,
+        content_type: format_of(version),
+        md5: &content_md5(&version.text),
+        last_modified: release.stored.modified_at,
+        encrypted_data_key: Some(&*version.attributes.encrypted_data_key).filter(|key| !key.is_empty()),
+        is_beta: matches!(release.audience, Some(Audience::Addresses(_))),
+        tag: match release.audience {
+            Some(Audience::Tag(tag)) => Some(tag),
             _ => None,
         },
     };
@@ -92,29 +85,22 @@ fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Paylo
 }
 
 async fn publish(context: &RequestContext<'_>, publication: ConfigPublication) -> Result<(), ConfigError> {
-    let id = ConfigId::from_key(&publication.key)?;
-    let change = ConfigChange::new(publication, &context.client.address);
-    context.frontend.configs.publish(&id, &change).await
+    let id = config_id_of_key(&publication.key)?;
+    config::publish(&context.frontend.catalog, &context.caller, &id, publication).await
 }
 
 async fn remove(context: &RequestContext<'_>, key: &NacosConfigKey, tag: String) -> Result<(), ConfigError> {
-    let id = ConfigId::from_key(key)?;
-    if !tag.trim().is_empty() {
-        let scope = ReleaseScope::Tag(tag.trim().to_owned());
-        return context.frontend.configs.remove_release(&id, &scope).await;
-    }
-    let author = ConfigAuthor {
-        user: String::new(),
-        address: context.client.address.clone(),
-    };
-    context.frontend.configs.remove(&id, &author).await
+    let id = config_id_of_key(key)?;
+    let tag = tag.trim();
+    let audience = (!tag.is_empty()).then(|| Audience::Tag(tag.to_owned()));
+    config::remove(&context.frontend.catalog, &context.caller, &id, audience).await
 }
 
 /// The client hears of each change from now on. The response has the keys whose text it does not have yet.
 fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> Payload {
     let mut changed = Vec::new();
     for ConfigListenContext { key, md5 } in contexts {
-        let id = match ConfigId::from_key(&key) {
+        let id = match config_id_of_key(&key) {
             Ok(id) => id,
             Err(error) => return failure(LISTENED, &error),
         };
@@ -124,14 +110,17 @@ fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> P
                 let message = format!("one connection can listen to {MAX_LISTENED} configurations");
                 return encode_failure(LISTENED, FAILURE, OVER_LIMIT, &message);
             }
-            let (pushes, pushed) = (Arc::downgrade(&context.connection.pushes), key.clone());
+            let pushes = Arc::downgrade(&context.connection.pushes);
+            let pushed = key.clone();
             let on_change = move || {
                 if let Some(pushes) = pushes.upgrade() {
                     pushes.push(Push::Config(pushed.clone()));
                 }
             };
-            let subscription = context.frontend.configs.listeners.listen(&id, on_change);
-            configs.insert(id.clone(), subscription);
+            match context.frontend.catalog.listen(&context.caller, &id, None, on_change) {
+                Ok(subscription) => configs.insert(id.clone(), subscription),
+                Err(error) => return failure(LISTENED, &error.into()),
+            };
         }
         let current = configs.get(&id).map(|subscription| subscription.md5(&context.client));
         if current.is_some_and(|current| current != md5) {

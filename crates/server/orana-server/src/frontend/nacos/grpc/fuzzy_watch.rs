@@ -21,6 +21,8 @@ use super::NacosGrpcFrontend;
 use super::client_connection::ClientConnection;
 use super::push_queue::{Push, PushMessage};
 use super::request::{BAD_REQUEST, FAILURE, RequestContext};
+use crate::frontend::nacos::config::config_ids;
+use crate::frontend::nacos::naming::NamingError;
 
 /// Maximum number of patterns of one connection.
 const MAX_PATTERNS: usize = 20;
@@ -87,7 +89,7 @@ impl WatchedKeys {
     /// Replaces the matching keys. Returns false if there are too many; those that the client knows stay.
     fn update(&mut self, names: &MatchingNames, revision: u64) -> bool {
         let is_visible =
-            |[namespace, path]: &AccessPath| self.caller.as_ref().is_none_or(|caller| caller.sees(namespace, path));
+            |[namespace, path]: &AccessPath| self.caller.as_ref().is_some_and(|caller| caller.sees(namespace, path));
         let known = self.known.iter().filter_map(|key| names.get_key_value(key));
         let others = names.iter().filter(|(key, _)| !self.known.contains(*key));
         let mut visible = known.chain(others).filter(|(_, path)| is_visible(path));
@@ -101,10 +103,11 @@ impl WatchedKeys {
     }
 
     /// Continues with the keys in a request. Returns as [`WatchedKeys::update`].
-    fn restart(&mut self, request: &FuzzyWatchRequest, names: &MatchingNames, revision: u64) -> bool {
+    fn restart(&mut self, caller: &Caller, request: &FuzzyWatchRequest, names: &MatchingNames, revision: u64) -> bool {
         let received = request.known.iter().map(|key| key.as_str().into()).collect();
         let sent = std::mem::replace(&mut self.known, received);
-        (self.caller, self.is_initializing) = (Caller::current(), request.is_initializing);
+        self.caller = Some(caller.clone());
+        self.is_initializing = request.is_initializing;
         let is_complete = self.update(names, revision);
         // The client may receive these keys after it has sent its own.
         let removed = sent.difference(&self.matching).take(MAX_FUZZY_MATCHES);
@@ -187,10 +190,13 @@ pub(super) async fn answer(context: &RequestContext<'_>, request: FuzzyWatchRequ
     // The semaphore is never closed.
     let _permit = RUNNING_LISTS.acquire().await;
     let revision = current_revision(frontend, pattern.target);
-    let names = select(pattern, list_names(frontend, pattern.target, namespace).await).await;
+    let names = match list_names(frontend, pattern.target, namespace).await {
+        Ok(listed) => select(pattern, listed).await,
+        Err(error) => return encode_failure(kind, FAILURE, FAILURE, &error.to_string()),
+    };
     let mut is_complete = true;
     change_watch(connection, watch, |keys| {
-        is_complete = keys.restart(&request, &names, revision)
+        is_complete = keys.restart(&context.caller, &request, &names, revision)
     });
     match is_complete {
         true => encode_success(kind, NoFields {}),
@@ -228,7 +234,10 @@ pub(super) async fn update_watches(frontend: &NacosGrpcFrontend) {
             }
         }
         for (namespace, patterns) in stale {
-            let listed = list_names(frontend, target, &namespace).await;
+            // Fails only if the server stops.
+            let Ok(listed) = list_names(frontend, target, &namespace).await else {
+                return;
+            };
             for (pattern, watches) in patterns {
                 let names = select(&pattern, listed.clone()).await;
                 for (watch, connection) in watches {
@@ -255,8 +264,8 @@ fn change_watch(connection: &ClientConnection, watch: Arc<FuzzyWatch>, change: i
 /// A number that grows with each change that can add or remove a name.
 fn current_revision(frontend: &NacosGrpcFrontend, target: FuzzyTarget) -> u64 {
     match target {
-        FuzzyTarget::Services => frontend.member.read(|state| state.zxid().0.unsigned_abs()),
-        FuzzyTarget::Configs => frontend.configs.listeners.change_count(),
+        FuzzyTarget::Services => frontend.catalog.generation(),
+        FuzzyTarget::Configs => frontend.catalog.config_change_count(),
     }
 }
 
@@ -273,25 +282,26 @@ async fn select(pattern: &FuzzyPattern, names: Arc<[ListedName]>) -> MatchingNam
     selected.await.unwrap_or_default()
 }
 
-async fn list_names(frontend: &NacosGrpcFrontend, target: FuzzyTarget, namespace: &str) -> Arc<[ListedName]> {
+async fn list_names(frontend: &NacosGrpcFrontend, target: FuzzyTarget, namespace: &str) -> Result<Arc<[ListedName]>, NamingError> {
     match target {
         FuzzyTarget::Services => {
-            let services = frontend.naming.all_services(namespace, None).await.into_iter();
+            let services = frontend.naming.all_services(namespace).await?.into_iter();
             let listed = services.map(|service| ListedName {
-                access_path: [service.path().namespace.clone(), service.path().directory.clone()],
+                access_path: [service.directory().namespace.clone(), service.directory().path.clone()],
                 group: service.group,
                 name: service.name,
             });
-            listed.collect()
+            Ok(listed.collect())
         }
         FuzzyTarget::Configs => {
-            let configs = frontend.configs.list(Some(namespace)).await.into_iter();
-            let listed = configs.map(|(id, _)| ListedName {
-                access_path: [id.namespace.clone(), id.access_path().into()],
+            let namespace = namespace.to_owned();
+            let ids = frontend.catalog.blocking(move |catalog| config_ids(&catalog.member().clone_state(), Some(&namespace)));
+            let listed = ids.await?.into_iter().map(|id| ListedName {
+                access_path: [id.namespace.clone(), id.path().into()],
                 group: id.group,
-                name: id.data_id,
+                name: id.key,
             });
-            listed.collect()
+            Ok(listed.collect())
         }
     }
 }

@@ -3,8 +3,8 @@
 //! acknowledgements. HTTP/2 is that of `orana-rpc`.
 //!
 //! ```text
-//!  RequestService ─▶ request ─▶ config_request, naming_request ─▶ ConfigService, NamingService
-//!  StreamService  ─▶ ClientStream ◀─ PushQueue ◀─ ServiceTopics, ConfigListeners, FuzzyWatch, …
+//!  RequestService ─▶ request ─▶ config_request, naming_request ─▶ catalog
+//!  StreamService  ─▶ ClientStream ◀─ PushQueue ◀─ ServiceTopics, listeners of the catalog, FuzzyWatch, …
 //! ```
 //!
 //! Both methods of a client use one TCP connection, so its address identifies the client. The first instance
@@ -21,6 +21,7 @@ mod client_stream;
 mod config_request;
 mod connection_lease;
 mod connection_table;
+mod former_connections;
 mod fuzzy_watch;
 mod listener;
 mod naming_request;
@@ -31,17 +32,19 @@ mod service_topics;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Weak};
 
 use orana_access::{AccessControl, Frontend};
-use orana_member::MemberHandle;
-use orana_operations::{ConfigListener, ServiceSubscriber};
+use orana_catalog::{Catalog, ConfigId, ConfigListener, Following, ServiceId, Subscriber, SubscriberSource};
+use orana_member::{MemberHandle, MemberQueryHandler};
 use orana_state::{LeaseId, ServiceDirectory};
 
-use super::config::{ConfigId, ConfigService};
-use super::naming::{NamingService, ServiceId};
+use super::naming::NamingService;
 use crate::config::ServerConfig;
 use connection_table::ConnectionTable;
+use former_connections::FormerConnections;
+use push_queue::Push;
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
 pub(crate) use push_queue::push_counts;
 pub(crate) use request::connection_id;
@@ -52,8 +55,9 @@ pub(crate) struct NacosGrpcFrontend {
     member: MemberHandle,
     config: Arc<ServerConfig>,
     access: Arc<AccessControl>,
-    configs: Arc<ConfigService>,
+    catalog: Arc<Catalog>,
     naming: Arc<NamingService>,
+    former: FormerConnections,
     connections: ConnectionTable,
     topics: Arc<ServiceTopics>,
 }
@@ -73,66 +77,27 @@ pub(crate) struct ConnectedClient {
 }
 
 impl NacosGrpcFrontend {
-    pub(crate) fn new(
-        member: MemberHandle,
+    pub(super) fn new(
+        catalog: Arc<Catalog>,
         config: Arc<ServerConfig>,
         access: Arc<AccessControl>,
         naming: Arc<NamingService>,
-        configs: Arc<ConfigService>,
     ) -> Arc<NacosGrpcFrontend> {
-        Arc::new(NacosGrpcFrontend {
+        let member = catalog.member().clone();
+        let frontend = Arc::new(NacosGrpcFrontend {
             connections: ConnectionTable::new(member.clone()),
             topics: ServiceTopics::new(naming.clone()),
+            former: FormerConnections::default(),
             member,
             config,
             access,
-            configs,
+            catalog,
             naming,
-        })
-    }
-
-    /// A subscriber has the present list once it has acknowledged all pushes of it.
-    pub(crate) fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ServiceSubscriber> {
-        let places: std::collections::BTreeSet<_> = directories
-            .iter()
-            .map(|directory| [&*directory.namespace, &*directory.path])
-            .collect();
-        let is_wanted = |topic: &service_topics::TopicId| places.contains(&topic.service.path().names());
-        let connections = self
-            .connections
-            .all()
-            .into_iter()
-            .filter(|connection| connection.services.lock().keys().any(is_wanted));
-        connections
-            .map(|connection| {
-                let is_behind = connection.pushes.has_unacknowledged(
-                    |push| matches!(push, push_queue::Push::Service(topic) if is_wanted(&topic.id)),
-                );
-                ServiceSubscriber {
-                    frontend: Frontend::Nacos,
-                    address: connection.peer,
-                    revision: if is_behind { 0 } else { i64::MAX },
-                    lease: connection.lease(),
-                }
-            })
-            .collect()
-    }
-
-    pub(crate) fn config_listeners(&self, id: &ConfigId) -> Vec<ConfigListener> {
-        let is_wanted =
-            |push: &push_queue::Push| matches!(push, push_queue::Push::Config(key) if *key.data_id == *id.data_id);
-        let connections = self
-            .connections
-            .all()
-            .into_iter()
-            .filter(|connection| connection.configs.lock().contains_key(id));
-        connections
-            .map(|connection| ConfigListener {
-                frontend: Frontend::Nacos,
-                address: connection.peer,
-                current: !connection.pushes.has_unacknowledged(is_wanted),
-            })
-            .collect()
+        });
+        let weak = Arc::downgrade(&frontend);
+        frontend.catalog.add_source(weak.clone() as Weak<dyn SubscriberSource>);
+        frontend.member.set_query_handler(former_connections::TOPIC, weak as Weak<dyn MemberQueryHandler>);
+        frontend
     }
 
     /// The clients that are connected to this member.
@@ -157,5 +122,52 @@ impl NacosGrpcFrontend {
     /// Number of clients.
     pub(crate) fn connection_count(&self) -> usize {
         self.connections.len()
+    }
+}
+
+impl SubscriberSource for NacosGrpcFrontend {
+    /// A subscriber has the present list once it has acknowledged all pushes of it.
+    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
+        let mut positions: HashMap<&ServiceDirectory, Vec<usize>> = HashMap::new();
+        for (position, directory) in directories.iter().enumerate() {
+            positions.entry(directory).or_default().push(position);
+        }
+        let mut found = Vec::new();
+        for connection in self.connections.all() {
+            let mut followed: BTreeMap<ServiceId, &Vec<usize>> = BTreeMap::new();
+            for topic in connection.services.lock().keys() {
+                followed.extend(positions.get(topic.service.directory()).map(|at| (topic.service.clone(), at)));
+            }
+            for (service, directories) in followed {
+                let is_of_service = |push: &Push| matches!(push, Push::Service(topic) if topic.id.service == service);
+                let is_behind = connection.pushes.has_unacknowledged(is_of_service);
+                let subscriber = Subscriber {
+                    frontend: Frontend::Nacos,
+                    address: connection.peer,
+                    label: connection.label(),
+                    revision: if is_behind { 0 } else { i64::MAX },
+                    lease: connection.lease(),
+                    service: Some(service.name.clone()),
+                };
+                found.push(Following {
+                    subscriber,
+                    directories: directories.clone(),
+                });
+            }
+        }
+        found
+    }
+
+    fn listeners(&self, id: &ConfigId) -> Vec<ConfigListener> {
+        let is_wanted = |push: &Push| matches!(push, Push::Config(key) if *key.data_id == *id.key);
+        let mut connections = self.connections.all();
+        connections.retain(|connection| connection.configs.lock().contains_key(id));
+        let listeners = connections.iter().map(|connection| ConfigListener {
+            frontend: Frontend::Nacos,
+            address: connection.peer,
+            label: connection.label(),
+            is_current: !connection.pushes.has_unacknowledged(is_wanted),
+        });
+        listeners.collect()
     }
 }

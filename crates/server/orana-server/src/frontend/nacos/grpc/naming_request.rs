@@ -1,5 +1,6 @@
 //! Answers requests for the naming service.
 
+use orana_catalog::ServiceId;
 use orana_wire::nacos::naming::{NacosServiceKey, RegisterOp};
 use orana_wire::nacos::server_response::{EncodedService, NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, Instance, Payload};
@@ -8,7 +9,7 @@ use serde::Serialize;
 use super::connection_lease::LeaseError;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
 use super::service_topics::TopicId;
-use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingError, ServiceId};
+use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingError, service_id};
 
 /// Maximum number of services that one connection subscribes to.
 const MAX_SUBSCRIPTIONS: usize = 20_000;
@@ -90,22 +91,25 @@ pub(super) async fn answer(context: &RequestContext<'_>, request: ClientRequest)
         ClientRequest::ListServices { service, page, size } => {
             let number = |number| u64::try_from(number).unwrap_or_default();
             let naming = &context.frontend.naming;
-            let page = naming
-                .services(&service.namespace, &service.group_name, number(page), number(size))
-                .await;
-            let fields = ListedServices {
+            let page = naming.services(&context.caller, &service.namespace, &service.group_name, number(page), number(size));
+            let fields = page.await.map(|page| ListedServices {
                 count: page.count,
                 service_names: page.names,
-            };
-            ("ServiceListResponse", Ok(encode_success("ServiceListResponse", fields)))
+            });
+            let kind = "ServiceListResponse";
+            (kind, fields.map(|fields| encode_success(kind, fields)).map_err(RequestFailure::from))
         }
         _ => ("ErrorResponse", Ok(encode_success("ErrorResponse", NoFields {}))),
     };
     result.unwrap_or_else(|failure| encode_failure(kind, FAILURE, failure.code, &failure.message))
 }
 
-fn service_id(key: &NacosServiceKey) -> Result<ServiceId, NamingError> {
-    ServiceId::new(&key.namespace, &key.group_name, &key.service_name)?.permitted()
+/// The service, if the patterns of the client include it.
+fn permitted_service(context: &RequestContext<'_>, key: &NacosServiceKey) -> Result<ServiceId, NamingError> {
+    let service = service_id(&key.namespace, &key.group_name, &key.service_name)?;
+    let directory = service.directory();
+    context.caller.check_reading(&directory.namespace, &directory.path)?;
+    Ok(service)
 }
 
 async fn change_instances(
@@ -115,7 +119,9 @@ async fn change_instances(
     instances: &[Instance],
     is_persistent: bool,
 ) -> Result<(), RequestFailure> {
-    let (naming, service) = (&context.frontend.naming, service_id(service)?);
+    let naming = &context.frontend.naming;
+    let caller = &context.caller;
+    let service = permitted_service(context, service)?;
     if is_persistent {
         for instance in instances {
             let persistent = Instance {
@@ -123,21 +129,20 @@ async fn change_instances(
                 ..instance.clone()
             };
             match operation {
-                RegisterOp::DeregisterInstance => naming.deregister(&service, &persistent).await?,
-                _ => naming.register(&service, persistent).await?,
+                RegisterOp::DeregisterInstance => naming.deregister(caller, &service, &persistent).await?,
+                _ => naming.register(caller, &service, persistent).await?,
             }
         }
         return Ok(());
     }
     if operation != RegisterOp::DeregisterInstance {
         let lease = context.connection.get_or_grant_lease().await?;
-        return Ok(naming.publish(&service, instances, lease).await?);
+        let other_leases = naming.publish(caller, &service, instances, lease).await?;
+        context.frontend.former.review(other_leases);
+    } else if let Some(lease) = context.connection.lease() {
+        naming.publish(caller, &service, &[], lease).await?;
     }
-    match context.connection.lease() {
-        Some(lease) => Ok(naming.publish(&service, &[], lease).await?),
-        // The client has registered nothing on this connection.
-        None => Ok(()),
-    }
+    Ok(())
 }
 
 fn query(
@@ -149,7 +154,7 @@ fn query(
     let list = context
         .frontend
         .naming
-        .query(&service_id(service)?, filter, NameStyle::Plain);
+        .query(&context.caller, &permitted_service(context, service)?, filter, NameStyle::Plain)?;
     let fields = EncodedService::new(&list).map_err(|error| RequestFailure {
         code: FAILURE,
         message: error.to_string(),
@@ -165,7 +170,7 @@ fn change_subscription(
     kind: &str,
 ) -> Result<Payload, RequestFailure> {
     let id = TopicId {
-        service: service_id(service)?,
+        service: permitted_service(context, service)?,
         clusters,
     };
     let filter = id.filter();
@@ -180,7 +185,7 @@ fn change_subscription(
             });
         }
         let pushes = context.connection.pushes.clone();
-        let subscription = context.frontend.topics.subscribe(&id, pushes)?;
+        let subscription = context.frontend.topics.subscribe(&context.caller, &id, pushes)?;
         services.insert(id, subscription);
     }
     drop(services);

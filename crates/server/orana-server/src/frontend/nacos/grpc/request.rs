@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller, Credentials, Frontend, Role};
+use orana_catalog::ConfigClient;
 use orana_member::panic_policy::isolate_future;
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload};
@@ -11,7 +12,6 @@ use serde::Serialize;
 
 use super::client_connection::ClientConnection;
 use super::{NacosGrpcFrontend, config_request, fuzzy_watch, naming_request};
-use crate::frontend::nacos::config::ConfigClient;
 
 /// Codes in responses of the type `ErrorResponse`. Clients connect again after the first two.
 const SERVER_NOT_READY: i64 = 300;
@@ -30,6 +30,7 @@ pub(super) const OVER_LIMIT: i64 = 503;
 pub(super) struct RequestContext<'r> {
     pub(super) frontend: &'r Arc<NacosGrpcFrontend>,
     pub(super) connection: &'r Arc<ClientConnection>,
+    pub(super) caller: Caller,
     /// For releases of configurations.
     pub(super) client: ConfigClient,
 }
@@ -70,27 +71,29 @@ pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, 
         return error(UNREGISTERED, "Connection is unregistered.");
     };
     connection.hear();
+    let request = match request {
+        Ok(ClientRequest::HealthCheck) => return encode_success("HealthCheckResponse", NoFields {}),
+        Ok(request) => request,
+        Err(invalid) => return error(BAD_REQUEST, &invalid.to_string()),
+    };
+    let caller = match admit(frontend, &connection, payload, &request).await {
+        Ok(caller) => caller,
+        Err(denial) => return error(NO_RIGHT, &denial.to_string()),
+    };
     let context = RequestContext {
         frontend,
         connection: &connection,
+        caller,
         client: ConfigClient {
             address: connection.address.clone(),
             tag: header(payload, "Vipserver-Tag"),
         },
     };
-    match request {
-        Ok(ClientRequest::HealthCheck) => encode_success("HealthCheckResponse", NoFields {}),
-        Ok(request) => match admit(&context, payload, &request).await {
-            Err(denial) => error(NO_RIGHT, &denial.to_string()),
-            Ok(caller) if only_reads(&request) => {
-                let handler = caller.scope(dispatch(&context, request));
-                let answer = isolate_future("a read of a Nacos client", handler).await;
-                answer.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))
-            }
-            Ok(caller) => caller.scope(dispatch(&context, request)).await,
-        },
-        Err(invalid) => error(BAD_REQUEST, &invalid.to_string()),
+    if !only_reads(&request) {
+        return dispatch(&context, request).await;
     }
+    let answer = isolate_future("a read of a Nacos client", dispatch(&context, request)).await;
+    answer.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))
 }
 
 async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
@@ -117,15 +120,16 @@ fn only_reads(request: &ClientRequest) -> bool {
 
 /// Authenticates a request and checks its role. The handlers check the patterns.
 async fn admit(
-    context: &RequestContext<'_>,
+    frontend: &NacosGrpcFrontend,
+    connection: &ClientConnection,
     payload: &Payload,
     request: &ClientRequest,
 ) -> Result<Caller, AccessDenied> {
-    let NacosGrpcFrontend { access, config, .. } = &**context.frontend;
+    let NacosGrpcFrontend { access, config, .. } = frontend;
     // Passwords travel over HTTP only. A token is accepted wherever such a login is possible.
     let origin = config.origin(
         Frontend::Nacos,
-        context.connection.peer,
+        connection.peer,
         config.http_tls != crate::config::TlsMode::Off,
     );
     let caller = match header(payload, "accessToken") {
@@ -138,7 +142,7 @@ async fn admit(
         caller.require(Role::Client, "write", "gRPC")?;
     }
     if caller.account().is_some() {
-        *context.connection.caller.lock() = Some(caller.clone());
+        *connection.caller.lock() = Some(caller.clone());
     }
     Ok(caller)
 }

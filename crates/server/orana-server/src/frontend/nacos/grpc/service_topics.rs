@@ -8,6 +8,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ahash::RandomState;
+use orana_access::Caller;
+use orana_catalog::ServiceId;
 use orana_member::panic_policy::Mutex;
 use orana_wire::nacos::server_response::EncodedService;
 use tokio::task::AbortHandle;
@@ -15,7 +17,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::push_queue::{Push, PushMessage, PushQueue};
 use crate::frontend::nacos::naming::{
-    InstanceFilter, NameStyle, NamingError, NamingService, NamingSubscription, ServiceId,
+    InstanceFilter, NameStyle, NamingError, NamingService, NamingSubscription,
 };
 
 /// Minimum time between two messages about a service. Further changes are merged. The first one is sent at
@@ -97,6 +99,7 @@ impl ServiceTopics {
     /// Sends a message to `queue` after each change from now on.
     pub(super) fn subscribe(
         self: &Arc<Self>,
+        caller: &Caller,
         id: &TopicId,
         queue: Arc<PushQueue>,
     ) -> Result<TopicSubscription, NamingError> {
@@ -105,7 +108,7 @@ impl ServiceTopics {
         if let Some(topic) = topics.get_mut(id) {
             topic.subscribers.insert(number, queue);
         } else {
-            let changes = self.naming.subscribe(&id.service)?;
+            let changes = self.naming.subscribe(caller, &id.service)?;
             let task = tokio::spawn(follow(Arc::downgrade(self), id.clone(), changes));
             let entry = TopicEntry {
                 subscribers: [(number, queue)].into_iter().collect(),

@@ -9,7 +9,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream};
 use orana_core::MessageStream;
-use orana_member::{MemberConfig, MemberHandle};
 use orana_wire::nacos::config::{ConfigBatchListenRequest, ConfigListenContext, ConfigPublishRequest, NacosConfigKey};
 use orana_wire::nacos::naming::{
     InstanceRequest, NacosServiceKey, RegisterOp, ServiceInfo, ServiceQueryRequest, SubscribeServiceRequest,
@@ -25,30 +24,22 @@ use tokio::time::timeout;
 use super::client_stream::ClientStream;
 use super::{NacosGrpcFrontend, request};
 use crate::config::ServerConfig;
-use crate::frontend::nacos::config::ConfigService;
-use crate::frontend::nacos::naming::{DEFAULT_CLUSTER, InstanceOverride, NamingService, ServiceId, override_key};
-use crate::instances::{InstanceCatalog, InstanceRecord};
+use crate::frontend::nacos::naming::{NamingService, service_id};
+use crate::frontend::nacos::tests::start_catalog;
 
 async fn frontend(dir: &Path) -> Arc<NacosGrpcFrontend> {
     frontend_with(dir, ServerConfig::default()).await
 }
 
 async fn frontend_with(dir: &Path, config: ServerConfig) -> Arc<NacosGrpcFrontend> {
-    let member = MemberHandle::start(MemberConfig::new(dir), Default::default()).await;
-    let member = member.expect("a member");
-    let instances = InstanceCatalog::new(member.clone());
-    let configs = ConfigService::new(member.clone());
-    let (stop, stopping) = tokio::sync::watch::channel(false);
-    tokio::spawn(instances.clone().run(stopping.clone()));
-    let running = configs.clone().run(stopping);
-    tokio::spawn(async move {
-        running.await;
-        drop(stop);
-    });
-    let naming = NamingService::new(member.clone(), instances);
-    let config = Arc::new(config);
-    let access = orana_access::AccessControl::new(member.clone(), config.anonymous_policy());
-    NacosGrpcFrontend::new(member, config, access, naming, configs)
+    let (catalog, access, _) = start_catalog(dir).await;
+    let naming = NamingService::new(catalog.clone());
+    NacosGrpcFrontend::new(catalog, Arc::new(config), access, naming)
+}
+
+fn caller(frontend: &NacosGrpcFrontend) -> orana_access::Caller {
+    let peer = SocketAddr::from(([127, 0, 0, 1], 1));
+    frontend.access.anonymous(frontend.config.origin(orana_access::Frontend::Nacos, peer, false))
 }
 
 /// A client with its connection.
@@ -199,33 +190,21 @@ async fn instances_outlive_the_server() {
 }
 
 #[tokio::test]
-async fn a_registration_gets_the_weight_that_was_set_before_or_after_the_start() {
+async fn a_registration_gets_the_weight_that_was_set_before() {
     let dir = tempfile::tempdir().expect("a directory");
     let frontend = frontend(dir.path()).await;
-    let (member, service) = (&frontend.member, ServiceId::new("", "", "shop").expect("a service"));
-    let changed = InstanceOverride {
-        weight: Some(3.0),
-        ..InstanceOverride::default()
+    let caller = caller(&frontend);
+    let service = service_id("", "", "shop").expect("a service");
+    let change = orana_catalog::SettingChange {
+        weight: Some(300.0),
+        ..Default::default()
     };
-    let setting = frontend.naming.change_settings(&service, |settings| {
-        settings
-            .instances
-            .extend([1, 2].map(|port| (override_key("h", port, DEFAULT_CLUSTER), changed.clone())));
-        Ok(())
-    });
-    setting.await.expect("settings");
-    let restarted = NamingService::new(member.clone(), InstanceCatalog::new(member.clone()));
-    for (port, naming) in [(1, &frontend.naming), (2, &restarted)] {
-        let registration = naming.register(&service, Instance::new("h", port, BTreeMap::new()));
-        registration.await.expect("registered");
-    }
-    let weights: Vec<_> = member.read(|state| {
-        let registrations = state.registrations("public", "/services/shop");
-        registrations
-            .filter_map(|found| Some(InstanceRecord::decode(found.record)?.weight))
-            .collect()
-    });
-    assert_eq!(weights, [300.0; 2]);
+    let key = service.instance_key(&orana_state::InstanceAddress::parse("h:1"));
+    let changed = frontend.catalog.change_setting(&caller, &service, &key, &change).await;
+    changed.expect("a setting");
+    let registration = frontend.naming.register(&caller, &service, Instance::new("h", 1, BTreeMap::new()));
+    registration.await.expect("registered");
+    assert_eq!(frontend.naming.instances(&caller, &service).expect("a list")[0].weight, 3.0);
 }
 
 #[tokio::test]
@@ -234,10 +213,10 @@ async fn fuzzy_watches_have_limits_and_a_cancelled_one_is_silent() {
     let frontend = frontend(dir.path()).await;
     let mut client = TestClient::connect(&frontend, 1).await;
     let register = async |name: String| {
-        let service = ServiceId::new("", "", &name).expect("a service");
+        let service = service_id("", "", &name).expect("a service");
         frontend
             .naming
-            .register(&service, Instance::new("h", 1, BTreeMap::new()))
+            .register(&caller(&frontend), &service, Instance::new("h", 1, BTreeMap::new()))
             .await
     };
     let peer = client.peer;

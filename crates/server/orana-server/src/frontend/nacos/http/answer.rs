@@ -1,27 +1,27 @@
 //! Requests and answers of the naming API. The versions of the API differ in the form of their answers.
 
-use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::{ConnectInfo, FromRequest, Request};
+use axum::extract::{FromRequest, Request};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use orana_access::{AccessDenied, Caller, Role};
+use orana_catalog::{Catalog, ServiceId};
 use serde_json::{Value, json};
 
 use super::parameters::RequestParameters;
-use crate::app::RunningServer;
-use crate::frontend::nacos::naming::{NamingError, NamingService, ServiceId};
-use crate::http::{HttpConnection, HttpState, shorten};
+use crate::frontend::nacos::NacosFrontend;
+use crate::frontend::nacos::naming::{NamedInstance, NamingError, NamingService, service_id};
+use crate::http::shorten;
 
 /// Maximum size of a body. Metadata are small.
 const MAX_BODY_BYTES: usize = 1 << 20;
 
 /// A request to the naming service.
 pub(super) struct NamingRequest {
-    pub(super) server: RunningServer,
-    /// The address of the client.
-    pub(super) client: IpAddr,
+    pub(super) frontend: Arc<NacosFrontend>,
+    pub(super) caller: Caller,
     pub(super) parameters: RequestParameters,
 }
 
@@ -39,29 +39,27 @@ pub(super) enum Answer {
 /// The result of a handler.
 pub(super) type Answered = Result<Answer, NamingError>;
 
-impl FromRequest<HttpState> for NamingRequest {
+impl FromRequest<Arc<NacosFrontend>> for NamingRequest {
     type Rejection = Response;
 
-    async fn from_request(request: Request, state: &HttpState) -> Result<NamingRequest, Response> {
-        let connection = request.extensions().get::<ConnectInfo<HttpConnection>>();
-        let client = connection.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |ConnectInfo(ends)| ends.client.ip());
+    async fn from_request(request: Request, frontend: &Arc<NacosFrontend>) -> Result<NamingRequest, Response> {
+        let caller = admitted_caller(frontend, &request).map_err(IntoResponse::into_response)?;
         let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
         Ok(NamingRequest {
-            server: running_server(state).map_err(IntoResponse::into_response)?,
-            client,
+            frontend: frontend.clone(),
+            caller,
             parameters: parameters.map_err(|error| plain(Err(error)))?,
         })
     }
 }
 
-/// The server, if it can answer clients.
-pub(crate) fn running_server(state: &HttpState) -> Result<RunningServer, (StatusCode, String)> {
-    let running = state.running_server();
-    let running = running.and_then(|server| match server.member.removal() {
-        Some(removal) => Err(removal),
-        None => Ok(server),
-    });
-    running.map_err(|reason| server_down(&reason))
+/// The client of a request, if this member can answer it.
+pub(crate) fn admitted_caller(frontend: &NacosFrontend, request: &Request) -> Result<Caller, (StatusCode, String)> {
+    if let Some(removal) = frontend.catalog.member().removal() {
+        return Err(server_down(&removal));
+    }
+    let caller = request.extensions().get().cloned();
+    caller.ok_or_else(|| (StatusCode::FORBIDDEN, AccessDenied::Anonymous(Role::Viewer).to_string()))
 }
 
 pub(crate) fn server_down(reason: &str) -> (StatusCode, String) {
@@ -71,7 +69,21 @@ pub(crate) fn server_down(reason: &str) -> (StatusCode, String) {
 
 impl NamingRequest {
     pub(super) fn naming(&self) -> &Arc<NamingService> {
-        &self.server.naming
+        &self.frontend.naming
+    }
+
+    pub(super) fn catalog(&self) -> &Arc<Catalog> {
+        &self.frontend.catalog
+    }
+
+    /// All instances of a service, also disabled ones.
+    pub(super) fn instances(&self, service: &ServiceId) -> Result<Vec<NamedInstance>, NamingError> {
+        self.naming().instances(&self.caller, service)
+    }
+
+    /// The services that the client may see in the namespace of the request.
+    pub(super) async fn all_services(&self) -> Result<Vec<ServiceId>, NamingError> {
+        self.naming().visible_services(&self.caller, self.namespace()).await
     }
 
     /// The service that the request names.
@@ -81,7 +93,10 @@ impl NamingRequest {
 
     /// A service in the namespace and group of the request.
     pub(super) fn service_named(&self, name: &str) -> Result<ServiceId, NamingError> {
-        ServiceId::new(self.namespace(), self.parameters.text("groupName"), name)?.permitted()
+        let service = service_id(self.namespace(), self.parameters.text("groupName"), name)?;
+        let directory = service.directory();
+        self.caller.check_reading(&directory.namespace, &directory.path)?;
+        Ok(service)
     }
 
     pub(super) fn namespace(&self) -> &str {

@@ -4,16 +4,16 @@
 //! An instance without a connection is a client of its own: `IP:PORT#EPHEMERAL`.
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
-use orana_access::{Caller, Frontend};
-use orana_member::panic_policy::spawn_blocking;
-use orana_operations::ServiceSubscriber;
-use orana_state::{LeaseId, ServiceDirectory};
+use orana_access::Frontend;
+use orana_catalog::{ServiceId, Subscriber};
+use orana_state::LeaseId;
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
 use crate::frontend::nacos::grpc::{ConnectedClient, connection_id};
-use crate::frontend::nacos::naming::{NamingError, PublishedInstance, ServiceId};
+use crate::frontend::nacos::naming::{NamingError, PublishedInstance};
 
 /// The ids of the connections of this member by their leases.
 struct ConnectionIds(HashMap<LeaseId, String>);
@@ -42,17 +42,16 @@ async fn select_instances<T: Send + 'static>(
     request: &NamingRequest,
     select: impl Fn(String, PublishedInstance) -> Option<T> + Send + 'static,
 ) -> Result<(Vec<ConnectedClient>, Vec<T>), NamingError> {
-    Caller::check_current(|caller| caller.check_path("*", "/"))?;
-    let (clients, state) = (request.server.nacos_grpc.clients(), request.server.member.clone_state());
+    request.caller.check_path("*", "/")?;
+    let clients = request.frontend.grpc.clients();
     let ids = ConnectionIds::new(&clients);
-    let selected = spawn_blocking(move || {
-        let instances = PublishedInstance::all(&state);
-        instances
-            .filter_map(|instance| select(ids.client_of(&instance), instance))
-            .collect()
+    let selected = request.catalog().blocking(move |catalog| {
+        let snapshot = catalog.snapshot_blocking();
+        let services = snapshot.services.iter();
+        let instances = services.flat_map(|service| PublishedInstance::of_service(&service.id, &service.instances));
+        instances.filter_map(|instance| select(ids.client_of(&instance), instance)).collect()
     });
-    // Fails only if the server stops.
-    Ok((clients, selected.await.unwrap_or_default()))
+    Ok((clients, selected.await?))
 }
 
 /// The connection and the instances of the client with the id in the request.
@@ -137,12 +136,14 @@ fn address_filter(request: &NamingRequest) -> Result<impl Fn(&str, u16) -> bool,
 
 /// `GET /v2/ns/client/service/publisher/list`
 pub(super) async fn publishers(request: NamingRequest) -> Answered {
-    let (service, is_wanted) = (request.service()?, address_filter(&request)?);
-    let ids = ConnectionIds::new(&request.server.nacos_grpc.clients());
-    let instances = PublishedInstance::in_directory(&request.server.member.clone_state(), service.path().clone());
+    let service = request.service()?;
+    let is_wanted = address_filter(&request)?;
+    let ids = ConnectionIds::new(&request.frontend.grpc.clients());
+    let listing = request.catalog().listing(&request.caller, service.directory())?;
+    let instances = PublishedInstance::of_service(&service, listing.instances_of(service.key()));
     let rows = instances
         .iter()
-        .filter(|instance| instance.service == service && is_wanted(&instance.ip, instance.port))
+        .filter(|instance| is_wanted(&instance.ip, instance.port))
         .map(|instance| {
             let id = ids.client_of(instance);
             json!({"clientId": id, "ip": instance.ip, "port": instance.port, "cluster": instance.cluster})
@@ -150,28 +151,24 @@ pub(super) async fn publishers(request: NamingRequest) -> Answered {
     Ok(Answer::Json(rows.collect()))
 }
 
-/// The Nacos clients of all members that follow the directory of a service.
-async fn nacos_subscribers(request: &NamingRequest, service: &ServiceId) -> Vec<ServiceSubscriber> {
-    let [namespace, directory] = service.path().names();
-    let mut subscribers = request
-        .server
-        .api
-        .subscribers(ServiceDirectory::new(namespace, directory))
-        .await;
-    subscribers.retain(|subscriber| subscriber.frontend == Frontend::Nacos);
-    // A client that polls may have asked several members.
-    subscribers.sort_unstable();
-    subscribers.dedup_by_key(|subscriber| subscriber.address);
+/// The Nacos clients of all members that follow a service.
+async fn nacos_subscribers(request: &NamingRequest, service: &ServiceId) -> Vec<Arc<Subscriber>> {
+    let report = request.catalog().subscribers(std::slice::from_ref(service.directory()), 0).await;
+    let subscribers = report.by_directory.into_iter().flatten();
     subscribers
+        .filter(|subscriber| subscriber.frontend == Frontend::Nacos && subscriber.follows(service))
+        .collect()
 }
 
 /// `GET /v2/ns/client/service/subscriber/list`
 pub(super) async fn subscribers_v2(request: NamingRequest) -> Answered {
     let subscribers = nacos_subscribers(&request, &request.service()?).await;
     let is_wanted = address_filter(&request)?;
-    let rows = subscribers.iter().filter_map(|ServiceSubscriber { address, .. }| {
-        let (ip, port) = (address.ip().to_canonical().to_string(), address.port());
-        is_wanted(&ip, port).then(|| json!({"clientId": connection_id(*address), "ip": ip, "port": port}))
+    let rows = subscribers.iter().filter_map(|subscriber| {
+        let address = subscriber.address;
+        let ip = address.ip().to_canonical().to_string();
+        let port = address.port();
+        is_wanted(&ip, port).then(|| json!({"clientId": connection_id(address), "ip": ip, "port": port}))
     });
     Ok(Answer::Json(rows.collect()))
 }
@@ -186,13 +183,14 @@ pub(super) async fn subscribers_v1(request: NamingRequest) -> Answered {
         .iter()
         .skip(page.saturating_sub(1).saturating_mul(size))
         .take(size);
-    let rows = of_page.map(|ServiceSubscriber { address, .. }| {
+    let rows = of_page.map(|subscriber| {
+        let Subscriber { address, label, .. } = &**subscriber;
         json!({
             "addrStr": address.to_string(),
             "ip": address.ip().to_canonical().to_string(),
             "port": address.port(),
-            "agent": "unknown",
-            "app": "unknown",
+            "agent": label.version.as_deref().unwrap_or("unknown"),
+            "app": label.application.as_deref().unwrap_or("unknown"),
             "namespaceId": service.namespace,
             "serviceName": service.grouped_name(),
             "cluster": "",

@@ -2,20 +2,19 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use axum::http::header;
 use axum::response::Response;
+use orana_catalog::{ClientLabel, DEFAULT_CLUSTER, ListRead, NACOS_WEIGHT_UNIT, ServiceId, SettingChange};
+use orana_state::InstanceAddress;
 use orana_wire::nacos::Instance;
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest, compressed, plain};
 use super::parameters::RequestParameters;
 use crate::frontend::gzip;
-use crate::frontend::nacos::naming::{
-    BeatSchedule, DEFAULT_CLUSTER, InstanceFilter, InstanceOverride, NameStyle, NamedInstance, NamingError, ServiceId,
-    ServiceSettings, instance_id, override_key,
-};
+use crate::frontend::nacos::naming::{BeatSchedule, InstanceFilter, NameStyle, NamedInstance, NamingError, instance_id, service_id};
 
 /// The answers to a beat.
 const BEAT_ACCEPTED: u32 = 10200;
@@ -23,19 +22,17 @@ const BEAT_UNKNOWN: u32 = 20404;
 /// Of the v3 API.
 const INSTANCE_NOT_FOUND: u32 = 21003;
 
-/// What operators have changed is forgotten this time after its instance, in milliseconds.
-const OVERRIDE_MS: i64 = 60_000;
-
 pub(super) async fn register(request: NamingRequest) -> Answered {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
-    request.naming().register(&service, instance).await?;
+    request.naming().register(&request.caller, &service, instance).await?;
     Ok(Answer::Done)
 }
 
 pub(super) async fn deregister(request: NamingRequest) -> Answered {
-    let (service, instance) = (request.service()?, instance(&request.parameters)?);
-    request.naming().deregister(&service, &instance).await?;
+    let service = request.service()?;
+    let instance = instance(&request.parameters)?;
+    request.naming().deregister(&request.caller, &service, &instance).await?;
     Ok(Answer::Done)
 }
 
@@ -44,8 +41,9 @@ pub(super) async fn register_or_renew(request: NamingRequest) -> Answered {
     if request.parameters.flag(&["heartBeat"]) != Some(true) {
         return register(request).await;
     }
-    let (service, instance) = (request.service()?, instance(&request.parameters)?);
-    Ok(match request.naming().renew(&service, &instance) {
+    let service = request.service()?;
+    let instance = instance(&request.parameters)?;
+    Ok(match request.naming().renew(&request.caller, &service, &instance) {
         Some(_) => Answer::Done,
         None => Answer::Code(INSTANCE_NOT_FOUND, "instance not found"),
     })
@@ -80,11 +78,11 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
         return Err(NamingError::MissingParameter("serviceName"));
     }
     let service = request.service_named(&name)?;
-    let (code, interval_ms) = match request.naming().renew(&service, &instance) {
+    let (code, interval_ms) = match request.naming().renew(&request.caller, &service, &instance) {
         Some(interval_ms) => (BEAT_ACCEPTED, interval_ms),
         None if complete.is_some() => {
             let interval_ms = BeatSchedule::of_metadata(&instance.metadata)?.interval_ms;
-            request.naming().register(&service, instance).await?;
+            request.naming().register(&request.caller, &service, instance).await?;
             (BEAT_ACCEPTED, interval_ms)
         }
         None => (BEAT_UNKNOWN, 5000),
@@ -97,22 +95,23 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
 /// The object `ServiceInfo`, compressed if the client accepts that. The Java client does, and a list shrinks
 /// to about a twentieth.
 pub(super) fn list_v1(request: &NamingRequest) -> Response {
-    let (service, filter, style) = match list_query(request) {
-        Ok(query) => query,
-        Err(error) => return plain(Err(error)),
+    let answer = || {
+        let (service, filter, style) = list_query(request)?;
+        let naming = request.naming();
+        if gzip::is_accepted(&request.parameters.headers)
+            && let Some(list) = naming.query_compressed(&request.caller, &service, &filter, style)?
+        {
+            return Ok(compressed(list));
+        }
+        Ok(plain(Ok(Answer::Encoded(naming.query(&request.caller, &service, &filter, style)?))))
     };
-    if gzip::is_accepted(&request.parameters.headers)
-        && let Some(list) = request.naming().query_compressed(&service, &filter, style)
-    {
-        return compressed(list);
-    }
-    plain(Ok(Answer::Encoded(request.naming().query(&service, &filter, style))))
+    answer().unwrap_or_else(|error| plain(Err(error)))
 }
 
 /// The object `ServiceInfo`.
 pub(super) async fn list(request: NamingRequest) -> Answered {
     let (service, filter, style) = list_query(&request)?;
-    Ok(Answer::Encoded(request.naming().query(&service, &filter, style)))
+    Ok(Answer::Encoded(request.naming().query(&request.caller, &service, &filter, style)?))
 }
 
 /// Reads the request for a list, and subscribes its client to pushes if it asks for them.
@@ -123,19 +122,21 @@ fn list_query(request: &NamingRequest) -> Result<(ServiceId, InstanceFilter, Nam
     let agent = request.parameters.header(header::USER_AGENT);
     // Client libraries poll their lists, unlike a script.
     if request.parameters.find(&["udpPort", "clientIP"]).is_some() {
-        let api = &request.server.api;
-        api.list_reads.record(
-            orana_access::Frontend::Nacos,
-            (request.client, 0).into(),
-            service.path().names(),
-            api.revision(),
-            std::time::Instant::now(),
-        );
+        let read = ListRead {
+            caller: &request.caller,
+            port: 0,
+            directory: Some(service.directory()),
+            revision: request.catalog().revision(),
+            lease: None,
+        };
+        let label = || ClientLabel::new(request.parameters.text("app"), agent);
+        request.catalog().list_reads.record(&read, Instant::now(), label);
     }
-    let pushes = &request.server.udp_pushes;
-    let style = match pushes.subscribe(&service, &filter, request.client, port, agent) {
-        true => NameStyle::GroupedWithPushes,
-        false => NameStyle::Grouped,
+    let gets_pushes = request.frontend.udp_pushes.subscribe(&request.caller, &service, &filter, port, agent);
+    let style = if gets_pushes {
+        NameStyle::GroupedWithPushes
+    } else {
+        NameStyle::Grouped
     };
     Ok((service, filter, style))
 }
@@ -144,8 +145,8 @@ fn list_query(request: &NamingRequest) -> Result<(ServiceId, InstanceFilter, Nam
 pub(super) async fn list_array(request: NamingRequest) -> Answered {
     let service = request.service()?;
     let filter = filter(&request.parameters);
-    let info = request.naming().query(&service, &filter, NameStyle::Grouped);
-    let mut info: Value = serde_json::from_slice(&info).unwrap_or_default();
+    let info = request.naming().query(&request.caller, &service, &filter, NameStyle::Grouped)?;
+    let mut info: Value = serde_json::from_slice(&info).map_err(|error| NamingError::Failed(error.to_string()))?;
     Ok(Answer::Json(info.get_mut("hosts").map(Value::take).unwrap_or_default()))
 }
 
@@ -163,13 +164,13 @@ pub(super) async fn get(request: NamingRequest) -> Answered {
     let service = request.service()?;
     let wanted = instance(&request.parameters)?;
     let cluster = cluster_or_default(&wanted.cluster_name);
-    request.naming().with_instances(&service, |instances, _| {
+    let instances = request.instances(&service)?;
         let mut of_cluster = instances
             .iter()
             .filter(|instance| instance.cluster == cluster)
             .peekable();
         if of_cluster.peek().is_none() {
-            let what = format!("no ips found for cluster {cluster} in service {service}");
+            let what = format!("no ips found for cluster {cluster} in service {}", service.grouped_name());
             return Err(NamingError::UnknownInstance(what));
         }
         let found = of_cluster.find(|instance| instance.ip == wanted.ip && instance.port == wanted.port);
@@ -186,158 +187,113 @@ pub(super) async fn get(request: NamingRequest) -> Answered {
             "instanceId": instance_id(found, &service.grouped_name()),
             "metadata": found.metadata,
         })))
-    })
 }
 
 /// `PUT`: an operator replaces weight, state and metadata. Missing ones have their defaults.
 pub(super) async fn update(request: NamingRequest) -> Answered {
-    let (service, instance) = (request.service()?, instance(&request.parameters)?);
-    let exists = |instances: &[String], settings: &ServiceSettings| !instances.is_empty() || settings.service.is_some();
-    let changed = InstanceOverride {
-        weight: Some(instance.weight),
+    let service = request.service()?;
+    let instance = instance(&request.parameters)?;
+    let listing = request.catalog().listing(&request.caller, service.directory())?;
+    if !listing.is_known && request.catalog().service_settings(&service)?.service.is_none() {
+        return Err(NamingError::UnknownService(service.grouped_name()));
+    }
+    let change = SettingChange {
         enabled: Some(instance.enabled),
-        metadata: instance.metadata.clone(),
-        changed_at: unix_ms(),
+        weight: Some(instance.weight * NACOS_WEIGHT_UNIT),
+        metadata: Some(instance.metadata),
+        ..SettingChange::default()
     };
-    let key = key_of(&instance);
-    change_instances(&request, &service, |instances, settings| {
-        if !exists(instances, settings) {
-            return Err(NamingError::UnknownService(service.to_string()));
-        }
-        settings.instances.insert(key.clone(), changed.clone());
-        Ok(())
-    })
-    .await?;
+    change_instance(&request, &service, &instance.ip, instance.port, &change).await?;
     Ok(Answer::Done)
 }
 
 /// `PATCH`: only the fields that the request contains.
 pub(super) async fn patch(request: NamingRequest) -> Answered {
-    let (service, instance) = (request.service()?, instance(&request.parameters)?);
+    let service = request.service()?;
+    let instance = instance(&request.parameters)?;
+    if !request.instances(&service)?.iter().any(|named| is_same(named, &instance)) {
+        return Err(NamingError::UnknownInstance("no matched ip found!".to_owned()));
+    }
     let has = |names: &[&str]| request.parameters.find(names).is_some();
-    let key = key_of(&instance);
-    change_instances(&request, &service, |instances, settings| {
-        if !instances.contains(&key) {
-            return Err(NamingError::UnknownInstance("no matched ip found!".to_owned()));
-        }
-        let changed = settings.instances.entry(key.clone()).or_default();
-        changed.changed_at = unix_ms();
-        if has(&["weight"]) {
-            changed.weight = Some(instance.weight);
-        }
-        if has(&["enabled", "enable"]) {
-            changed.enabled = Some(instance.enabled);
-        }
-        if has(&["metadata"]) {
-            changed.metadata.clone_from(&instance.metadata);
-        }
-        Ok(())
-    })
-    .await?;
+    let change = SettingChange {
+        enabled: has(&["enabled", "enable"]).then_some(instance.enabled),
+        weight: has(&["weight"]).then_some(instance.weight * NACOS_WEIGHT_UNIT),
+        metadata: has(&["metadata"]).then_some(instance.metadata),
+        ..SettingChange::default()
+    };
+    change_instance(&request, &service, &instance.ip, instance.port, &change).await?;
     Ok(Answer::Done)
 }
 
 /// `PUT …/metadata/batch`: adds metadata to several instances.
 pub(super) async fn add_metadata(request: NamingRequest) -> Answered {
-    let metadata = metadata(request.parameters.required("metadata")?)?;
-    change_metadata(request, |entries| entries.extend(metadata.clone())).await
+    let change = SettingChange {
+        added_metadata: metadata(request.parameters.required("metadata")?)?,
+        ..SettingChange::default()
+    };
+    change_selected(&request, &change).await
 }
 
 /// `DELETE …/metadata/batch`: removes metadata that were added.
 pub(super) async fn remove_metadata(request: NamingRequest) -> Answered {
-    let metadata = metadata(request.parameters.required("metadata")?)?;
-    change_metadata(request, |entries| entries.retain(|key, _| !metadata.contains_key(key))).await
+    let change = SettingChange {
+        removed_metadata: metadata(request.parameters.required("metadata")?)?.into_keys().collect(),
+        ..SettingChange::default()
+    };
+    change_selected(&request, &change).await
 }
 
-async fn change_metadata(request: NamingRequest, change: impl Fn(&mut BTreeMap<String, String>)) -> Answered {
+async fn change_selected(request: &NamingRequest, change: &SettingChange) -> Answered {
     let service = request.service()?;
-    let wanted: Option<BTreeSet<String>> = match request.parameters.text("instances") {
-        "" => None,
-        list => {
-            let instances: Vec<Instance> =
-                serde_json::from_str(list).map_err(|error| NamingError::illegal("instances", &error.to_string()))?;
-            Some(instances.iter().map(key_of).collect())
-        }
-    };
-    let ephemeral = match request.parameters.text("consistencyType") {
-        "ephemeral" => Some(true),
-        "persist" => Some(false),
-        _ => None,
-    };
-    let selected = |instance: &NamedInstance<'_>| {
-        ephemeral.is_none_or(|ephemeral| ephemeral == instance.ephemeral)
-            && wanted
-                .as_ref()
-                .is_none_or(|wanted| wanted.contains(&named_key(instance)))
-    };
-    let selected = request.naming().with_instances(&service, |instances, _| {
-        let selected = instances.into_iter().filter(|instance| selected(instance));
-        let named = selected.map(|instance| (named_key(&instance), instance.ephemeral));
-        named.collect::<Vec<_>>()
-    });
-    change_instances(&request, &service, |_, settings| {
-        for (key, _) in &selected {
-            let changed = settings.instances.entry(key.clone()).or_default();
-            changed.changed_at = unix_ms();
-            change(&mut changed.metadata);
-        }
-        Ok(())
-    })
-    .await?;
-    let updated = selected.iter().map(|(key, ephemeral)| {
-        let (address, cluster) = key.rsplit_once(':').unwrap_or((key, DEFAULT_CLUSTER));
-        let consistency = if *ephemeral { "ephemeral" } else { "persist" };
-        format!("{address}:unknown:{cluster}:{consistency}")
-    });
-    Ok(Answer::Json(json!({"updated": updated.collect::<Vec<_>>()})))
+    let mut selected = request.instances(&service)?;
+    let list = request.parameters.text("instances");
+    if !list.is_empty() {
+        let wanted: Vec<Instance> =
+            serde_json::from_str(list).map_err(|error| NamingError::illegal("instances", &error.to_string()))?;
+        let wanted = wanted.iter().map(|one| (&*one.ip, one.port, cluster_or_default(&one.cluster_name)));
+        let wanted: BTreeSet<_> = wanted.collect();
+        selected.retain(|named| wanted.contains(&(&*named.ip, named.port, &*named.cluster)));
+    }
+    match request.parameters.text("consistencyType") {
+        "ephemeral" => selected.retain(|named| named.ephemeral),
+        "persist" => selected.retain(|named| !named.ephemeral),
+        _ => {}
+    }
+    let mut updated = Vec::new();
+    for named in &selected {
+        change_instance(request, &service, &named.ip, named.port, change).await?;
+        let consistency = if named.ephemeral { "ephemeral" } else { "persist" };
+        updated.push(format!("{}:{}:unknown:{}:{consistency}", named.ip, named.port, named.cluster));
+    }
+    Ok(Answer::Json(json!({"updated": updated})))
 }
 
 /// `GET …/statuses?key=[NAMESPACE##]GROUP@@NAME`
 pub(super) async fn statuses(request: NamingRequest) -> Answered {
     let key = request.parameters.required("key")?;
     let (namespace, name) = key.split_once("##").unwrap_or((request.namespace(), key));
-    let service = ServiceId::new(namespace, "", name)?.permitted()?;
-    let ips = request.naming().with_instances(&service, |instances, _| {
-        let instances = instances.iter();
-        instances
-            .map(|instance| format!("{}:{}_{}", instance.ip, instance.port, instance.healthy))
-            .collect::<Vec<_>>()
-    });
-    Ok(Answer::Json(json!({"ips": ips})))
+    let instances = request.instances(&service_id(namespace, "", name)?)?;
+    let status = |instance: &NamedInstance| format!("{}:{}_{}", instance.ip, instance.port, instance.healthy);
+    Ok(Answer::Json(json!({"ips": instances.iter().map(status).collect::<Vec<_>>()})))
 }
 
-/// Changes the settings of a service. `change` gets the keys of its present instances.
-async fn change_instances(
+pub(super) async fn change_instance(
     request: &NamingRequest,
     service: &ServiceId,
-    mut change: impl FnMut(&[String], &mut ServiceSettings) -> Result<(), NamingError>,
+    ip: &str,
+    port: u16,
+    change: &SettingChange,
 ) -> Result<(), NamingError> {
-    let naming = request.naming();
-    let present = naming.with_instances(service, |instances, _| {
-        instances.iter().map(named_key).collect::<Vec<_>>()
-    });
-    let oldest = unix_ms() - OVERRIDE_MS;
-    let changing = naming.change_settings(service, |settings| {
-        change(&present, settings)?;
-        settings
-            .instances
-            .retain(|key, changed| changed.changed_at >= oldest || present.contains(key));
-        Ok(())
-    });
-    changing.await
+    if ip.len() > 128 || ip.contains(char::is_whitespace) {
+        return Err(NamingError::illegal("ip", "illegal characters should not appear in the param."));
+    }
+    let instance = service.instance_key(&InstanceAddress { host: ip.into(), port });
+    request.catalog().change_setting(&request.caller, service, &instance, change).await?;
+    Ok(())
 }
 
-fn unix_ms() -> i64 {
-    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX)
-}
-
-fn key_of(instance: &Instance) -> String {
-    override_key(&instance.ip, instance.port, cluster_or_default(&instance.cluster_name))
-}
-
-fn named_key(instance: &NamedInstance<'_>) -> String {
-    override_key(instance.ip, instance.port, &instance.cluster)
+fn is_same(named: &NamedInstance, wanted: &Instance) -> bool {
+    named.ip == wanted.ip && named.port == wanted.port && named.cluster == cluster_or_default(&wanted.cluster_name)
 }
 
 fn cluster_or_default(cluster: &str) -> &str {

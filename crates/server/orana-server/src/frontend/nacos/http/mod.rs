@@ -14,22 +14,23 @@ mod parameters;
 mod service;
 mod udp_push;
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::routing::{any, get, post, put};
 
-use crate::http::HttpState;
+use super::NacosFrontend;
 use answer::{NamingRequest, enveloped, plain};
 
-pub(super) use answer::running_server;
-pub(crate) use answer::server_down;
+pub(super) use answer::{admitted_caller, server_down};
 pub(super) use parameters::RequestParameters;
-pub(crate) use udp_push::UdpPushes;
+pub(super) use udp_push::UdpPushes;
 
 const LOGIN_PATHS: [&str; 3] = ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"];
 const PROBE_PATHS: [&str; 3] = ["v1/console/health", "v2/console/health", "v3/admin/core/state"];
 
 /// Whether a client without rights may use the path.
-pub(crate) fn is_public(path: &str) -> bool {
+pub(super) fn is_public(path: &str) -> bool {
     let path = path.strip_prefix("/nacos/").unwrap_or_default();
     let probe = path
         .strip_suffix("/liveness")
@@ -52,7 +53,7 @@ macro_rules! v2 {
 }
 
 /// The paths below `/nacos`, without the configuration service.
-pub(super) fn routes() -> Router<HttpState> {
+pub(super) fn routes() -> Router<Arc<NacosFrontend>> {
     naming_v1()
         .merge(naming_v2())
         .merge(naming_v3())
@@ -60,7 +61,7 @@ pub(super) fn routes() -> Router<HttpState> {
         .merge(console())
 }
 
-fn naming_v1() -> Router<HttpState> {
+fn naming_v1() -> Router<Arc<NacosFrontend>> {
     let instance = get(v1!(instance::get))
         .post(v1!(instance::register))
         .delete(v1!(instance::deregister))
@@ -96,7 +97,7 @@ fn naming_v1() -> Router<HttpState> {
         .route("/nacos/v1/ns/{*path}", any(operator::unknown_path))
 }
 
-fn naming_v2() -> Router<HttpState> {
+fn naming_v2() -> Router<Arc<NacosFrontend>> {
     let instance = get(v2!(instance::get))
         .post(v2!(instance::register))
         .delete(v2!(instance::deregister))
@@ -132,7 +133,7 @@ fn naming_v2() -> Router<HttpState> {
 }
 
 /// The part that applications use.
-fn naming_v3() -> Router<HttpState> {
+fn naming_v3() -> Router<Arc<NacosFrontend>> {
     let instance = post(v2!(instance::register_or_renew)).delete(v2!(instance::deregister));
     Router::new()
         .route("/nacos/v3/client/ns/instance", instance)
@@ -140,7 +141,7 @@ fn naming_v3() -> Router<HttpState> {
 }
 
 /// The state of the server and of its members.
-fn operators() -> Router<HttpState> {
+fn operators() -> Router<Arc<NacosFrontend>> {
     let (metrics, metrics_v2) = (get(v1!(operator::metrics)), get(v2!(operator::metrics)));
     let switches = get(v1!(operator::switches)).put(operator::refuse_setting);
     let switches_v2 = get(v2!(operator::switches)).put(operator::refuse_setting);
@@ -166,7 +167,7 @@ fn operators() -> Router<HttpState> {
 }
 
 /// What belongs to the server as a whole.
-fn console() -> Router<HttpState> {
+fn console() -> Router<Arc<NacosFrontend>> {
     let namespaces_v1 = get(v1!(namespace::list_v1))
         .post(v1!(namespace::create_v1))
         .put(v1!(namespace::update))

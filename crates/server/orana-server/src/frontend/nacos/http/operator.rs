@@ -3,15 +3,18 @@
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use orana_access::{Caller, Credentials, Role, SessionTicket};
+use orana_access::{Credentials, Role, SessionTicket};
+use orana_catalog::{DEFAULT_CLUSTER, SettingChange};
 use orana_member::unix_ms;
 use orana_state::InstanceAddress;
+use orana_state::setting::CheckMethod;
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
-use crate::frontend::api::http_address;
+use super::instance::change_instance;
+use crate::member_addresses::http_address;
 use crate::frontend::nacos::grpc::push_counts;
-use crate::frontend::nacos::naming::{BeatSchedule, DEFAULT_CLUSTER, NamingError};
+use crate::frontend::nacos::naming::{BeatSchedule, NamingError};
 
 /// The version of Nacos whose behaviour clients can expect.
 const NACOS_VERSION: &str = "2.5.1";
@@ -22,7 +25,7 @@ const TOKEN: &str = "AUTH_DISABLED";
 
 /// `GET /v1/ns/operator/metrics`: older clients read `status` before they register.
 pub(super) async fn metrics(request: NamingRequest) -> Answered {
-    let status = if request.server.member.has_majority() {
+    let status = if request.catalog().member().has_majority() {
         "UP"
     } else {
         "READ_ONLY"
@@ -30,9 +33,12 @@ pub(super) async fn metrics(request: NamingRequest) -> Answered {
     if request.parameters.flag(&["onlyStatus"]).unwrap_or(true) {
         return Ok(Answer::Json(json!({"status": status})));
     }
-    let services = request.naming().all_services("", None).await;
-    let count = |service| request.naming().with_instances(service, |instances, _| instances.len());
-    let instances: usize = services.iter().map(count).sum();
+    let services = request.naming().visible_services(&request.caller, "").await?;
+    let mut instances = 0;
+    for service in &services {
+        let listing = request.catalog().listing(&request.caller, service.directory())?;
+        instances += listing.instances_of(service.key()).len();
+    }
     Ok(Answer::Json(json!({
         "status": status,
         "serviceCount": services.len(),
@@ -94,7 +100,7 @@ pub(super) async fn own_member(request: NamingRequest) -> Answered {
 /// `GET /v1/core/cluster/nodes`: the HTTP addresses of the members, which serve the paths of Nacos, too. If
 /// no member has declared its address, the list contains the address of this request.
 pub(super) async fn members(request: NamingRequest) -> Answered {
-    let member = &request.server.member;
+    let member = request.catalog().member();
     let mut members = Vec::new();
     for summary in member.cluster_report().await.members {
         let state = if summary.load.is_some() { "UP" } else { "DOWN" };
@@ -114,7 +120,7 @@ pub(super) async fn own_health(_request: NamingRequest) -> Answered {
 
 /// `GET /v1/ns/health/server`
 pub(super) async fn naming_health(request: NamingRequest) -> Answered {
-    let count = request.naming().all_services("", None).await.len();
+    let count = request.naming().visible_services(&request.caller, "").await?.len();
     let message = format!("Hello! I am Nacos-Naming and healthy! total services: {count}, local port:0");
     Ok(Answer::Json(json!({"msg": message})))
 }
@@ -130,7 +136,8 @@ pub(super) async fn checkers(_request: NamingRequest) -> Answered {
 
 /// `PUT /v1/ns/health/instance`: only for persistent instances that the server does not check.
 pub(super) async fn set_health(request: NamingRequest) -> Answered {
-    let (service, parameters) = (request.service()?, &request.parameters);
+    let service = request.service()?;
+    let parameters = &request.parameters;
     let ip = parameters.required("ip")?;
     let port = parameters
         .number("port")?
@@ -142,25 +149,27 @@ pub(super) async fn set_health(request: NamingRequest) -> Answered {
     let healthy = parameters
         .flag(&["healthy", "valid"])
         .ok_or(NamingError::MissingParameter("healthy"))?;
-    let settings = request.naming().settings(&service);
-    let checker = settings
-        .clusters
-        .get(cluster)
-        .and_then(|cluster| cluster.health_checker.get("type"));
-    if checker != Some(&Value::from("NONE")) {
-        let reason = format!("health check is still working, service: {service}");
+    let settings = request.catalog().service_settings(&service)?;
+    let cluster = settings.clusters.get(cluster);
+    if cluster.is_none_or(|cluster| cluster.health_check().method != CheckMethod::Manual) {
+        let reason = format!("health check is still working, service: {}", service.grouped_name());
         return Err(NamingError::InvalidParameter(reason));
     }
-    request
-        .naming()
-        .set_persistent_health(&service, ip, port, healthy)
-        .await?;
+    let instances = request.instances(&service)?;
+    if !instances.iter().any(|one| one.ip == ip && one.port == port && !one.ephemeral) {
+        return Err(NamingError::UnknownInstance("no matched ip found!".to_owned()));
+    }
+    let change = SettingChange {
+        healthy: Some(healthy),
+        ..SettingChange::default()
+    };
+    change_instance(&request, &service, ip, port, &change).await?;
     Ok(Answer::Done)
 }
 
 /// `GET /v1/console/server/state`
 pub(super) async fn server_state(request: NamingRequest) -> Answered {
-    let mode = if request.server.member.has_other_members() {
+    let mode = if request.catalog().member().has_other_members() {
         "cluster"
     } else {
         "standalone"
@@ -182,12 +191,10 @@ pub(super) async fn probe(_request: NamingRequest) -> &'static str {
 
 /// Logs a user in. If Nacos clients may be anonymous, an unknown user gets a token without effect.
 pub(super) async fn login(request: NamingRequest) -> Response {
-    let Some(origin) = Caller::current().map(|caller| caller.origin()) else {
-        return StatusCode::FORBIDDEN.into_response();
-    };
+    let origin = request.caller.origin();
     let [name, password] = ["username", "password"].map(|name| request.parameters.find(&[name]).unwrap_or_default());
     let caller = match request
-        .server
+        .frontend
         .access
         .authenticate(origin, Credentials::Password(name.into(), password.into()))
         .await

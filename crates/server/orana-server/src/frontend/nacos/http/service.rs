@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use orana_catalog::{CatalogError, ClusterSettings, DEFAULT_CLUSTER, ServiceId, ServiceMetadata, ServiceSettings};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::metadata;
-use crate::frontend::nacos::naming::{
-    ClusterSettings, DEFAULT_CLUSTER, NamedInstance, NamingError, ServiceId, ServiceMetadata, ServiceSettings,
-    check_group, instance_id,
-};
+use crate::frontend::nacos::naming::{NamedInstance, NamingError, check_group, instance_id};
 
 /// Of the v2 API.
 const MAX_PAGE_SIZE: u64 = 500;
@@ -27,7 +26,7 @@ fn service_metadata(request: &NamingRequest) -> Result<ServiceMetadata, NamingEr
     })
 }
 
-fn json_parameter(request: &NamingRequest, name: &'static str) -> Result<Option<Value>, NamingError> {
+fn json_parameter<T: DeserializeOwned>(request: &NamingRequest, name: &'static str) -> Result<Option<T>, NamingError> {
     match request.parameters.text(name) {
         "" => Ok(None),
         text => match serde_json::from_str(text) {
@@ -37,55 +36,66 @@ fn json_parameter(request: &NamingRequest, name: &'static str) -> Result<Option<
     }
 }
 
-fn has_instances(request: &NamingRequest, service: &ServiceId) -> bool {
-    request
-        .naming()
-        .with_instances(service, |instances, _| !instances.is_empty())
+/// The instances and the settings of a service.
+fn read(request: &NamingRequest, service: &ServiceId) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
+    Ok((request.instances(service)?, request.catalog().service_settings(service)?))
+}
+
+/// As [`read`], for a service that must exist.
+fn read_existing(request: &NamingRequest, service: &ServiceId) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
+    let (instances, settings) = read(request, service)?;
+    if instances.is_empty() && settings.service.is_none() {
+        return Err(NamingError::UnknownService(service.grouped_name()));
+    }
+    Ok((instances, settings))
+}
+
+async fn change_settings(
+    request: &NamingRequest,
+    service: &ServiceId,
+    change: impl FnMut(&mut ServiceSettings) -> Result<(), NamingError>,
+) -> Answered {
+    request.catalog().change_service_settings(&request.caller, service, change).await?;
+    Ok(Answer::Done)
 }
 
 pub(super) async fn create(request: NamingRequest) -> Answered {
-    let (service, created) = (request.service()?, service_metadata(&request)?);
-    let has_instances = has_instances(&request, &service);
-    let creating = request.naming().change_settings(&service, |settings| {
+    let service = request.service()?;
+    let created = service_metadata(&request)?;
+    let has_instances = !request.instances(&service)?.is_empty();
+    change_settings(&request, &service, |settings| {
         if has_instances || settings.service.is_some() {
-            return Err(NamingError::ServiceExists(service.to_string()));
+            return Err(NamingError::ServiceExists(service.grouped_name()));
         }
         settings.service = Some(created.clone());
         Ok(())
-    });
-    creating.await?;
-    Ok(Answer::Done)
+    })
+    .await
 }
 
 pub(super) async fn delete(request: NamingRequest) -> Answered {
     let service = request.service()?;
-    if has_instances(&request, &service) {
-        return Err(NamingError::ServiceInUse(service.to_string()));
+    if !request.instances(&service)?.is_empty() {
+        return Err(NamingError::ServiceInUse(service.grouped_name()));
     }
-    let deleting = request.naming().change_settings(&service, |settings| {
-        if settings.service.is_none() {
-            return Err(NamingError::UnknownService(service.to_string()));
-        }
-        *settings = ServiceSettings::default();
-        Ok(())
-    });
-    deleting.await?;
-    Ok(Answer::Done)
+    match request.catalog().remove_service(&request.caller, &service, "").await {
+        Ok(_) => Ok(Answer::Done),
+        Err(CatalogError::NotFound(_)) => Err(NamingError::UnknownService(service.grouped_name())),
+        Err(CatalogError::Conflict(reason)) => Err(NamingError::ServiceKept(reason)),
+        Err(error) => Err(error.into()),
+    }
 }
 
 pub(super) async fn update(request: NamingRequest) -> Answered {
-    let (service, changed) = (request.service()?, service_metadata(&request)?);
+    let service = request.service()?;
+    let changed = service_metadata(&request)?;
     request.parameters.required("protectThreshold")?;
-    let has_instances = has_instances(&request, &service);
-    let updating = request.naming().change_settings(&service, |settings| {
-        if !has_instances && settings.service.is_none() {
-            return Err(NamingError::UnknownService(service.to_string()));
-        }
+    read_existing(&request, &service)?;
+    change_settings(&request, &service, |settings| {
         settings.service = Some(changed.clone());
         Ok(())
-    });
-    updating.await?;
-    Ok(Answer::Done)
+    })
+    .await
 }
 
 /// `PUT /v1/ns/cluster`: how the persistent instances of a cluster are checked.
@@ -105,40 +115,30 @@ pub(super) async fn update_cluster(request: NamingRequest) -> Answered {
             text => metadata(text)?,
         },
     };
-    let updating = request.naming().change_settings(&service, |settings| {
+    change_settings(&request, &service, |settings| {
         settings.clusters.insert(cluster.clone(), changed.clone());
         Ok(())
-    });
-    updating.await?;
-    Ok(Answer::Done)
+    })
+    .await
 }
 
 pub(super) async fn get(request: NamingRequest) -> Answered {
     let service = request.service()?;
-    request.naming().with_instances(&service, |instances, settings| {
-        if instances.is_empty() && settings.service.is_none() {
-            return Err(NamingError::UnknownService(service.to_string()));
-        }
-        let created = settings.service.clone().unwrap_or_default();
-        Ok(Answer::Json(json!({
-            "namespaceId": &*service.namespace,
-            "groupName": &*service.group,
-            "name": &*service.name,
-            "protectThreshold": created.protect_threshold,
-            "metadata": created.metadata,
-            "selector": selector(&created),
-            "clusters": clusters(&service, &instances, settings),
-        })))
-    })
-}
-
-fn selector(settings: &ServiceMetadata) -> Value {
-    let none = || json!({"type": "none", "contextType": "NONE"});
-    settings.selector.clone().unwrap_or_else(none)
+    let (instances, settings) = read_existing(&request, &service)?;
+    let created = settings.service.clone().unwrap_or_default();
+    Ok(Answer::Json(json!({
+        "namespaceId": &*service.namespace,
+        "groupName": &*service.group,
+        "name": &*service.name,
+        "protectThreshold": created.protect_threshold,
+        "metadata": created.metadata,
+        "selector": created.selector.unwrap_or_default(),
+        "clusters": clusters(&service, &instances, &settings),
+    })))
 }
 
 /// The clusters that have instances or settings.
-fn clusters(service: &ServiceId, instances: &[NamedInstance<'_>], settings: &ServiceSettings) -> Vec<Value> {
+fn clusters(service: &ServiceId, instances: &[NamedInstance], settings: &ServiceSettings) -> Vec<Value> {
     let present = instances.iter().map(|instance| &*instance.cluster);
     let names: BTreeSet<&str> = present.chain(settings.clusters.keys().map(String::as_str)).collect();
     let cluster = |name: &str| {
@@ -167,7 +167,7 @@ pub(super) async fn list(request: NamingRequest) -> Answered {
     let [page, size] = [number("pageNo")?, number("pageSize")?].map(|number| u64::try_from(number).unwrap_or(0));
     let group = request.parameters.text("groupName");
     check_group(group)?;
-    let page = request.naming().services(request.namespace(), group, page, size).await;
+    let page = request.naming().services(&request.caller, request.namespace(), group, page, size).await?;
     Ok(Answer::Json(json!({"count": page.count, "doms": page.names})))
 }
 
@@ -177,14 +177,14 @@ pub(super) async fn list_v2(request: NamingRequest) -> Answered {
     let (page, size) = (number("pageNo", 1)?, number("pageSize", 20)?.min(MAX_PAGE_SIZE));
     let group = request.parameters.text("groupName");
     check_group(group)?;
-    let page = request.naming().services(request.namespace(), group, page, size).await;
+    let page = request.naming().services(&request.caller, request.namespace(), group, page, size).await?;
     Ok(Answer::Json(json!({"count": page.count, "services": page.names})))
 }
 
 /// `GET /v1/ns/service/names`: the names of all groups, by namespace.
 pub(super) async fn names(request: NamingRequest) -> Answered {
     let expression = request.parameters.text("expr").to_owned();
-    let services = request.naming().all_services(request.namespace(), None).await;
+    let services = request.all_services().await?;
     let names = services.iter().map(ServiceId::grouped_name);
     let names: Vec<String> = names.filter(|name| name.contains(&expression)).collect();
     let namespace = match request.namespace() {
@@ -211,13 +211,13 @@ pub(super) async fn catalog(request: NamingRequest) -> Answered {
         let wanted = parameters.text(parameter).to_lowercase();
         name.to_lowercase().contains(&wanted)
     };
-    let mut services = request.naming().all_services(request.namespace(), None).await;
+    let mut services = request.all_services().await?;
     services
         .retain(|service| contains(&service.name, "serviceNameParam") && contains(&service.group, "groupNameParam"));
     let with_instances = parameters.flag(&["withInstances"]) == Some(true);
     let only_used = parameters.flag(&["hasIpCount"]) == Some(true);
     if only_used {
-        services.retain(|service| has_instances(&request, service));
+        services.retain(|service| request.instances(service).is_ok_and(|instances| !instances.is_empty()));
     }
     let count = services.len();
     let number = |name, default| Ok::<_, NamingError>(parameters.number::<u64>(name)?.unwrap_or(default));
@@ -225,73 +225,66 @@ pub(super) async fn catalog(request: NamingRequest) -> Answered {
     let start = page.saturating_sub(1).saturating_mul(size);
     let [start, size] = [start, size].map(|number| usize::try_from(number).unwrap_or(usize::MAX));
     let page = services.iter().skip(start).take(size);
-    let naming = request.naming();
-    if with_instances {
-        let described = page.map(|service| {
-            naming.with_instances(service, |instances, settings| {
-                let mut clusters = BTreeMap::<&str, Vec<Value>>::new();
-                for instance in &instances {
-                    clusters
-                        .entry(&instance.cluster)
-                        .or_default()
-                        .push(instance_json(service, instance));
-                }
-                let clusters = clusters
-                    .into_iter()
-                    .map(|(name, hosts)| (name.to_owned(), json!({"hosts": hosts})));
-                json!({
-                    "serviceName": &*service.name,
-                    "groupName": &*service.group,
-                    "clusterMap": clusters.collect::<serde_json::Map<_, _>>(),
-                    "metadata": settings.service.clone().unwrap_or_default().metadata,
-                })
-            })
+    let mut rows = Vec::new();
+    for service in page {
+        let (instances, settings) = read(&request, service)?;
+        rows.push(if with_instances {
+            service_with_instances(service, &instances, settings)
+        } else {
+            service_summary(service, &instances, &settings)
         });
-        return Ok(Answer::Json(described.collect()));
     }
-    let summaries = page.map(|service| {
-        naming.with_instances(service, |instances, settings| {
-            let clusters: BTreeSet<&str> = instances.iter().map(|instance| &*instance.cluster).collect();
-            let healthy = instances.iter().filter(|instance| instance.healthy).count();
-            // Far fewer than 2^52 instances.
-            #[allow(clippy::cast_precision_loss)]
-            let share = healthy as f64 / instances.len().max(1) as f64;
-            let threshold = settings.service.as_ref().map(|settings| settings.protect_threshold);
-            let is_protected = !instances.is_empty() && threshold.is_some_and(|threshold| share <= threshold);
-            json!({
-                "name": &*service.name,
-                "groupName": &*service.group,
-                "clusterCount": clusters.len(),
-                "ipCount": instances.len(),
-                "healthyInstanceCount": healthy,
-                "triggerFlag": is_protected.to_string(),
-            })
-        })
-    });
-    Ok(Answer::Json(
-        json!({"count": count, "serviceList": summaries.collect::<Vec<_>>()}),
-    ))
+    if with_instances {
+        return Ok(Answer::Json(rows.into()));
+    }
+    Ok(Answer::Json(json!({"count": count, "serviceList": rows})))
+}
+
+fn service_with_instances(service: &ServiceId, instances: &[NamedInstance], settings: ServiceSettings) -> Value {
+    let mut clusters = BTreeMap::<&str, Vec<Value>>::new();
+    for instance in instances {
+        clusters.entry(&instance.cluster).or_default().push(instance_json(service, instance));
+    }
+    let clusters = clusters.into_iter().map(|(name, hosts)| (name, json!({"hosts": hosts})));
+    json!({
+        "serviceName": &*service.name,
+        "groupName": &*service.group,
+        "clusterMap": clusters.collect::<BTreeMap<_, _>>(),
+        "metadata": settings.service.unwrap_or_default().metadata,
+    })
+}
+
+fn service_summary(service: &ServiceId, instances: &[NamedInstance], settings: &ServiceSettings) -> Value {
+    let clusters: BTreeSet<&str> = instances.iter().map(|instance| &*instance.cluster).collect();
+    let healthy = instances.iter().filter(|instance| instance.healthy).count();
+    let share = healthy as f64 / instances.len().max(1) as f64;
+    let threshold = settings.service.as_ref().map(|settings| settings.protect_threshold);
+    let is_protected = !instances.is_empty() && threshold.is_some_and(|threshold| share <= threshold);
+    json!({
+        "name": &*service.name,
+        "groupName": &*service.group,
+        "clusterCount": clusters.len(),
+        "ipCount": instances.len(),
+        "healthyInstanceCount": healthy,
+        "triggerFlag": is_protected.to_string(),
+    })
 }
 
 /// `GET /v1/ns/catalog/service`
 pub(super) async fn catalog_service(request: NamingRequest) -> Answered {
     let service = request.service()?;
-    request.naming().with_instances(&service, |instances, settings| {
-        if instances.is_empty() && settings.service.is_none() {
-            return Err(NamingError::UnknownService(service.to_string()));
-        }
-        let created = settings.service.clone().unwrap_or_default();
-        Ok(Answer::Json(json!({
-            "service": {
-                "name": &*service.name,
-                "groupName": &*service.group,
-                "protectThreshold": created.protect_threshold,
-                "selector": selector(&created),
-                "metadata": created.metadata,
-            },
-            "clusters": clusters(&service, &instances, settings),
-        })))
-    })
+    let (instances, settings) = read_existing(&request, &service)?;
+    let created = settings.service.clone().unwrap_or_default();
+    Ok(Answer::Json(json!({
+        "service": {
+            "name": &*service.name,
+            "groupName": &*service.group,
+            "protectThreshold": created.protect_threshold,
+            "selector": created.selector.unwrap_or_default(),
+            "metadata": created.metadata,
+        },
+        "clusters": clusters(&service, &instances, &settings),
+    })))
 }
 
 /// `GET /v1/ns/catalog/instances`: the instances of a cluster, also disabled ones.
@@ -306,21 +299,14 @@ pub(super) async fn catalog_instances(request: NamingRequest) -> Answered {
     let (page, size) = (number("pageNo", 1)?, number("pageSize", 20)?);
     let start = page.saturating_sub(1).saturating_mul(size);
     let [start, size] = [start, size].map(|number| usize::try_from(number).unwrap_or(usize::MAX));
-    Ok(Answer::Json(request.naming().with_instances(
-        &service,
-        |instances, _| {
-            let of_cluster: Vec<_> = instances
-                .iter()
-                .filter(|instance| instance.cluster == cluster)
-                .collect();
-            let page = of_cluster.iter().skip(start).take(size);
-            let list: Vec<Value> = page.map(|instance| instance_json(&service, instance)).collect();
-            json!({"list": list, "count": of_cluster.len()})
-        },
-    )))
+    let mut instances = request.instances(&service)?;
+    instances.retain(|instance| instance.cluster == cluster);
+    let page = instances.iter().skip(start).take(size);
+    let list: Vec<Value> = page.map(|instance| instance_json(&service, instance)).collect();
+    Ok(Answer::Json(json!({"list": list, "count": instances.len()})))
 }
 
-fn instance_json(service: &ServiceId, instance: &NamedInstance<'_>) -> Value {
+fn instance_json(service: &ServiceId, instance: &NamedInstance) -> Value {
     let grouped_name = service.grouped_name();
     json!({
         "instanceId": instance_id(instance, &grouped_name),

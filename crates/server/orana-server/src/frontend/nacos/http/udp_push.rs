@@ -3,7 +3,7 @@
 //! that.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{Ipv6Addr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,13 +13,15 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use orana_access::Caller;
+use orana_catalog::ServiceId;
 use serde::Serialize;
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::frontend::gzip;
-use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingService, NamingSubscription, ServiceId};
+use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingService, NamingSubscription};
 
 /// A subscription ends this time after the last question. Clients ask every 10 s.
 const SUBSCRIPTION_TIME: Duration = Duration::from_secs(25);
@@ -42,15 +44,22 @@ struct PushTopic {
     clusters: String,
 }
 
+/// A client asks for pushes.
+struct PushRequest {
+    topic: PushTopic,
+    caller: Caller,
+    port: u16,
+}
+
 /// Takes the subscriptions.
 pub(crate) struct UdpPushes {
-    subscriptions: mpsc::Sender<(PushTopic, SocketAddr)>,
+    subscriptions: mpsc::Sender<PushRequest>,
 }
 
 /// Sends the pushes.
 pub(crate) struct UdpPushTask {
     naming: Arc<NamingService>,
-    subscriptions: mpsc::Receiver<(PushTopic, SocketAddr)>,
+    subscriptions: mpsc::Receiver<PushRequest>,
     /// The clients of each list, with the end of their subscription.
     clients: HashMap<PushTopic, HashMap<SocketAddr, Instant, RandomState>, RandomState>,
     count: usize,
@@ -67,7 +76,7 @@ struct PushPacket<'a> {
 
 impl UdpPushes {
     /// The caller must run the task.
-    pub(crate) fn new(naming: Arc<NamingService>) -> (Arc<UdpPushes>, UdpPushTask) {
+    pub(crate) fn new(naming: Arc<NamingService>) -> (UdpPushes, UdpPushTask) {
         let (sender, receiver) = mpsc::channel(MAX_PENDING);
         let task = UdpPushTask {
             naming,
@@ -75,16 +84,16 @@ impl UdpPushes {
             clients: HashMap::default(),
             count: 0,
         };
-        (Arc::new(UdpPushes { subscriptions: sender }), task)
+        (UdpPushes { subscriptions: sender }, task)
     }
 
     /// Subscribes a client, or prolongs its subscription. Returns false if it gets no pushes. The packets go
     /// to the address of its connection: a client must not direct them elsewhere.
     pub(super) fn subscribe(
         &self,
+        caller: &Caller,
         service: &ServiceId,
         filter: &InstanceFilter,
-        client: IpAddr,
         port: u16,
         agent: &str,
     ) -> bool {
@@ -97,7 +106,7 @@ impl UdpPushes {
             clusters: filter.clusters.clone(),
         };
         self.subscriptions
-            .try_send((topic, SocketAddr::new(client, port)))
+            .try_send(PushRequest { topic, caller: caller.clone(), port })
             .is_ok()
     }
 }
@@ -134,11 +143,11 @@ impl UdpPushTask {
         let mut socket = None;
         loop {
             tokio::select! {
-                Some((topic, client)) = self.subscriptions.recv() => {
+                Some(PushRequest { topic, caller, port }) = self.subscriptions.recv() => {
                     if socket.is_none() {
                         socket = open_socket().await;
                     }
-                    if let Some(subscription) = self.add(&topic, client) {
+                    if let Some(subscription) = self.add(&topic, &caller, port) {
                         changes.push(wait_for_change(topic, subscription));
                     }
                 }
@@ -161,7 +170,8 @@ impl UdpPushTask {
     }
 
     /// Returns the subscription of a new topic.
-    fn add(&mut self, topic: &PushTopic, client: SocketAddr) -> Option<NamingSubscription> {
+    fn add(&mut self, topic: &PushTopic, caller: &Caller, port: u16) -> Option<NamingSubscription> {
+        let client = SocketAddr::new(caller.origin().address, port);
         let end = Instant::now() + SUBSCRIPTION_TIME;
         if let Some(clients) = self.clients.get_mut(topic) {
             if clients.contains_key(&client) || self.count < MAX_SUBSCRIPTIONS {
@@ -172,7 +182,7 @@ impl UdpPushTask {
         if self.count >= MAX_SUBSCRIPTIONS {
             return None;
         }
-        let mut subscription = self.naming.subscribe(&topic.service).ok()?;
+        let mut subscription = self.naming.subscribe(caller, &topic.service).ok()?;
         // The client has this list already.
         subscription.current(&InstanceFilter::default(), NameStyle::Grouped);
         self.clients.entry(topic.clone()).or_default().insert(client, end);

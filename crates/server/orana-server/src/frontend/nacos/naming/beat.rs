@@ -5,10 +5,12 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use memchr::memmem::Finder;
+use orana_access::Caller;
+use orana_catalog::{ServiceId, full_record};
+use orana_state::{InstanceRecord, RegistrationRef};
 use orana_wire::nacos::Instance;
 
-use super::{NamingError, NamingService, ServiceId, registration};
-use crate::instances::InstanceRecord;
+use super::{NamingError, NamingService};
 
 /// The times of an instance in milliseconds, which its metadata can set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,20 +62,28 @@ pub(crate) fn beat_interval(record: &InstanceRecord) -> Option<Duration> {
 impl NamingService {
     /// Renews an instance, and returns the time until its next beat in milliseconds. `None` if the client has
     /// to register the instance again.
-    pub(crate) fn renew(&self, service: &ServiceId, instance: &Instance) -> Option<u32> {
+    pub(crate) fn renew(&self, caller: &Caller, service: &ServiceId, instance: &Instance) -> Option<u32> {
         let now = Instant::now();
-        let (lease, interval_ms) = self.member.read(|state| {
-            let registration = registration::find(state, service, &instance.ip, instance.port)?;
-            // Few instances have their own schedule, and the other records need no decoding.
-            let record = Some(registration.record).filter(|record| SCHEDULE_KEYS.find(record).is_some());
-            let metadata = record.and_then(InstanceRecord::decode).map(|record| record.metadata);
-            let schedule = BeatSchedule::of_metadata(&metadata.unwrap_or_default()).ok()?;
-            Some((registration.lease, schedule.interval_ms))
+        let key = self.find(caller, service, instance)?;
+        let member = self.catalog.member();
+        let (lease, schedule) = member.read(|state| {
+            let registration = state.registration(&key)?;
+            Some((registration.lease, schedule_of(&registration)?))
         })?;
-        lease
-            .is_none_or(|lease| self.member.renew_lease(lease, now))
-            .then_some(interval_ms)
+        let is_renewed = lease.is_none_or(|lease| member.renew_lease(lease, now));
+        is_renewed.then_some(schedule.interval_ms)
     }
+}
+
+/// Few instances have their own schedule, and the other records need no decoding.
+fn schedule_of(registration: &RegistrationRef<'_>) -> Option<BeatSchedule> {
+    let mut texts = [registration.record, registration.name.as_bytes()].into_iter();
+    let metadata = if texts.any(|text| SCHEDULE_KEYS.find(text).is_some()) {
+        full_record(registration)?.metadata
+    } else {
+        BTreeMap::new()
+    };
+    BeatSchedule::of_metadata(&metadata).ok()
 }
 
 #[cfg(test)]

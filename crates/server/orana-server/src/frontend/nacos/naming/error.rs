@@ -1,8 +1,7 @@
 //! Why a request of a Nacos client failed, with the codes of Nacos.
 
 use axum::http::StatusCode;
-use orana_member::MemberError;
-use orana_state::RefusalReason;
+use orana_catalog::{CatalogError, DamagedRecord};
 
 /// The reason. Its text is the message that the client gets.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -18,6 +17,8 @@ pub(crate) enum NamingError {
     #[error("service {0} is not empty, can't be delete. Please unregister instance first")]
     ServiceInUse(String),
     #[error("{0}")]
+    ServiceKept(String),
+    #[error("{0}")]
     UnknownInstance(String),
     #[error("clientId [ {0} ] not exist")]
     UnknownClient(String),
@@ -25,19 +26,37 @@ pub(crate) enum NamingError {
     NamespaceExists(String),
     #[error("namespaceId [ {0} ] not exist")]
     UnknownNamespace(String),
-    /// The state has refused the command.
-    #[error("caused: the registry refused the write: {0};")]
-    Refused(RefusalReason),
     #[error("caused: {0};")]
-    Node(#[from] MemberError),
-    #[error("caused: the system provides no random numbers: {0};")]
-    NoRandomness(getrandom::Error),
-    #[error("caused: this server watches too many services;")]
-    TooManyServices,
-    #[error("caused: other clients keep changing {0};")]
+    Failed(String),
+    #[error("caused: {0};")]
+    Unavailable(String),
+    #[error("caused: {0};")]
     Contested(String),
     #[error(transparent)]
     Denied(#[from] orana_access::AccessDenied),
+}
+
+impl From<CatalogError> for NamingError {
+    fn from(error: CatalogError) -> NamingError {
+        let text = error.to_string();
+        match error {
+            CatalogError::Denied(denial) => NamingError::Denied(denial),
+            CatalogError::Protected(_) => NamingError::Denied(orana_access::AccessDenied::Forbidden(text)),
+            CatalogError::Invalid(_) | CatalogError::TooLarge(_) => NamingError::InvalidParameter(text),
+            CatalogError::NotFound(_) => NamingError::UnknownService(text),
+            CatalogError::Conflict(_) | CatalogError::Replaced(_) | CatalogError::Contested(_) => {
+                NamingError::Contested(text)
+            }
+            CatalogError::Damaged(_) | CatalogError::Refused(_) => NamingError::Failed(text),
+            CatalogError::Unavailable(_) | CatalogError::Overloaded(_) => NamingError::Unavailable(text),
+        }
+    }
+}
+
+impl From<DamagedRecord> for NamingError {
+    fn from(damaged: DamagedRecord) -> NamingError {
+        CatalogError::from(damaged).into()
+    }
 }
 
 impl NamingError {
@@ -54,15 +73,16 @@ impl NamingError {
             | NamingError::ServiceExists(_)
             | NamingError::UnknownService(_)
             | NamingError::ServiceInUse(_)
+            | NamingError::ServiceKept(_)
             | NamingError::NamespaceExists(_) => StatusCode::BAD_REQUEST,
             NamingError::UnknownInstance(_) | NamingError::UnknownClient(_) | NamingError::UnknownNamespace(_) => {
                 StatusCode::NOT_FOUND
             }
-            NamingError::Refused(_) | NamingError::NoRandomness(_) | NamingError::Contested(_) => {
+            NamingError::Failed(_) | NamingError::Contested(_) => {
                 StatusCode::INTERNAL_SERVER_ERROR
             }
             NamingError::Denied(_) => StatusCode::FORBIDDEN,
-            NamingError::Node(_) | NamingError::TooManyServices => StatusCode::SERVICE_UNAVAILABLE,
+            NamingError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
         }
     }
 
@@ -75,7 +95,7 @@ impl NamingError {
             NamingError::UnknownClient(_) => "resource not found",
             NamingError::ServiceExists(_) => "service already exists",
             NamingError::UnknownService(_) => "service not exist",
-            NamingError::ServiceInUse(_) => "service delete failure",
+            NamingError::ServiceInUse(_) | NamingError::ServiceKept(_) => "service delete failure",
             NamingError::Contested(_) => "resource conflict",
             NamingError::NamespaceExists(_) => "namespace id illegal",
             NamingError::UnknownNamespace(_) => "namespace not exist",
@@ -93,7 +113,7 @@ impl NamingError {
             NamingError::UnknownClient(_) => 20004,
             NamingError::ServiceExists(_) => 21007,
             NamingError::UnknownService(_) => 21008,
-            NamingError::ServiceInUse(_) => 21009,
+            NamingError::ServiceInUse(_) | NamingError::ServiceKept(_) => 21009,
             NamingError::Contested(_) => 20005,
             NamingError::NamespaceExists(_) => 22000,
             NamingError::UnknownNamespace(_) => 22001,

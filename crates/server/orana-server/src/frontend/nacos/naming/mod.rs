@@ -1,360 +1,289 @@
-//! The naming service of Nacos clients: registers, lists and watches instances. Clients reach it over HTTP
-//! and over gRPC. It does not know either of them.
-//!
-//! ```text
-//!  HTTP ─▶ register, deregister, beat ─┐                     ┌─▶ registration, settings ─▶ member
-//!  gRPC ─▶ publish (for its lease) ────┼─▶ NamingService ────┤
-//!  both ─▶ query, subscribe, services ─┘                     └─▶ InstanceCatalog ─▶ service_list (JSON)
-//! ```
+//! The naming service of Nacos clients: translates their instances to registrations of the catalog, and its
+//! listings to their lists. Clients reach it over HTTP and over gRPC. It does not know either of them.
 
 mod beat;
 mod error;
-mod health_check;
+mod names;
 mod publication;
 mod registration;
-mod service_id;
 mod service_list;
-mod service_names;
-mod settings;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_access::Caller;
-use orana_member::panic_policy::spawn_blocking;
-use orana_member::{MemberHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
-use orana_state::registration::Registration;
-use orana_state::{ClientProtocol, CommandAction, LeaseId, RefusalReason, RegistrationKey, RegistrationRef, State};
+use orana_catalog::{Author, Catalog, Listing, ListingSubscription, NewRegistration, ServiceId};
+use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 use orana_wire::nacos::Instance;
-use tokio::sync::broadcast;
 
 use crate::frontend::gzip;
-use crate::instances::{InstanceCatalog, ServiceInstances, ServiceSubscription};
 
-pub(crate) use beat::{BeatSchedule, beat_interval};
-pub(crate) use error::NamingError;
-pub(crate) use publication::PublishedInstance;
-pub(crate) use registration::{DEFAULT_CLUSTER, propose};
-pub(crate) use service_id::{ServiceId, check_group, check_namespace};
-pub(crate) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
-pub(crate) use service_names::ServicePage;
-pub(crate) use settings::{ClusterSettings, InstanceOverride, ServiceMetadata, ServiceSettings, override_key};
+pub(crate) use beat::beat_interval;
+pub(super) use beat::BeatSchedule;
+pub(super) use error::NamingError;
+pub(super) use names::{check_group, check_namespace, service_id};
+pub(super) use publication::PublishedInstance;
+pub(crate) use registration::imported_registration;
+pub(super) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
 
+use names::group_or_default;
 use registration::InstanceLifetime;
-use service_id::group_or_default;
-
-/// Changes of settings that a slow subscription can miss before it reads its service again in any case.
-const MAX_PENDING_CHANGES: usize = 256;
 
 /// A list with fewer instances fits into one packet.
 const MIN_COMPRESSED_INSTANCES: usize = 5;
 
 /// The service. One for all clients of this member.
-pub(crate) struct NamingService {
-    member: MemberHandle,
-    instances: Arc<InstanceCatalog>,
-    names: Arc<service_names::ServiceNames>,
-    settings: Arc<SettingsObserver>,
-    _settings_watch: WatchHandle,
+pub(super) struct NamingService {
+    catalog: Arc<Catalog>,
 }
 
-/// Tells subscriptions that the settings of a service have changed.
-struct SettingsObserver {
-    changed: broadcast::Sender<Arc<str>>,
-    /// False as long as no service has settings. Then a registration does not read the state, which would
-    /// block its thread while earlier registrations are applied.
-    may_exist: AtomicBool,
-}
-
-/// A subscription of one client to one service.
-pub(crate) struct NamingSubscription {
+/// A subscription to one service.
+pub(super) struct NamingSubscription {
     naming: Arc<NamingService>,
     service: ServiceId,
-    instances: ServiceSubscription,
-    settings: broadcast::Receiver<Arc<str>>,
+    listings: ListingSubscription,
 }
 
-impl WatchObserver for SettingsObserver {
-    fn notify(&self, event: &WatchEvent<'_>, _wakeups: &mut PendingWakeups) {
-        self.may_exist.store(true, Ordering::Release);
-        // Fails without subscriptions.
-        let _ = self.changed.send(event.path.into());
-    }
+/// One page of a list of services.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct ServicePage {
+    /// Number of services on all pages.
+    pub(super) count: usize,
+    /// Names without the group, in their order.
+    pub(super) names: Vec<String>,
 }
 
 impl NamingService {
-    pub(crate) fn new(member: MemberHandle, instances: Arc<InstanceCatalog>) -> Arc<NamingService> {
-        let settings = Arc::new(SettingsObserver {
-            changed: broadcast::Sender::new(MAX_PENDING_CHANGES),
-            may_exist: AtomicBool::new(false),
-        });
-        let watch = member.register_observer(settings.clone());
-        watch.add(&settings::change_path(), WatchKind::Recursive);
-        // Only this kind reports that a snapshot has replaced the state.
-        watch.add(&settings::change_path(), WatchKind::Persistent);
-        settings
-            .may_exist
-            .fetch_or(member.read(ServiceSettings::any_exist), Ordering::Release);
-        Arc::new(NamingService {
-            member,
-            instances,
-            names: Arc::default(),
-            settings,
-            _settings_watch: watch,
-        })
+    pub(super) fn new(catalog: Arc<Catalog>) -> Arc<NamingService> {
+        Arc::new(NamingService { catalog })
     }
 
     /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client
     /// sends beats. For instances without a connection: those of HTTP clients, and persistent ones.
-    pub(crate) async fn register(&self, service: &ServiceId, instance: Instance) -> Result<(), NamingError> {
-        let lifetime = match instance.ephemeral {
-            true => InstanceLifetime::Beats,
-            false => InstanceLifetime::Persistent,
+    pub(super) async fn register(&self, caller: &Caller, service: &ServiceId, instance: Instance) -> Result<(), NamingError> {
+        let lifetime = if instance.ephemeral {
+            InstanceLifetime::Beats
+        } else {
+            InstanceLifetime::Persistent
         };
-        // The node of a Dubbo provider contains its metadata, which may have changed.
-        let previous = service.provider().and_then(|_| self.find(service, &instance));
+        // The name of a Dubbo provider contains its metadata, which may have changed.
+        let previous = service.key().and_then(|_| self.find(caller, service, &instance));
         let registration = registration::registration(service, instance, lifetime)?;
         let previous = previous.filter(|previous| *previous != registration.key);
-        propose(&self.member, self.register_action(service, registration)).await?;
+        self.catalog.register(caller, registration).await?;
         if let Some(key) = previous {
-            let removal = CommandAction::Deregister { key, ends_lease: true };
-            registration::remove(&self.member, orana_access::Caller::current_command(removal)).await?;
+            self.catalog.deregister(Author::Client(caller), key, true).await?;
         }
         Ok(())
     }
 
-    /// The registration of an instance in another registry, as a copy that its own one replaces.
-    pub(crate) fn copy(service: &ServiceId, instance: &Instance, lease: LeaseId) -> Result<Registration, NamingError> {
-        let mut copy = registration::registration(service, instance.clone(), InstanceLifetime::Connection(lease))?;
-        copy.key.protocol = ClientProtocol::Import;
-        Ok(copy)
-    }
-
     /// Removes an instance that was registered with [`NamingService::register`]. An unknown one is no error.
-    pub(crate) async fn deregister(&self, service: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
-        match self.find(service, instance) {
-            Some(key) => self.remove(key, true).await,
-            None => Ok(()),
+    pub(super) async fn deregister(&self, caller: &Caller, service: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
+        if let Some(key) = self.find(caller, service, instance) {
+            self.catalog.deregister(Author::Client(caller), key, true).await?;
         }
+        Ok(())
     }
 
-    fn find(&self, service: &ServiceId, instance: &Instance) -> Option<RegistrationKey> {
-        self.member.read(|state| {
-            let registration = registration::find(state, service, &instance.ip, instance.port)?;
-            Some(service.path().key(ClientProtocol::Nacos, registration.name))
-        })
+    /// The key that [`NamingService::register`] has given to an instance, or would give to a plain one.
+    fn find(&self, caller: &Caller, service: &ServiceId, wanted: &Instance) -> Option<RegistrationKey> {
+        if service.key().is_none() {
+            return Some(registration::key(service, &registration::instance_name(wanted), None));
+        }
+        let listing = self.catalog.listing(caller, service.directory()).ok()?;
+        let instances = listing.instances_of(service.key()).iter();
+        let at_address = instances.filter(|one| one.address.host == wanted.ip && one.address.port == wanted.port);
+        let mut registrations = at_address.flat_map(|instance| &instance.registrations);
+        let own = registrations.find(|one| one.protocol == Some(ClientProtocol::Nacos) && one.client.is_none())?;
+        own.key(service.directory())
     }
 
     /// Replaces the instances that a connection has registered for a service; an empty list removes them. The
     /// caller grants one lease per connection, renews it while the connection lives, and revokes it when the
-    /// connection closes.
+    /// connection closes. Returns the leases of the other connections that have registered the same instances.
     ///
     /// A single registration of a gRPC client is a list with one instance, because Nacos keeps one
     /// registration per connection and service.
-    pub(crate) async fn publish(
+    pub(super) async fn publish(
         &self,
+        caller: &Caller,
         service: &ServiceId,
         instances: &[Instance],
         lease: LeaseId,
-    ) -> Result<(), NamingError> {
-        let registration =
-            |instance| registration::registration(service, instance, InstanceLifetime::Connection(lease));
-        let registrations: Result<Vec<Registration>, _> = instances.iter().cloned().map(registration).collect();
-        let registrations = registrations?;
-        let mut previous = self.member.read(|state| published(state, service, lease));
-        previous.retain(|key| registrations.iter().all(|registration| registration.key != *key));
-        let register = |registration| propose(&self.member, self.register_action(service, registration));
-        for result in join_all(registrations.into_iter().map(register)).await {
-            result?;
+    ) -> Result<Vec<LeaseId>, NamingError> {
+        let translate = |instance| registration::registration(service, instance, InstanceLifetime::Connection(lease));
+        let registrations: Vec<NewRegistration> = instances.iter().cloned().map(translate).collect::<Result<_, _>>()?;
+        let keys: Vec<RegistrationKey> = registrations.iter().map(|one| one.key.clone()).collect();
+        let member = self.catalog.member();
+        let mut previous = member.read(|state| state.registration_keys(lease, Some(service.directory())));
+        previous.retain(|key| !keys.contains(key) && registration::belongs_to(service, key));
+        for registered in join_all(registrations.into_iter().map(|one| self.catalog.register(caller, one))).await {
+            registered?;
         }
-        for result in join_all(previous.into_iter().map(|key| self.remove(key, false))).await {
-            result?;
+        let remove = |key| self.catalog.deregister(Author::Client(caller), key, false);
+        for removed in join_all(previous.into_iter().map(remove)).await {
+            removed?;
         }
-        Ok(())
-    }
-
-    /// The command for a registration, with the weight and state that an operator has set.
-    fn register_action(&self, service: &ServiceId, mut registration: Registration) -> CommandAction {
-        if self.settings.may_exist.load(Ordering::Acquire)
-            && let Some(record) = registration::overridden(&registration.record, &self.settings(service))
-        {
-            registration.record = record;
-        }
-        CommandAction::Register(registration)
-    }
-
-    async fn remove(&self, key: RegistrationKey, ends_lease: bool) -> Result<(), NamingError> {
-        let removal = Caller::current_command(CommandAction::Deregister { key, ends_lease });
-        registration::remove(&self.member, removal).await
+        let alike = keys.iter().flat_map(|key| self.catalog.registrations_like(key));
+        Ok(alike.filter_map(|key| key.client).filter(|other| *other != lease).collect())
     }
 
     /// The instances of a service, as the JSON object `ServiceInfo`. An unknown service has no instances.
-    pub(crate) fn query(&self, service: &ServiceId, filter: &InstanceFilter, style: NameStyle) -> Bytes {
-        self.encode(service, &self.instances.instances(service.path()), filter, style)
-    }
-
-    /// The same in the format gzip, compressed once for all clients. `None` for a short list, and if clients
-    /// use too many filters: each of their requests would pay for the compression.
-    pub(crate) fn query_compressed(
+    pub(super) fn query(
         &self,
+        caller: &Caller,
         service: &ServiceId,
         filter: &InstanceFilter,
         style: NameStyle,
-    ) -> Option<Bytes> {
-        let list = self.instances.instances(service.path());
-        if list.instances.len() < MIN_COMPRESSED_INSTANCES {
-            return None;
-        }
-        let version = self.member.read(|state| ServiceSettings::version(state, service));
-        let key = filter.cache_key(service, style, version.0, "gzip");
-        list.encoded_if_shared(&key, |list| {
-            gzip::compress(&service_list::encode(
-                service,
-                list,
-                &self.settings(service),
-                filter,
-                style,
-            ))
-            .into()
-        })
+    ) -> Result<Bytes, NamingError> {
+        let listing = self.catalog.listing(caller, service.directory())?;
+        Ok(self.encoded(service, &listing, filter, style))
     }
 
-    fn encode(&self, service: &ServiceId, list: &ServiceInstances, filter: &InstanceFilter, style: NameStyle) -> Bytes {
-        let version = self.member.read(|state| ServiceSettings::version(state, service));
-        list.encoded(&filter.cache_key(service, style, version.0, "json"), |list| {
-            service_list::encode(service, list, &self.settings(service), filter, style)
-        })
-    }
-
-    /// Calls `use_list` with all instances of a service, also disabled ones.
-    pub(crate) fn with_instances<R>(
+    /// The same in the format gzip, compressed once for all clients. `None` for a short list.
+    pub(super) fn query_compressed(
         &self,
+        caller: &Caller,
         service: &ServiceId,
-        use_list: impl FnOnce(Vec<NamedInstance<'_>>, &ServiceSettings) -> R,
-    ) -> R {
-        let (list, settings) = (self.instances.instances(service.path()), self.settings(service));
-        use_list(service_list::instances(service, &list, &settings), &settings)
-    }
-
-    /// The settings of a service that belong to no instance.
-    pub(crate) fn settings(&self, service: &ServiceId) -> ServiceSettings {
-        self.member.read(|state| ServiceSettings::read(state, service)).0
-    }
-
-    /// Changes the settings of a service. `change` can be called several times.
-    pub(crate) async fn change_settings(
-        &self,
-        service: &ServiceId,
-        change: impl FnMut(&mut ServiceSettings) -> Result<(), NamingError>,
-    ) -> Result<(), NamingError> {
-        ServiceSettings::change(&self.member, service, change).await?;
-        let updates = self.member.read(|state| {
-            let (settings, _) = ServiceSettings::read(state, service);
-            let registrations = state.registrations(&service.path().namespace, &service.path().directory);
-            let update = |found: RegistrationRef<'_>| {
-                let record = registration::overridden(found.record, &settings)?;
-                let is_own = found.protocol == ClientProtocol::Nacos
-                    && service
-                        .provider()
-                        .is_none_or(|filter| registration::is_provider_of(filter, found.name));
-                let key = service.path().key(found.protocol, found.name);
-                is_own.then_some(CommandAction::UpdateRegistration {
-                    key,
-                    record,
-                    expected: found.changed,
-                })
-            };
-            Vec::from_iter(registrations.filter_map(update))
-        });
-        for update in updates {
-            match propose(&self.member, update).await {
-                Ok(_) | Err(NamingError::Refused(RefusalReason::NoNode)) => {}
-                Err(NamingError::Refused(RefusalReason::BadVersion)) => {
-                    return Err(NamingError::Contested(service.to_string()));
-                }
-                Err(error) => return Err(error),
-            }
+        filter: &InstanceFilter,
+        style: NameStyle,
+    ) -> Result<Option<Bytes>, NamingError> {
+        let listing = self.catalog.listing(caller, service.directory())?;
+        if listing.instances_of(service.key()).len() < MIN_COMPRESSED_INSTANCES {
+            return Ok(None);
         }
-        Ok(())
+        let compress = || gzip::compress(&self.encode(service, &listing, filter, style));
+        Ok(Some(self.catalog.encoded(&listing, &filter.format_name(service, style, "gzip"), compress)))
+    }
+
+    fn encoded(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Bytes {
+        let format = filter.format_name(service, style, "json");
+        self.catalog.encoded(listing, &format, || self.encode(service, listing, filter, style))
+    }
+
+    fn encode(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Vec<u8> {
+        // Clients need their list more than its protection.
+        let settings = self.catalog.service_settings(service);
+        let settings = settings.inspect_err(|error| tracing::error!(%error, "a list has no protect threshold"));
+        let threshold = settings.ok().and_then(|settings| Some(settings.service?.protect_threshold));
+        let list = service_list::ServiceList {
+            service,
+            instances: service_list::instances(service, listing),
+            protect_threshold: threshold,
+            read_at: listing.read_at,
+        };
+        list.encode(filter, style)
+    }
+
+    /// All instances of a service, also disabled ones.
+    pub(super) fn instances(&self, caller: &Caller, service: &ServiceId) -> Result<Vec<NamedInstance>, NamingError> {
+        let listing = self.catalog.listing(caller, service.directory())?;
+        Ok(service_list::instances(service, &listing))
     }
 
     /// Follows a service.
-    pub(crate) fn subscribe(self: &Arc<Self>, service: &ServiceId) -> Result<NamingSubscription, NamingError> {
-        let settings = self.settings.changed.subscribe();
-        let instances = self
-            .instances
-            .subscribe(service.path())
-            .ok_or(NamingError::TooManyServices)?;
+    pub(super) fn subscribe(self: &Arc<Self>, caller: &Caller, service: &ServiceId) -> Result<NamingSubscription, NamingError> {
         Ok(NamingSubscription {
             naming: self.clone(),
             service: service.clone(),
-            instances,
-            settings,
+            listings: self.catalog.subscribe(caller, service.directory())?,
         })
     }
 
     /// One page of the names of the services in a group, without the group. `page` counts from 1; page 0 is
     /// the first one, too. A page after the last one is empty.
-    pub(crate) async fn services(&self, namespace: &str, group: &str, page: u64, size: u64) -> ServicePage {
-        let services = self.all_services(namespace, Some(group_or_default(group))).await;
-        ServicePage::select(services.iter().map(|service| service.name.to_string()), page, size)
+    pub(super) async fn services(
+        &self,
+        caller: &Caller,
+        namespace: &str,
+        group: &str,
+        page: u64,
+        size: u64,
+    ) -> Result<ServicePage, NamingError> {
+        let mut services = self.visible_services(caller, namespace).await?;
+        services.retain(|service| *service.group == *group_or_default(group));
+        Ok(ServicePage::select(services.iter().map(|service| service.name.to_string()), page, size))
     }
 
-    /// The services of a group, or of all groups, in their order.
-    pub(crate) async fn all_services(&self, namespace: &str, group: Option<&str>) -> Vec<ServiceId> {
-        let Ok(namespace) = check_namespace(namespace) else {
-            return Vec::new();
+    /// The part of [`NamingService::all_services`] that the patterns of the caller include.
+    pub(super) async fn visible_services(&self, caller: &Caller, namespace: &str) -> Result<Vec<ServiceId>, NamingError> {
+        let mut services = self.all_services(namespace).await?;
+        services.retain(|service| caller.sees(&service.directory().namespace, &service.directory().path));
+        Ok(services)
+    }
+
+    /// The services that have instances or settings, sorted by group and name. The consumers of an interface are
+    /// a service of their own for Nacos clients.
+    pub(super) async fn all_services(&self, namespace: &str) -> Result<Vec<ServiceId>, NamingError> {
+        let Ok(namespace) = check_namespace(namespace).map(str::to_owned) else {
+            return Ok(Vec::new());
         };
-        let (names, state) = (self.names.clone(), self.member.clone_state());
-        let (namespace, group) = (namespace.to_owned(), group.map(str::to_owned));
-        // A large tree takes time to read.
-        let listing = spawn_blocking(move || names.list(&state, &namespace, group.as_deref()));
-        let mut services = listing.await.unwrap_or_else(|error| {
-            tracing::error!(%error, "cannot list the services of a Nacos client");
-            Vec::new()
+        let listing = self.catalog.blocking(move |catalog| {
+            let snapshot = catalog.snapshot_blocking();
+            let mut ids = Vec::new();
+            for service in snapshot.services.iter().filter(|service| *service.id.namespace == *namespace) {
+                let id = &service.id;
+                if !service_id(&namespace, &id.group, &id.name).is_ok_and(|named| named == *id) {
+                    continue;
+                }
+                if !service.instances.is_empty() || service.has_settings {
+                    ids.push(id.clone());
+                }
+                if service.registered_consumers.iter().any(is_of_nacos_client) {
+                    ids.push(ServiceId::new(&namespace, &id.group, &id.name.replacen("providers", "consumers", 1)));
+                }
+            }
+            ids.sort_unstable();
+            ids
         });
-        if let Some(caller) = Caller::current() {
-            services.retain(|service| caller.sees(&service.path().namespace, &service.path().directory));
-        }
-        services
+        Ok(listing.await?)
     }
 }
 
-/// The registrations of a connection for a service.
-fn published(state: &State, service: &ServiceId, lease: LeaseId) -> Vec<RegistrationKey> {
-    let registrations = state.registrations(&service.path().namespace, &service.path().directory);
-    let own = registrations.filter(|registration| {
-        registration.lease == Some(lease)
-            && service
-                .provider()
-                .is_none_or(|provider| registration::is_provider_of(provider, registration.name))
-    });
-    own.map(|registration| service.path().key(ClientProtocol::Nacos, registration.name))
-        .collect()
+fn is_of_nacos_client(instance: &orana_catalog::Instance) -> bool {
+    let mut registrations = instance.registrations.iter();
+    registrations.any(|registration| registration.protocol == Some(ClientProtocol::Nacos))
 }
 
 impl NamingSubscription {
     /// Waits for a change of the service since the last [`NamingSubscription::current`]. Cancel safe.
-    pub(crate) async fn changed(&mut self) {
-        let name = self.service.grouped_name();
-        let own = (&*self.service.namespace, &*name);
-        loop {
-            tokio::select! {
-                () = self.instances.changed() => return,
-                changed = self.settings.recv() => match changed {
-                    Ok(path) if settings::changed_service(&path) != Some(own) => {}
-                    // It may have missed the change.
-                    _ => return,
-                },
-            }
-        }
+    pub(super) async fn changed(&mut self) {
+        self.listings.changed().await;
     }
 
     /// As [`NamingService::query`].
-    pub(crate) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> Bytes {
-        let instances = self.instances.instances();
-        self.naming.encode(&self.service, &instances, filter, style)
+    pub(super) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> Bytes {
+        self.naming.encoded(&self.service, &self.listings.listing(), filter, style)
+    }
+}
+
+impl ServicePage {
+    /// `page` counts from 1. Wide numbers, because clients ask for pages of 2^31 - 1.
+    fn select(names: impl ExactSizeIterator<Item = String>, page: u64, size: u64) -> ServicePage {
+        let start = page.saturating_sub(1).saturating_mul(size);
+        let [start, size] = [start, size].map(|number| usize::try_from(number).unwrap_or(usize::MAX));
+        ServicePage {
+            count: names.len(),
+            names: names.skip(start).take(size).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_page_has_an_answer() {
+        let page = |page, size| {
+            let names = ["a", "b", "c"].map(str::to_owned);
+            let page = ServicePage::select(names.into_iter(), page, size);
+            (page.count, page.names.concat())
+        };
+        assert_eq!(page(1, 2), (3, "ab".into()));
+        assert_eq!(page(2, 2), (3, "c".into()));
+        assert_eq!(page(0, u64::from(u32::MAX)), (3, "abc".into()));
+        assert_eq!(page(u64::MAX, u64::MAX), (3, String::new()));
     }
 }

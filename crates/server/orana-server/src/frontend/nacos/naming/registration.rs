@@ -1,36 +1,16 @@
-//! Translates between instances of Nacos clients and registrations, and writes them.
+//! Translates the instances of Nacos clients to registrations.
 
-use std::borrow::Cow;
-
-use orana_access::Caller;
-use orana_core::{ServiceUrl, UrlPool};
-use orana_member::MemberHandle;
-use orana_state::registration::Registration;
+use orana_catalog::{DEFAULT_CLUSTER, NACOS_WEIGHT_UNIT, NewRegistration, ServiceId};
+use orana_core::{ServiceKey, ServiceUrl, UrlPool};
 use orana_state::{
-    ClientProtocol, Command, CommandAction, CommandEffect, InstanceKind, LeaseId, RefusalReason, RegistrationOwner,
-    RegistrationRef, State, path,
+    ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner, kind_of_metadata, path,
 };
 use orana_wire::nacos::Instance;
-use serde::{Deserialize, Serialize};
 
 use super::beat::BeatSchedule;
-use super::service_id::ProviderFilter;
-use super::{NamingError, ServiceId, ServiceSettings, override_key};
-use crate::instances::{InstanceRecord, kind_of_metadata};
+use super::{NamingError, service_id};
 
-/// The cluster of instances without one.
-pub(crate) const DEFAULT_CLUSTER: &str = "DEFAULT";
-/// The weight of Nacos is 1 by default, that of a record 100.
-const WEIGHT_UNIT: f64 = 100.0;
 const MAX_WEIGHT: f64 = 10_000.0;
-
-/// What only Nacos clients see.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct InstanceDetails<'a> {
-    #[serde(borrow)]
-    cluster: Cow<'a, str>,
-}
 
 /// How long a registration lasts.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +27,7 @@ pub(super) fn registration(
     service: &ServiceId,
     instance: Instance,
     lifetime: InstanceLifetime,
-) -> Result<Registration, NamingError> {
+) -> Result<NewRegistration, NamingError> {
     let cluster = cluster_of(&instance)?;
     if instance.ip.is_empty() {
         return Err(NamingError::MissingParameter("ip"));
@@ -72,14 +52,14 @@ pub(super) fn registration(
             secret: rand::random::<u128>().to_le_bytes(),
         },
     };
-    let (kind, id) = match service.provider() {
-        Some(provider) => (
+    let (kind, id) = match service.key() {
+        Some(interface) => (
             InstanceKind::DubboProvider,
-            provider_url(provider, &instance)?.to_node_name(),
+            dubbo_url(service, interface, &instance)?.to_node_name(),
         ),
         None => (
             kind_of_metadata(&instance.metadata),
-            instance_id(&instance.ip, instance.port),
+            instance_name(&instance),
         ),
     };
     if !path::is_valid_name(&id) {
@@ -88,38 +68,77 @@ pub(super) fn registration(
             "illegal characters should not appear in the param.",
         ));
     }
-    let details = (cluster != DEFAULT_CLUSTER).then(|| InstanceDetails {
-        cluster: cluster.into(),
-    });
+    let client = match lifetime {
+        InstanceLifetime::Connection(lease) => Some(lease),
+        InstanceLifetime::Persistent | InstanceLifetime::Beats => None,
+    };
+    let zone = (cluster != DEFAULT_CLUSTER).then(|| cluster.to_owned());
     let record = InstanceRecord {
-        weight: weight * WEIGHT_UNIT,
+        weight: weight * NACOS_WEIGHT_UNIT,
         enabled: instance.enabled,
         healthy: instance.healthy,
-        // Texts alone cannot fail.
-        details: details.and_then(|details| serde_json::to_string(&details).ok()),
-        host: instance.ip,
-        port: instance.port,
-        metadata: instance.metadata,
+        zone,
+        ..InstanceRecord::new(&instance.ip, instance.port, instance.metadata)
     };
-    Ok(Registration {
-        key: service.path().key(ClientProtocol::Nacos, &id),
+    Ok(NewRegistration {
+        key: key(service, &id, client),
         kind,
-        record: record.encode(),
+        record,
         owner,
     })
 }
 
+/// The registration of an instance in another Nacos, as a copy that its own one replaces.
+///
+/// # Errors
+/// The reason why Nacos would refuse the names or the instance.
+pub(crate) fn imported_registration(
+    namespace: &str,
+    service: &str,
+    instance: Instance,
+    lease: LeaseId,
+) -> Result<NewRegistration, String> {
+    let translated = service_id(namespace, "", service)
+        .and_then(|service| registration(&service, instance, InstanceLifetime::Connection(lease)));
+    let mut copy = translated.map_err(|error| error.to_string())?;
+    copy.key.protocol = ClientProtocol::Import;
+    copy.key.client = None;
+    Ok(copy)
+}
+
+pub(super) fn key(service: &ServiceId, name: &str, client: Option<LeaseId>) -> RegistrationKey {
+    RegistrationKey {
+        namespace: service.directory().namespace.clone(),
+        directory: service.directory().path.clone(),
+        name: name.into(),
+        protocol: ClientProtocol::Nacos,
+        client,
+    }
+}
+
 /// The name of the node of an instance. As in Nacos 2, the cluster is no part of the identity: the Python
 /// client registers an instance in one cluster and renews it in another.
-fn instance_id(ip: &str, port: u16) -> String {
-    [ip, ":", itoa::Buffer::new().format(port)].concat()
+pub(super) fn instance_name(instance: &Instance) -> String {
+    [&instance.ip, ":", itoa::Buffer::new().format(instance.port)].concat()
+}
+
+/// Whether a registration in the directory of `service` has its version and group.
+pub(super) fn belongs_to(service: &ServiceId, registration: &RegistrationKey) -> bool {
+    service.key().is_none_or(|wanted| {
+        let found = ServiceUrl::service_key_of_node(&registration.name).ok().flatten();
+        found.is_some_and(|found| found.version() == wanted.version() && found.group() == wanted.group())
+    })
+}
+
+pub(super) fn is_cluster_name(name: &str) -> bool {
+    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
+    (1..=64).contains(&name.len()) && name.chars().all(is_legal)
 }
 
 fn cluster_of(instance: &Instance) -> Result<&str, NamingError> {
-    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
     match instance.cluster_name.trim() {
         "" => Ok(DEFAULT_CLUSTER),
-        cluster if cluster.len() <= 64 && cluster.chars().all(is_legal) => Ok(cluster),
+        cluster if is_cluster_name(cluster) => Ok(cluster),
         cluster => {
             let reason =
                 format!("Instance 'clusterName' should be characters with only 0-9a-zA-Z-. (current: {cluster})");
@@ -128,105 +147,31 @@ fn cluster_of(instance: &Instance) -> Result<&str, NamingError> {
     }
 }
 
-/// The URL that Dubbo's ZooKeeper registry has for the same provider. What is missing in the metadata of an
+/// The URL that Dubbo's ZooKeeper registry has for the same provider or consumer. What is missing in the metadata of an
 /// instance that was not registered by Dubbo follows from the name of the service.
-fn provider_url(provider: &ProviderFilter, instance: &Instance) -> Result<ServiceUrl, NamingError> {
+fn dubbo_url(service: &ServiceId, interface: &ServiceKey, instance: &Instance) -> Result<ServiceUrl, NamingError> {
     let mut described = Instance::new(&instance.ip, instance.port, instance.metadata.clone());
     let mut default = |key: &str, value: &str| {
         if !value.is_empty() && described.metadata.get(key).is_none_or(String::is_empty) {
             described.metadata.insert(key.to_owned(), value.to_owned());
         }
     };
-    default("protocol", "dubbo");
-    default("path", &provider.interface);
-    default("interface", &provider.interface);
-    default("version", &provider.version);
-    default("group", &provider.group);
+    if service.name.starts_with("consumers:") {
+        default("protocol", "consumer");
+        default("category", "consumers");
+    } else {
+        default("protocol", "dubbo");
+    }
+    default("path", interface.interface());
+    default("interface", interface.interface());
+    default("version", interface.version().unwrap_or_default());
+    default("group", interface.group().unwrap_or_default());
     let url = described.url(&UrlPool::new());
     url.map_err(|error| NamingError::illegal("Metadata", &error.to_string()))
 }
 
-/// The cluster of a record. Instances of other clients are in the default one.
-pub(super) fn cluster_of_record(record: &InstanceRecord) -> Cow<'_, str> {
-    let details = record.details.as_deref();
-    let details = details.and_then(|details| serde_json::from_str::<InstanceDetails<'_>>(details).ok());
-    match details {
-        Some(details) if !details.cluster.is_empty() => details.cluster,
-        _ => DEFAULT_CLUSTER.into(),
-    }
-}
-
-/// An encoded record with the weight and state that an operator has set, because clients of other protocols
-/// read only the record. `None` if it has them already.
-pub(super) fn overridden(encoded: &[u8], settings: &ServiceSettings) -> Option<Vec<u8>> {
-    if settings.instances.is_empty() {
-        return None;
-    }
-    let mut record = InstanceRecord::decode(encoded)?;
-    let changed = settings
-        .instances
-        .get(&override_key(&record.host, record.port, &cluster_of_record(&record)))?;
-    record.weight = changed.weight.map_or(record.weight, |weight| weight * WEIGHT_UNIT);
-    record.enabled = changed.enabled.unwrap_or(record.enabled);
-    Some(record.encode()).filter(|changed| changed != encoded)
-}
-
-/// The weight of Nacos.
-pub(super) fn weight_of_record(record: &InstanceRecord) -> f64 {
-    record.weight / WEIGHT_UNIT
-}
-
-/// Whether a provider with this node name has the version and group of the service.
-pub(super) fn is_provider_of(filter: &ProviderFilter, id: &str) -> bool {
-    let Ok(url) = ServiceUrl::from_node_name(id) else {
-        return false;
-    };
-    let parameter = |key| url.parameter(key).unwrap_or_default();
-    parameter("version") == &*filter.version && parameter("group") == &*filter.group
-}
-
-/// Finds the registration of an instance through Nacos by its address.
-pub(super) fn find<'s>(state: &'s State, service: &ServiceId, ip: &str, port: u16) -> Option<RegistrationRef<'s>> {
-    let Some(provider) = service.provider() else {
-        let key = service.path().key(ClientProtocol::Nacos, &instance_id(ip, port));
-        return state.registration(&key);
-    };
-    // The node name is the encoded URL. Comparing a part of it is much faster than reading all of them.
-    let address = ServiceUrl::builder("a", ip).port(port).path("a").build().to_node_name();
-    let address = address.trim_matches('a');
-    let mut registrations = state.registrations(&service.path().namespace, &service.path().directory);
-    registrations.find(|registration| {
-        registration.protocol == ClientProtocol::Nacos
-            && registration.name.contains(address)
-            && is_provider_of(provider, registration.name)
-            && InstanceRecord::decode(registration.record)
-                .is_some_and(|record| record.host == ip && record.port == port)
-    })
-}
-
-/// Executes a command in the name of the current client, or of the server.
-pub(crate) async fn propose(member: &MemberHandle, action: CommandAction) -> Result<CommandEffect, NamingError> {
-    execute(member, Caller::current_command(action)).await
-}
-
-async fn execute(member: &MemberHandle, command: Command) -> Result<CommandEffect, NamingError> {
-    member.wait_for_capacity().await;
-    member.propose(command).await?.result.map_err(NamingError::Refused)
-}
-
-/// Executes a command that removes a registration.
-pub(super) async fn remove(member: &MemberHandle, removal: Command) -> Result<(), NamingError> {
-    match execute(member, removal).await {
-        // Another request or the end of the lease was faster.
-        Err(NamingError::Refused(RefusalReason::NoNode)) => Ok(()),
-        result => result.map(drop),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
 
     fn instance(metadata: &[(&str, &str)]) -> Instance {
@@ -236,8 +181,8 @@ mod tests {
         Instance::new("10.0.0.1", 20880, metadata.collect())
     }
 
-    fn registered(service: &str, instance: &Instance) -> Registration {
-        let service = ServiceId::new("", "", service).expect("a service");
+    fn registered(service: &str, instance: &Instance) -> NewRegistration {
+        let service = service_id("", "", service).expect("a service");
         registration(&service, instance.clone(), InstanceLifetime::Persistent).expect("a registration")
     }
 
@@ -285,17 +230,20 @@ mod tests {
         instance.cluster_name = "west".to_owned();
         let registration = registered("shop", &instance);
         assert_eq!(&*registration.key.name, "10.0.0.1:20880");
-        let record = InstanceRecord::decode(&registration.record).expect("a record");
-        assert_eq!(cluster_of_record(&record), "west");
-        assert_eq!(
-            cluster_of_record(&InstanceRecord::new("h", 1, BTreeMap::new())),
-            DEFAULT_CLUSTER
-        );
+        assert_eq!(registration.record.zone.as_deref(), Some("west"));
+    }
+
+    #[test]
+    fn a_consumer_has_the_node_of_dubbos_zookeeper_registry() {
+        let registration = registered("consumers:a.B::", &instance(&[("application", "web")]));
+        assert_eq!(&*registration.key.directory, "/dubbo/a.B/consumers");
+        let url = ServiceUrl::from_node_name(&registration.key.name).expect("a url");
+        assert_eq!((url.protocol(), url.category_name()), (Some("consumer"), "consumers"));
     }
 
     #[test]
     fn wrong_instances_are_refused() {
-        let service = ServiceId::new("", "", "shop").expect("a service");
+        let service = service_id("", "", "shop").expect("a service");
         let refused = |change: fn(&mut Instance)| {
             let mut instance = instance(&[]);
             change(&mut instance);

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::response::{IntoResponse, Response};
+use orana_catalog::ConfigClient;
+use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
 
-use super::{ApiVersion, failure, kind_of, success, tenant};
-use crate::frontend::nacos::config::error::ConfigError;
+use super::{ApiVersion, failure, success, tenant};
 use crate::frontend::nacos::config::http_request::ConfigRequest;
-use crate::frontend::nacos::config::releases::ConfigClient;
+use crate::frontend::nacos::config::{ConfigError, format_of, remove, search};
 
 /// The envelope of some answers of version 1.
 fn wrap_v1(data: Result<Value, ConfigError>) -> Response {
@@ -21,26 +22,21 @@ fn wrap_v1(data: Result<Value, ConfigError>) -> Response {
 /// `GET /v1/cs/configs/listener`: the clients of all members. The checksum of an address is empty if one of
 /// its clients has not acknowledged the latest change.
 pub(super) async fn listeners(request: ConfigRequest) -> Response {
-    let id = match request.config_id() {
-        Ok(id) => id,
+    let config = match request.config() {
+        Ok(config) => config,
         Err(error) => return failure(ApiVersion::V1, &error),
     };
-    let listeners = request
-        .server
-        .api
-        .config_listeners([&id.namespace, &id.group, &id.data_id])
-        .await;
-    let releases = request.server.configs.read(&id);
+    let listeners = request.catalog().config_listeners(&config.id).await;
     let mut checksums = BTreeMap::<String, String>::new();
     for listener in listeners {
         let client = ConfigClient {
             address: listener.address.ip().to_canonical().to_string(),
             tag: String::new(),
         };
-        let release = releases.select(&client).filter(|_| listener.current);
+        let release = config.release_for(&client).filter(|_| listener.is_current);
         let known = checksums.entry(client.address.clone());
         match release {
-            Some((_, text)) => _ = known.or_insert_with(|| text.md5()),
+            Some(release) => _ = known.or_insert_with(|| content_md5(&release.stored.version.text)),
             None => known.or_default().clear(),
         }
     }
@@ -50,52 +46,54 @@ pub(super) async fn listeners(request: ConfigRequest) -> Response {
 
 /// `GET /v1/cs/configs/catalog`
 pub(super) async fn attributes(request: ConfigRequest) -> Response {
-    wrap_v1(request.config_id().map(|id| {
-        let releases = request.server.configs.read(&id);
-        releases
-            .select(&ConfigClient::default())
-            .map_or(Value::Null, |(_, text)| {
-                json!({
-                    "createTime": text.created_at,
-                    "modifyTime": text.modified_at,
-                    "desc": text.attributes.description,
-                    "use": text.attributes.usage,
-                    "effect": text.attributes.effect,
-                    "type": kind_of(text),
-                    "schema": text.attributes.schema,
-                    "configTags": text.attributes.config_tags,
-                })
+    wrap_v1(request.config().map(|config| {
+        let release = config.release_for(&ConfigClient::default());
+        release.map_or(Value::Null, |release| {
+            let attributes = &release.stored.version.attributes;
+            json!({
+                "createTime": release.stored.created_at,
+                "modifyTime": release.stored.modified_at,
+                "desc": attributes.description,
+                "use": attributes.usage,
+                "effect": attributes.effect,
+                "type": format_of(&release.stored.version),
+                "schema": attributes.schema,
+                "configTags": attributes.tags,
             })
+        })
     }))
 }
 
 pub(super) async fn list_v1(request: ConfigRequest) -> Response {
-    axum::Json(list(&request).await).into_response()
+    match list(&request).await {
+        Ok(rows) => axum::Json(rows).into_response(),
+        Err(error) => failure(ApiVersion::V1, &error),
+    }
 }
 
 pub(super) async fn list_v2(request: ConfigRequest) -> Response {
-    success(list(&request).await)
+    match list(&request).await {
+        Ok(rows) => success(rows),
+        Err(error) => failure(ApiVersion::V2, &error),
+    }
 }
 
 /// All configurations of a namespace, without their contents.
-async fn list(request: &ConfigRequest) -> Vec<Value> {
-    let configs = request
-        .server
-        .configs
-        .list(Some(request.text(&["tenant", "namespaceId"])))
-        .await;
-    let rows = configs.iter().map(|(id, text)| {
+async fn list(request: &ConfigRequest) -> Result<Vec<Value>, ConfigError> {
+    let namespace = Some(request.text(&["tenant", "namespaceId"]));
+    let configs = search::list(request.catalog(), &request.caller, namespace).await?;
+    let rows = configs.iter().map(|(id, stored)| {
         json!({
-            "id": text.id.to_string(),
-            "dataId": id.data_id,
+            "id": stored.created.0.to_string(),
+            "dataId": id.key,
             "group": id.group,
             "tenant": tenant(id),
-            "appName": text.attributes.application,
-            "type": kind_of(text),
-            "lastModified": text.modified_at,
+            "appName": stored.version.attributes.application,
+            "type": format_of(&stored.version),
+            "lastModified": stored.modified_at,
         })
     });
-    rows.collect()
+    Ok(rows.collect())
 }
 
 /// `DELETE /v1/cs/configs?delType=ids&ids=1,2`. An unknown id is no error.
@@ -104,15 +102,15 @@ pub(super) async fn remove_by_ids(request: ConfigRequest) -> Response {
         let ids = request.text(&["ids"]).split(',').map(|id| id.trim().parse::<i64>());
         let invalid = |_| ConfigError::Invalid("Param 'ids' is illegal, it must be a list of numbers.".to_owned());
         let ids: BTreeSet<_> = ids.collect::<Result<_, _>>().map_err(invalid)?;
-        let mut configs = request.server.configs.list(None).await;
-        configs.retain(|(_, text)| ids.contains(&text.id));
+        let mut configs = search::list(request.catalog(), &request.caller, None).await?;
+        configs.retain(|(_, stored)| ids.contains(&stored.created.0));
         // One transaction of a ZooKeeper client gives all its nodes the same id.
-        if configs.iter().map(|(_, text)| text.id).collect::<BTreeSet<_>>().len() < configs.len() {
+        if configs.iter().map(|(_, stored)| stored.created).collect::<BTreeSet<_>>().len() < configs.len() {
             let reason = "several configurations have one of these ids; remove them by `dataId` and `group`";
             return Err(ConfigError::Invalid(reason.to_owned()));
         }
         for (id, _) in &configs {
-            request.server.configs.remove(id, &request.author()).await?;
+            remove(request.catalog(), &request.caller, id, None).await?;
         }
         Ok(true.into())
     };

@@ -1,19 +1,21 @@
 //! The history of configurations.
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use orana_catalog::ConfigId;
 use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
 
 use super::{ApiVersion, failure, success, tenant};
 use crate::frontend::nacos::config::error::ConfigError;
-use crate::frontend::nacos::config::history::HistoryEntry;
+use crate::frontend::nacos::config::history::{NacosHistoryEntry, entries};
 use crate::frontend::nacos::config::http_request::ConfigRequest;
-use crate::frontend::nacos::config::place::ConfigId;
-use crate::http::HttpState;
+use crate::frontend::nacos::NacosFrontend;
 
-pub(super) fn routes() -> Router<HttpState> {
+pub(super) fn routes() -> Router<Arc<NacosFrontend>> {
     Router::new()
         .route("/nacos/v1/cs/history", get(list_or_get_v1))
         .route("/nacos/v1/cs/history/previous", get(previous_v1))
@@ -59,11 +61,10 @@ fn answer(version: ApiVersion, found: Result<Value, ConfigError>) -> Response {
 
 fn list(request: &ConfigRequest) -> Result<Value, ConfigError> {
     let id = request.config_id()?;
-    let (page, size) = (
-        request.number("pageNo", 1)?.max(1),
-        request.number("pageSize", 100)?.clamp(1, 500),
-    );
-    let entries = request.server.configs.history.entries(&id);
+    let page = request.number("pageNo", 1)?.max(1);
+    let size = request.number("pageSize", 100)?.clamp(1, 500);
+    let history = request.catalog().config_history(&request.caller, &id)?;
+    let entries = entries(&history);
     let items = entries.iter().skip((page - 1).saturating_mul(size)).take(size);
     Ok(json!({
         "totalCount": entries.len(),
@@ -80,29 +81,30 @@ fn entry(request: &ConfigRequest, name: &str, matches: fn(i64, i64) -> bool) -> 
         .text(&[name])
         .parse()
         .map_err(|_| ConfigError::Invalid(format!("Required parameter '{name}' is missing")))?;
-    let entries = request.server.configs.history.entries(&id);
+    let history = request.catalog().config_history(&request.caller, &id)?;
+    let entries = entries(&history);
     let found = entries.iter().find(|entry| matches(entry.number, wanted));
     Ok(found.map_or(Value::Null, |entry| describe(&id, entry, true)))
 }
 
-fn describe(id: &ConfigId, entry: &HistoryEntry, with_content: bool) -> Value {
-    let record = &entry.record;
-    let time = chrono::DateTime::from_timestamp_millis(record.created_at).unwrap_or_default();
+fn describe(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) -> Value {
+    let version = entry.version;
+    let time = chrono::DateTime::from_timestamp_millis(entry.at).unwrap_or_default();
     let time = time.format("%Y-%m-%dT%H:%M:%S%.3f+0000").to_string();
     json!({
         "id": entry.number.to_string(),
         "lastId": -1,
-        "dataId": id.data_id,
+        "dataId": id.key,
         "group": id.group,
         "tenant": tenant(id),
-        "appName": record.attributes.application,
-        "md5": content_md5(&record.content),
-        "content": with_content.then_some(&record.content),
-        "srcIp": record.address,
-        "srcUser": record.user,
-        "opType": record.operation,
+        "appName": version.attributes.application,
+        "md5": content_md5(&version.text),
+        "content": with_content.then_some(&version.text),
+        "srcIp": entry.address,
+        "srcUser": entry.user,
+        "opType": entry.operation,
         "createdTime": time,
         "lastModifiedTime": time,
-        "encryptedDataKey": record.attributes.encrypted_data_key,
+        "encryptedDataKey": version.attributes.encrypted_data_key,
     })
 }

@@ -3,20 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::State;
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use orana_access::Frontend;
+use orana_catalog::{ClientLabel, ConfigClient, ConfigListener, ConfigSubscription};
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::long_poll::{read_listening_configs, write_changed_configs};
 use tokio::sync::Notify;
 
 use super::{ApiVersion, failure};
-use crate::frontend::nacos::config::ConfigSubscription;
-use crate::frontend::nacos::config::error::ConfigError;
 use crate::frontend::nacos::config::http_request::ConfigRequest;
-use crate::frontend::nacos::config::place::ConfigId;
-use crate::frontend::nacos::config::releases::ConfigClient;
-use crate::http::HttpState;
+use crate::frontend::nacos::config::{ConfigError, config_id_of_key};
 
 /// Maximum number of configurations of one request.
 const MAX_CONFIGS: usize = 10_000;
@@ -32,7 +29,7 @@ struct PolledConfig {
     subscription: ConfigSubscription,
 }
 
-pub(super) async fn listen(State(state): State<HttpState>, request: ConfigRequest) -> Response {
+pub(super) async fn listen(request: ConfigRequest) -> Response {
     let changed = Arc::new(Notify::new());
     let polled = match subscribe(&request, &changed) {
         Ok(polled) => polled,
@@ -53,7 +50,7 @@ pub(super) async fn listen(State(state): State<HttpState>, request: ConfigReques
             changed.notified().await;
         }
     };
-    let mut stopping = state.stopping.clone();
+    let mut stopping = request.frontend.stopping.clone();
     let keys = match request.header("Long-Pulling-Timeout-No-Hangup") {
         Some("true") => find_changed(&polled, &client),
         _ => tokio::select! {
@@ -73,17 +70,24 @@ fn subscribe(request: &ConfigRequest, changed: &Arc<Notify>) -> Result<Vec<Polle
         let message = format!("invalid probeModify: 1 to {MAX_CONFIGS} configurations are allowed");
         return Err(ConfigError::Invalid(message));
     }
+    // The request is open only while the client has each present text.
+    let listener = Arc::new(ConfigListener {
+        frontend: Frontend::Nacos,
+        address: (request.caller.origin().address, 0).into(),
+        label: ClientLabel::new(
+            request.header("Client-AppName").unwrap_or_default(),
+            request.header("Client-Version").unwrap_or_default(),
+        ),
+        is_current: true,
+    });
     let polled = contexts.into_iter().map(|context| {
-        let id = ConfigId::from_key(&context.key)?;
+        let id = config_id_of_key(&context.key)?;
         let changed = changed.clone();
+        let on_change = move || changed.notify_one();
         Ok(PolledConfig {
             key: context.key,
             md5: context.md5,
-            subscription: request
-                .server
-                .configs
-                .listeners
-                .listen(&id, move || changed.notify_one()),
+            subscription: request.catalog().listen(&request.caller, &id, Some(listener.clone()), on_change)?,
         })
     });
     polled.collect()

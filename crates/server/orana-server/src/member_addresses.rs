@@ -1,16 +1,12 @@
-//! `/v1/members`: where clients reach the HTTP API of each member, so that they follow changes of the
-//! cluster. Each member records its own address in the system part of the state.
+//! Where clients reach the HTTP port of each member, so that they follow changes of the cluster. Each member
+//! records its own address in the system part of the state.
 
 use std::time::Duration;
 
-use axum::Json;
 use orana_member::MemberHandle;
 use orana_member::peer::MemberId;
 use orana_state::{Command, CommandAction, RecordWrite, State};
-use orana_api::instances::HttpMemberList;
 use tokio::sync::watch;
-
-use super::instances::InstanceServer;
 
 /// The area of the system part.
 const AREA: &str = "http-addresses";
@@ -45,13 +41,8 @@ pub(crate) async fn announce_address(
     }
 }
 
-pub(super) async fn list(server: InstanceServer) -> Json<HttpMemberList> {
-    Json(HttpMemberList {
-        members: addresses(&server.member),
-    })
-}
-
-pub(super) fn addresses(member: &MemberHandle) -> Vec<String> {
+/// The addresses of the members that have recorded one.
+pub(crate) fn addresses(member: &MemberHandle) -> Vec<String> {
     let members = member.members();
     member.read(|state| {
         members
