@@ -70,6 +70,11 @@ impl AccessPatterns {
         texts.iter().map(parse).collect::<Result<_, _>>().map(AccessPatterns)
     }
 
+    /// The patterns, each with its kind.
+    pub fn texts(&self) -> &[String] {
+        &self.0
+    }
+
     /// Whether everything is allowed.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -32,7 +32,7 @@ pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
     Access, Audience, Config, ConfigAttributes, ConfigClient, ConfigId, ConfigPlan, ConfigSubscription, ConfigWrite,
     GrayRelease, HistoryEntry, MAX_CONFIG_BYTES, Publication, RecordedWrite, Release, StoredVersion, Version,
-    check_rights, history, recorded_writes,
+    check_rights, history, latest_change, recorded_writes,
 };
 pub use error::{CatalogError, DamagedRecord};
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};

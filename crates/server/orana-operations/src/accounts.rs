@@ -1,239 +1,322 @@
 //! Users, tokens, the first administrator, and sessions.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use orana_access::{AccessDenied, AccessPatterns, Account, AccountKind, Credentials, Role, SessionTicket, SetupSecret};
+use orana_access::{
+    AccessDenied, AccessPatterns, Account, AccountKind, Caller, Credentials, Role, SessionTicket, SetupSecret,
+};
+use orana_api::TextList;
+use orana_api::accounts::{
+    self as api, AddToken, AddUser, ChangeUser, EndedSession, GetSession, ListTokens, ListUsers, LogIn, LogOut, Login,
+    NewToken, RemoveToken, RemoveUser, Session, SetUp, Token, TokenList, User, UserList,
+};
 use orana_member::unix_ms;
 use orana_state::{CommandAction, RecordWrite, RefusalReason};
-use serde_json::{Value, json};
 
-use crate::api::record_change;
-use crate::paging::merge;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
+use crate::operations::{audit_note, record_change};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations};
 
-const PASSWORD_BYTES: std::ops::RangeInclusive<usize> = 8..=1024;
+const PASSWORD_BYTES: RangeInclusive<usize> = 8..=1024;
+const MAX_NAME_BYTES: usize = 64;
 
-fn describe(account: &Account) -> Value {
-    let of_kind = match account.kind {
-        AccountKind::User => json!({"digest_md5": account.has_digest_md5()}),
-        AccountKind::Token => json!({"expires_at": account.expires_at, "used_at": account.used_at}),
-    };
-    merge(
-        json!({"name": account.name, "role": account.role, "patterns": account.patterns}),
-        of_kind,
-    )
+fn role_of(role: api::Role) -> Role {
+    match role {
+        api::Role::Viewer => Role::Viewer,
+        api::Role::Client => Role::Client,
+        api::Role::Operator => Role::Operator,
+        api::Role::Admin => Role::Admin,
+    }
 }
 
-fn list(api: &AdminApi, request: &ApiRequest, kind: AccountKind, name: &str) -> ApiResult {
-    let (accounts, words) = (api.member.read(|state| Account::all(state, kind)), request.search());
-    api.page_of(
-        request,
-        name,
-        &accounts
-            .iter()
-            .filter(|account| words.occur_in(&account.name))
-            .map(describe)
-            .collect::<Vec<_>>(),
-    )
+fn describe_role(role: Role) -> api::Role {
+    match role {
+        Role::Viewer => api::Role::Viewer,
+        Role::Client => api::Role::Client,
+        Role::Operator => api::Role::Operator,
+        Role::Admin => api::Role::Admin,
+    }
 }
 
-fn new_account(request: &ApiRequest, kind: AccountKind) -> Result<Account, ApiError> {
-    let name = request.required("name")?;
-    if name.len() > 64
-        || name.starts_with('.')
-        || !name
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"._-@".contains(&byte))
-    {
-        return Err(ApiError::field(
+fn describe_user(account: &Account) -> User {
+    User {
+        name: account.name.clone(),
+        role: describe_role(account.role),
+        patterns: account.patterns.texts().to_vec(),
+        digest_md5: account.has_digest_md5(),
+    }
+}
+
+fn describe_token(account: &Account) -> Token {
+    Token {
+        name: account.name.clone(),
+        role: describe_role(account.role),
+        patterns: account.patterns.texts().to_vec(),
+        expires_at: account.expires_at,
+        used_at: account.used_at,
+    }
+}
+
+fn new_login(user: &Account, now: i64) -> Login {
+    Login {
+        user: describe_user(user),
+        ticket: SessionTicket::new(user, now).sign(user, now),
+    }
+}
+
+fn new_account(kind: AccountKind, name: &str) -> OperationResult<Account> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-@".contains(&byte);
+    if name.is_empty() || name.len() > MAX_NAME_BYTES || name.starts_with('.') || !name.bytes().all(is_plain) {
+        return Err(OperationError::field(
             "name",
             "expected at most 64 letters, digits and `._-@`",
         ));
     }
-    Ok(Account::new(kind, &name))
+    Ok(Account::new(kind, name))
 }
 
-fn stored_account(api: &AdminApi, request: &ApiRequest, kind: AccountKind) -> Result<Account, ApiError> {
-    let name = request.required("name")?;
-    api.member
-        .read(|state| Account::read(state, kind, &name))
-        .ok_or_else(|| ApiError::not_found(format!("there is no account `{name}`")))
-}
-
-/// Applies the fields that the request has.
-async fn update(api: &Arc<AdminApi>, request: &ApiRequest, mut account: Account) -> Result<Account, ApiError> {
-    if let Some(role) = request.text("role") {
-        account.role = serde_json::from_value(role.into()).map_err(|error| ApiError::field("role", error))?;
+/// Absent values stay as they are.
+fn set_rights(account: &mut Account, role: Option<api::Role>, patterns: Option<TextList>) -> OperationResult<()> {
+    if let Some(role) = role {
+        account.role = role_of(role);
     }
-    if request
-        .fields
-        .get("patterns")
-        .is_some_and(|patterns| !patterns.is_null())
-    {
+    if let Some(TextList(patterns)) = patterns {
         account.patterns =
-            AccessPatterns::parse(&request.list("patterns")?).map_err(|error| ApiError::field("patterns", error))?;
+            AccessPatterns::parse(&patterns).map_err(|error| OperationError::field("patterns", error))?;
     }
     if account.role == Role::Admin && !account.patterns.is_empty() {
-        return Err(ApiError::field(
-            "patterns",
-            "an administrator can change its own patterns; use the role `operator`",
-        ));
+        let reason = "an administrator can change its own patterns; use the role `operator`";
+        return Err(OperationError::field("patterns", reason));
     }
-    let with_digest_md5 = request
-        .text("digest_md5")
-        .map_or(Ok(account.has_digest_md5()), |_| request.flag("digest_md5"))?;
-    match request.text("password").map(String::from) {
-        None if with_digest_md5 != account.has_digest_md5() => {
-            Err(ApiError::field("digest_md5", "a change needs the password"))
+    Ok(())
+}
+
+impl Operations {
+    /// Lists the users.
+    pub async fn list_users(self: &Arc<Self>, _: &Caller, request: ListUsers) -> OperationResult<UserList> {
+        let users = self.find_accounts(AccountKind::User, request.q.as_deref());
+        let selected = self.pages(&request).describing(&users, describe_user)?;
+        Ok(UserList {
+            page: selected.page,
+            users: selected.rows,
+        })
+    }
+
+    /// Creates a user.
+    pub async fn add_user(self: &Arc<Self>, caller: &Caller, request: AddUser) -> OperationResult<User> {
+        let mut user = new_account(AccountKind::User, &request.name)?;
+        set_rights(&mut user, request.role, request.patterns)?;
+        let user = self.set_password(user, request.password, request.digest_md5).await?;
+        self.store_account(caller, "add user", request.reason, &user, user.save())
+            .await?;
+        Ok(describe_user(&user))
+    }
+
+    /// Changes a user.
+    pub async fn change_user(self: &Arc<Self>, caller: &Caller, request: ChangeUser) -> OperationResult<User> {
+        let mut user = self.stored_account(AccountKind::User, &request.name)?;
+        set_rights(&mut user, request.role, request.patterns)?;
+        if let Some(password) = request.password {
+            user = self.set_password(user, password, request.digest_md5).await?;
+        } else if request.digest_md5.is_some_and(|wanted| wanted != user.has_digest_md5()) {
+            return Err(OperationError::field("digest_md5", "a change needs the password"));
         }
-        None => Ok(account),
-        Some(password) if !PASSWORD_BYTES.contains(&password.len()) => {
-            Err(ApiError::field("password", "expected 8 to 1024 bytes"))
-        }
-        Some(password) => api
-            .blocking(move |_| account.set_password(&password, with_digest_md5).map(|()| account))
-            .await?
-            .map_err(ApiError::internal),
+        self.store_account(caller, "change user", request.reason, &user, user.save())
+            .await?;
+        Ok(describe_user(&user))
     }
-}
 
-async fn store(api: &AdminApi, request: &ApiRequest, action: &str, account: &Account, write: RecordWrite) -> ApiResult {
-    let stays_administrator = account.role == Role::Admin && write.data.is_some();
-    let administrators = api.access.users().into_iter().filter(|user| user.role == Role::Admin);
-    if account.kind == AccountKind::User
-        && !stays_administrator
-        && administrators.map(|user| user.name).eq([&*account.name])
-    {
-        return Err(ApiError::conflict(format!(
-            "`{}` is the last administrator; create another one first",
-            account.name
-        )));
+    /// Removes a user.
+    pub async fn remove_user(self: &Arc<Self>, caller: &Caller, request: RemoveUser) -> OperationResult<User> {
+        let user = self.stored_account(AccountKind::User, &request.name)?;
+        self.store_account(caller, "remove user", request.reason, &user, user.remove())
+            .await?;
+        Ok(describe_user(&user))
     }
-    let subject = format!("{} ({})", account.name, account.role.name());
-    match api.commit(request, action, &subject, record_change([write])).await? {
-        Err(RefusalReason::BadVersion) => Err(ApiError::conflict(format!(
-            "`{}` exists already, or has just been changed",
-            account.name
-        ))),
-        written => Ok(written.map(|_| describe(account))?),
+
+    /// Lists the tokens.
+    pub async fn list_tokens(self: &Arc<Self>, _: &Caller, request: ListTokens) -> OperationResult<TokenList> {
+        let tokens = self.find_accounts(AccountKind::Token, request.q.as_deref());
+        let selected = self.pages(&request).describing(&tokens, describe_token)?;
+        Ok(TokenList {
+            page: selected.page,
+            tokens: selected.rows,
+        })
     }
-}
 
-pub(crate) async fn list_users(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    list(api, request, AccountKind::User, "users")
-}
+    /// Creates a token. Only this answer has its text.
+    pub async fn add_token(self: &Arc<Self>, caller: &Caller, request: AddToken) -> OperationResult<NewToken> {
+        let mut account = new_account(AccountKind::Token, &request.name)?;
+        set_rights(&mut account, request.role, request.patterns)?;
+        account.expires_at = request.duration.map(|lifetime| unix_ms() + lifetime.millis());
+        let token = account.draw_token().map_err(OperationError::internal)?;
+        self.store_account(caller, "add token", request.reason, &account, account.save())
+            .await?;
+        Ok(NewToken {
+            account: describe_token(&account),
+            token,
+        })
+    }
 
-pub(crate) async fn list_tokens(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    list(api, request, AccountKind::Token, "tokens")
-}
-
-pub(crate) async fn add_user(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    request.required("password")?;
-    let user = update(api, request, new_account(request, AccountKind::User)?).await?;
-    store(api, request, "add user", &user, user.save()).await
-}
-
-pub(crate) async fn change_user(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let user = update(api, request, stored_account(api, request, AccountKind::User)?).await?;
-    store(api, request, "change user", &user, user.save()).await
-}
-
-pub(crate) async fn remove_user(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let user = stored_account(api, request, AccountKind::User)?;
-    store(api, request, "remove user", &user, user.remove()).await
-}
-
-pub(crate) async fn add_token(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let mut token = update(api, request, new_account(request, AccountKind::Token)?).await?;
-    token.expires_at = request.deadline("for")?;
-    let text = token.draw_token().map_err(ApiError::internal)?;
-    Ok(merge(
-        store(api, request, "add token", &token, token.save()).await?,
-        json!({ "token": text }),
-    ))
-}
-
-pub(crate) async fn remove_token(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let token = stored_account(api, request, AccountKind::Token)?;
-    // Each use can change the record.
-    store(
-        api,
-        request,
-        "remove token",
-        &token,
-        RecordWrite {
+    /// Revokes a token.
+    pub async fn remove_token(self: &Arc<Self>, caller: &Caller, request: RemoveToken) -> OperationResult<Token> {
+        let token = self.stored_account(AccountKind::Token, &request.name)?;
+        // Each use can change the record.
+        let removal = RecordWrite {
             expected: None,
             ..token.remove()
-        },
-    )
-    .await
-}
-
-pub(crate) async fn set_up(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let (setup, origin) = (
-        SetupSecret::of_directory(&api.config.directory),
-        request.caller.origin(),
-    );
-    let refuse = |denial| ApiError::from(request.caller.refuse("set up", "", denial));
-    let wrong_secret = || {
-        refuse(AccessDenied::Forbidden(
-            "the setup secret is wrong or was used; `orana users reset` on the machine of the server makes a new one"
-                .into(),
-        ))
-    };
-    if !origin.is_loopback_port && !origin.is_encrypted {
-        return Err(refuse(AccessDenied::PlainText));
+        };
+        self.store_account(caller, "remove token", request.reason, &token, removal)
+            .await?;
+        Ok(describe_token(&token))
     }
-    if !setup.matches(request.required("secret")?.trim(), api.has_administrator()) {
-        return Err(wrong_secret());
+
+    /// Creates an administrator with the setup secret, and logs in.
+    pub async fn set_up(self: &Arc<Self>, caller: &Caller, request: SetUp) -> OperationResult<Login> {
+        let refuse = |denial| OperationError::from(caller.refuse("set up", "", denial));
+        let wrong_secret = || {
+            let reason = "the setup secret is wrong or was used; `orana users reset` on the machine of the server \
+                          makes a new one";
+            refuse(AccessDenied::Forbidden(reason.into()))
+        };
+        let origin = caller.origin();
+        if !origin.is_loopback_port && !origin.is_encrypted {
+            return Err(refuse(AccessDenied::PlainText));
+        }
+        let setup = SetupSecret::of_directory(&self.config.directory);
+        if !setup.matches(request.secret.trim(), self.has_administrator()) {
+            return Err(wrong_secret());
+        }
+        let stored = self.stored_account(AccountKind::User, &request.name);
+        let mut user = stored.or_else(|_| new_account(AccountKind::User, &request.name))?;
+        user.role = Role::Admin;
+        user.patterns = AccessPatterns::default();
+        let user = self.set_password(user, request.password, None).await?;
+        self.member.check_writable()?;
+        // Of two requests with the same secret, only one can remove the file.
+        std::fs::remove_file(&setup.path).map_err(|_| wrong_secret())?;
+        self.store_account(caller, "set up", None, &user, user.save()).await?;
+        Ok(new_login(&user, unix_ms()))
     }
-    request.required("password")?;
-    let mut user =
-        stored_account(api, request, AccountKind::User).or_else(|_| new_account(request, AccountKind::User))?;
-    (user.role, user.patterns) = (Role::Admin, AccessPatterns::default());
-    let user = update(api, request, user).await?;
-    api.member.check_writable()?;
-    // Of two requests with the same secret, only one can remove the file.
-    std::fs::remove_file(&setup.path).map_err(|_| wrong_secret())?;
-    let ticket = SessionTicket::new(&user, unix_ms()).sign(&user, unix_ms());
-    Ok(merge(
-        store(api, request, "set up", &user, user.save()).await?,
-        json!({ "ticket": ticket }),
-    ))
-}
 
-fn ticket_of(api: &AdminApi, request: &ApiRequest) -> Option<(SessionTicket, Account)> {
-    let text = request.caller.account().and(request.text("ticket"))?;
-    api.member.read(|state| SessionTicket::verify(&text, state, unix_ms()))
-}
-
-/// Also extends the session.
-pub(crate) async fn session(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    Ok(json!({
-        "name": request.caller.account().map(|account| &account.name),
-        "role": request.caller.role(),
-        "needs_setup": !api.has_administrator(),
-        "read_only": request.caller.role().and(api.member.check_writable().err()).map(|reason| reason.to_string()),
-        "ticket": ticket_of(api, request).map(|(ticket, account)| ticket.sign(&account, unix_ms())),
-    }))
-}
-
-pub(crate) async fn log_in(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let credentials = Credentials::Password(request.required("name")?.into(), request.required("password")?.into());
-    let caller = api.access.authenticate(request.caller.origin(), credentials).await?;
-    let (account, now) = (caller.account().ok_or(AccessDenied::WrongCredentials)?, unix_ms());
-    Ok(merge(
-        describe(account),
-        json!({"ticket": SessionTicket::new(account, now).sign(account, now)}),
-    ))
-}
-
-pub(crate) async fn log_out(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    if let Some((ticket, _)) = ticket_of(api, request) {
-        api.member
-            .propose(request.caller.command(CommandAction::WriteRecord(ticket.end())))
-            .await?
-            .result?;
+    /// Describes the caller, and extends its session.
+    pub async fn session(self: &Arc<Self>, caller: &Caller, request: GetSession) -> OperationResult<Session> {
+        let session = self.verify_ticket(caller, request.ticket.as_deref());
+        let refusal = caller.role().and(self.member.check_writable().err());
+        Ok(Session {
+            name: caller.account().map(|account| account.name.clone()),
+            role: caller.role().map(describe_role),
+            patterns: caller
+                .patterns()
+                .map(|patterns| patterns.texts().to_vec())
+                .unwrap_or_default(),
+            needs_setup: !self.has_administrator(),
+            read_only: refusal.map(|reason| reason.to_string()),
+            ticket: session.map(|(ticket, account)| ticket.sign(&account, unix_ms())),
+        })
     }
-    Ok(json!({"ticket": ""}))
+
+    /// Starts a session.
+    pub async fn log_in(self: &Arc<Self>, caller: &Caller, request: LogIn) -> OperationResult<Login> {
+        let credentials = Credentials::Password(request.name, request.password);
+        let known = self.access.authenticate(caller.origin(), credentials).await?;
+        let user = known.account().ok_or(AccessDenied::WrongCredentials)?;
+        Ok(new_login(user, unix_ms()))
+    }
+
+    /// Ends a session on all members.
+    pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> OperationResult<EndedSession> {
+        if let Some((ticket, _)) = self.verify_ticket(caller, request.ticket.as_deref()) {
+            let command = caller.command(CommandAction::WriteRecord(ticket.end()));
+            self.member.propose(command).await?.result?;
+        }
+        Ok(EndedSession::default())
+    }
+
+    pub(crate) fn has_administrator(&self) -> bool {
+        self.access.users().iter().any(|user| user.role == Role::Admin)
+    }
+
+    /// Writes a setup secret if there is neither one nor an administrator.
+    pub(crate) fn offer_setup(&self) {
+        let setup = SetupSecret::of_directory(&self.config.directory);
+        if self.has_administrator() || setup.path.exists() {
+            return;
+        }
+        let file = setup.path.display();
+        match setup.draw(false) {
+            Ok(secret) => tracing::info!(
+                %secret,
+                %file,
+                "there is no administrator yet; create one with this setup secret, in the console or with \
+                 `orana users setup`"
+            ),
+            Err(error) => tracing::warn!(%error, %file, "cannot write the setup secret; `orana users reset` makes one"),
+        }
+    }
+
+    fn find_accounts(&self, kind: AccountKind, search: Option<&str>) -> Vec<Account> {
+        let words = SearchWords::new(search);
+        let mut accounts = self.member.read(|state| Account::all(state, kind));
+        accounts.retain(|account| words.occur_in(&account.name));
+        accounts
+    }
+
+    fn stored_account(&self, kind: AccountKind, name: &str) -> OperationResult<Account> {
+        let account = self.member.read(|state| Account::read(state, kind, name));
+        account.ok_or_else(|| OperationError::not_found(format!("there is no account `{name}`")))
+    }
+
+    async fn set_password(
+        self: &Arc<Self>,
+        mut user: Account,
+        password: String,
+        digest_md5: Option<bool>,
+    ) -> OperationResult<Account> {
+        if !PASSWORD_BYTES.contains(&password.len()) {
+            return Err(OperationError::field("password", "expected 8 to 1024 bytes"));
+        }
+        let digest_md5 = digest_md5.unwrap_or(user.has_digest_md5());
+        self.blocking(move |_| {
+            user.set_password(&password, digest_md5)
+                .map_err(OperationError::internal)?;
+            Ok(user)
+        })
+        .await
+    }
+
+    /// Saves or removes an account, unless that would leave no administrator.
+    async fn store_account(
+        &self,
+        caller: &Caller,
+        action: &str,
+        reason: Option<String>,
+        account: &Account,
+        write: RecordWrite,
+    ) -> OperationResult<()> {
+        let name = &account.name;
+        let stays_administrator = account.role == Role::Admin && write.data.is_some();
+        let administrators = self.access.users().into_iter().filter(|user| user.role == Role::Admin);
+        let is_last = account.kind == AccountKind::User && administrators.map(|user| user.name).eq([name.as_str()]);
+        if is_last && !stays_administrator {
+            return Err(OperationError::conflict(format!(
+                "`{name}` is the last administrator; create another one first"
+            )));
+        }
+        let note = audit_note(action, &format!("{name} ({})", account.role.name()), reason.as_deref());
+        match self.commit(caller, note, record_change([write])).await? {
+            Ok(_) => Ok(()),
+            Err(RefusalReason::BadVersion) => Err(OperationError::conflict(format!(
+                "`{name}` exists already, or has just been changed"
+            ))),
+            Err(refusal) => Err(refusal.into()),
+        }
+    }
+
+    fn verify_ticket(&self, caller: &Caller, ticket: Option<&str>) -> Option<(SessionTicket, Account)> {
+        let ticket = caller.account().and(ticket)?;
+        self.member
+            .read(|state| SessionTicket::verify(ticket, state, unix_ms()))
+    }
 }

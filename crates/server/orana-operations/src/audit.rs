@@ -1,131 +1,241 @@
 //! Reads the audit log.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_access::Caller;
+use orana_api::changes::{self as api, AuditLog, AuditResult, ChangeList, ListAudit, ListChanges};
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_catalog::ConfigId;
+use orana_member::unix_ms;
+use orana_state::State;
 use orana_state::audit::AuditEntry;
-use serde_json::{Value, json};
 
-use crate::governance::{ChangedLines, TextPlace};
-use crate::paging::{MAX_PAGE_SIZE, merge};
-use crate::request::SearchWords;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
+use crate::governance::{ChangedLines, describe_config_id};
+use crate::search_words::SearchWords;
+use crate::{OperationResult, Operations};
 
 /// After this time, a search no longer looks at the changed lines.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_secs(3);
 
-pub(crate) fn describe(entry: &AuditEntry) -> Value {
-    let present = |text: &str| Value::from(Some(text).filter(|text| !text.is_empty()));
-    json!({
-        "id": entry.zxid.0.to_string(),
-        "revision": entry.zxid.0,
-        "at": entry.at,
-        "user": present(&entry.user),
-        "frontend": present(&entry.frontend),
-        "client": present(&entry.address),
-        "session": entry.session.map(|session| session.to_string()),
-        "action": entry.note.action,
-        "subject": entry.note.subject,
-        "reason": present(&entry.note.reason),
-        "result": if entry.note.is_refusal { "refused" } else { "done" },
-        "texts": entry.texts.iter().filter_map(|path| TextPlace::of_path(path)).collect::<Vec<_>>(),
-    })
+/// Selects the newest entries. Times are milliseconds since 1970.
+#[derive(Default)]
+pub(crate) struct AuditQuery {
+    /// Hyphens are ignored, because the console writes "time-out" where Dubbo writes `timeout`.
+    pub(crate) words: String,
+    pub(crate) namespace: Option<String>,
+    pub(crate) from: Option<i64>,
+    pub(crate) to: Option<i64>,
+    /// Only entries with a lower revision.
+    pub(crate) before: Option<i64>,
+    pub(crate) limit: usize,
 }
 
-/// The rows of a list, each with its old and new values.
-pub(crate) fn describe_all(api: &AdminApi, request: &ApiRequest, entries: &[AuditEntry]) -> Value {
-    let state = api.member.clone_state();
-    let row = |entry: &AuditEntry| {
-        let change = ChangedLines::read(&state, entry, request).summary();
-        merge(describe(entry), json!({"change": change}))
-    };
-    entries.iter().map(row).collect()
+pub(crate) fn unless_empty(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
 }
 
-/// An account with patterns sees its own entries, and those about texts that it may read.
-pub(crate) fn is_visible(entry: &AuditEntry, request: &ApiRequest) -> bool {
-    let sees = |path: &Arc<str>| {
-        TextPlace::of_path(path).is_some_and(|place| request.caller.sees(&place.namespace, &place.tree_path()))
+/// The configurations that a change has written.
+pub(crate) fn configs_of(entry: &AuditEntry) -> impl Iterator<Item = ConfigId> {
+    entry.texts.iter().filter_map(|path| ConfigId::of_path(path))
+}
+
+pub(crate) fn is_drain(entry: &AuditEntry) -> bool {
+    matches!(&*entry.note.action, "drain" | "end drain")
+}
+
+/// The namespace that the subject of an action names.
+fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
+    let of_service = |id: &'a str| match id.rsplitn(3, '@').collect::<Vec<_>>()[..] {
+        [namespace, _, _] => namespace,
+        _ => DEFAULT_NAMESPACE,
     };
-    request.caller.patterns().is_none()
-        || entry.user == orana_state::audit::describe_client(request.caller.identities())[0]
+    match action {
+        "create namespace" | "change namespace" | "delete namespace" => Some(subject),
+        "gray release" | "end gray release" => Some(subject.split_once('/')?.0),
+        "switch off" | "switch on" | "change instance" | "remove service" | "change service" | "create service" => {
+            Some(of_service(subject))
+        }
+        "call" => subject.split(' ').next().map(of_service),
+        _ => None,
+    }
+}
+
+fn namespaces_of(entry: &AuditEntry) -> BTreeSet<String> {
+    let mut namespaces: BTreeSet<String> = configs_of(entry).map(|id| id.namespace.to_string()).collect();
+    if !entry.note.is_refusal {
+        namespaces.extend(namespace_of_subject(&entry.note.action, &entry.note.subject).map(str::to_owned));
+    }
+    namespaces
+}
+
+/// An entry with its old and new values. It must be visible to the caller.
+pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> api::AuditEntry {
+    api::AuditEntry {
+        id: entry.zxid.0.to_string(),
+        revision: entry.zxid.0,
+        at: entry.at,
+        user: unless_empty(&entry.user),
+        frontend: unless_empty(&entry.frontend),
+        client: unless_empty(&entry.address),
+        session: entry.session.map(|session| session.to_string()),
+        action: entry.note.action.clone(),
+        subject: entry.note.subject.clone(),
+        namespaces: Vec::from_iter(namespaces_of(entry)),
+        reason: unless_empty(&entry.note.reason),
+        result: if entry.note.is_refusal {
+            AuditResult::Refused
+        } else {
+            AuditResult::Done
+        },
+        texts: configs_of(entry).map(|id| describe_config_id(&id)).collect(),
+        change: match ChangedLines::read(state, entry, caller) {
+            Ok(lines) => lines.summary(),
+            Err(damaged) => Some(damaged.to_string()),
+        },
+    }
+}
+
+/// An account with patterns sees its own entries, and those about configurations that it may read.
+pub(crate) fn is_visible(entry: &AuditEntry, caller: &Caller) -> bool {
+    let sees = |path: &Arc<str>| ConfigId::of_path(path).is_some_and(|id| id.is_visible(&[], caller));
+    caller.patterns().is_none()
+        || entry.user == caller.name()
         || (!entry.texts.is_empty() && entry.texts.iter().all(sees))
 }
 
-/// The newest entries that match the fields `q`, `from`, `to` and `before`. `q` ignores hyphens, because the
-/// console writes "time-out" where Dubbo writes `timeout`.
-pub(crate) async fn search(
-    api: &Arc<AdminApi>,
-    request: &ApiRequest,
-    limit: usize,
-    is_wanted: impl Fn(&AuditEntry) -> bool + Send + 'static,
-) -> Result<Vec<AuditEntry>, ApiError> {
-    let (from, to, before) = (
-        request.time("from")?,
-        request.time("to")?,
-        request.number("before", 0..=i64::MAX)?,
-    );
-    let words = SearchWords::new(&request.text("q").unwrap_or_default().replace('-', ""));
-    let request = request.clone();
-    api.blocking(move |api| {
-        let (state, deadline) = (api.member.clone_state(), Instant::now() + CONTENT_SEARCH_TIME);
+impl AuditQuery {
+    /// The entries that the caller may see, the newest one first. Blocks.
+    pub(crate) fn search(
+        &self,
+        state: &State,
+        caller: &Caller,
+        is_wanted: impl Fn(&AuditEntry) -> bool,
+    ) -> Vec<AuditEntry> {
+        let words = SearchWords::new(Some(&self.words.replace('-', "")));
+        let deadline = Instant::now() + CONTENT_SEARCH_TIME;
         let has_words = |entry: &AuditEntry| {
-            let (note, texts) = (&entry.note, entry.texts.join(" "));
-            let text = [
+            let note = &entry.note;
+            let parts = [
                 &*entry.user,
                 &entry.address,
                 &note.action,
                 &note.subject,
                 &note.reason,
-                &texts,
-            ]
-            .join(" ");
-            words.occur_in(&text.replace('-', ""))
-                || (!texts.is_empty() && Instant::now() < deadline && {
-                    let lines = ChangedLines::read(&state, entry, &request).search_text();
-                    words.occur_in(&format!("{text} {lines}").replace('-', ""))
-                })
+                &entry.texts.join(" "),
+            ];
+            let text = parts.join(" ");
+            if words.occur_in(&text.replace('-', "")) {
+                return true;
+            }
+            if entry.texts.is_empty() || Instant::now() > deadline {
+                return false;
+            }
+            let lines = ChangedLines::read(state, entry, caller);
+            lines.is_ok_and(|lines| words.occur_in(&format!("{text} {}", lines.search_text()).replace('-', "")))
+        };
+        // A drain holds in all namespaces.
+        let is_in_namespace = |entry: &AuditEntry| {
+            self.namespace
+                .as_ref()
+                .is_none_or(|name| is_drain(entry) || namespaces_of(entry).contains(name))
         };
         let matches = |entry: &AuditEntry| {
-            before.is_none_or(|before| entry.zxid.0 < before)
-                && to.is_none_or(|to| entry.at <= to)
+            self.before.is_none_or(|before| entry.zxid.0 < before)
+                && self.to.is_none_or(|to| entry.at <= to)
                 && is_wanted(entry)
-                && is_visible(entry, &request)
+                && is_in_namespace(entry)
+                && is_visible(entry, caller)
                 && has_words(entry)
         };
-        state
-            .audit_log()
-            .take_while(|entry| from <= Some(entry.at))
-            .filter(matches)
-            .take(limit)
-            .collect()
-    })
-    .await
+        let recent = state.audit_log().take_while(|entry| self.from <= Some(entry.at));
+        recent.filter(matches).take(self.limit).collect()
+    }
 }
 
-/// The log is never counted. `next` is the value of `before` for the following page.
-async fn page(api: &Arc<AdminApi>, request: &ApiRequest, name: &str, is_wanted: fn(&AuditEntry) -> bool) -> ApiResult {
-    let size = request.number("size", 1..=MAX_PAGE_SIZE)?.unwrap_or(50) as usize;
-    let entries = search(
-        api,
-        request,
-        if request.wants_all_rows { usize::MAX } else { size },
-        is_wanted,
-    )
-    .await?;
-    let (next, reader) = (entries.get(size - 1).map(|last| last.zxid.0), request.clone());
-    let rows = api.blocking(move |api| describe_all(api, &reader, &entries)).await?;
-    Ok(if request.wants_all_rows {
-        rows
-    } else {
-        json!({"revision": api.revision(), "next": next, name: rows})
-    })
+impl Operations {
+    /// Lists changes and refusals.
+    pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> OperationResult<AuditLog> {
+        self.audit_page(caller, request, |_| true).await
+    }
+
+    /// Lists the changes of rules and configurations.
+    pub async fn list_changes(self: &Arc<Self>, caller: &Caller, request: ListChanges) -> OperationResult<ChangeList> {
+        let ListChanges {
+            q,
+            namespace,
+            from,
+            to,
+            before,
+            size,
+            format,
+        } = request;
+        let request = ListAudit {
+            q,
+            namespace,
+            from,
+            to,
+            before,
+            size,
+            format,
+        };
+        let log = self
+            .audit_page(caller, request, |entry| !entry.texts.is_empty())
+            .await?;
+        Ok(ChangeList {
+            revision: log.revision,
+            next: log.next,
+            changes: log.entries,
+        })
+    }
+
+    /// The log is never counted, so a page only names the start of the next one.
+    async fn audit_page(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListAudit,
+        is_wanted: fn(&AuditEntry) -> bool,
+    ) -> OperationResult<AuditLog> {
+        let size = self.pages(&request).size()?;
+        let now = unix_ms();
+        let query = AuditQuery {
+            words: request.q.unwrap_or_default(),
+            namespace: request.namespace,
+            from: request.from.map(|time| time.resolve(now)),
+            to: request.to.map(|time| time.resolve(now)),
+            before: request.before,
+            limit: if request.format.is_some() { usize::MAX } else { size },
+        };
+        let caller = caller.clone();
+        self.blocking(move |operations| {
+            let state = operations.member.clone_state();
+            let entries = query.search(&state, &caller, is_wanted);
+            Ok(AuditLog {
+                revision: state.zxid().0,
+                next: entries.get(size - 1).map(|last| last.zxid.0),
+                entries: entries.iter().map(|entry| describe(&state, entry, &caller)).collect(),
+            })
+        })
+        .await
+    }
 }
 
-pub(crate) async fn list(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    page(api, request, "entries", |_| true).await
-}
+#[cfg(test)]
+mod tests {
+    use super::namespace_of_subject;
 
-pub(crate) async fn changes(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    page(api, request, "changes", |entry| !entry.texts.is_empty()).await
+    #[test]
+    fn the_subject_of_an_action_names_its_namespace() {
+        for (action, subject, expected) in [
+            ("switch off", "h:1 of shop@G@dev", Some("dev")),
+            ("remove service", "shop", Some("public")),
+            ("call", "a.B::@DEFAULT_GROUP@dev find at h:1", Some("dev")),
+            ("gray release", "dev/G/shop.yaml", Some("dev")),
+            ("create namespace", "dev", Some("dev")),
+            ("add user", "a@b@c (viewer)", None),
+        ] {
+            assert_eq!(namespace_of_subject(action, subject), expected, "{action}");
+        }
+    }
 }

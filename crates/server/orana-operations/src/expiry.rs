@@ -1,17 +1,21 @@
 //! Ends the things that have a time: drains, temporary changes, and records that are no longer needed.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use orana_access::ENDED_SESSIONS;
+use orana_api::ProblemCode;
+use orana_catalog::{Author, CatalogError, ConfigPlan};
 use orana_member::unix_ms;
-use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{Command, CommandAction, RecordWrite, RefusalReason, Zxid, drain};
+use orana_state::audit::AuditNote;
+use orana_state::system::RecordRef;
+use orana_state::{Command, CommandAction, RecordWrite, State, Zxid};
 
-use crate::api::record_change;
-use crate::drains::DrainRecord;
-use crate::governance::{changes, drafts};
-use crate::{AdminApi, ApiError};
+use crate::drains::{DrainRecord, drain_change};
+use crate::governance::drafts;
+use crate::governance::undo::plan_undo;
+use crate::operations::{audit_note, record_change};
+use crate::{OperationError, OperationResult, Operations};
 
 /// The changes that are undone automatically. The change itself has created the record.
 pub(crate) const REVERTS: &str = "reverts";
@@ -20,102 +24,127 @@ pub(crate) const REQUESTS: &str = "requests";
 const INTERVAL: Duration = Duration::from_millis(500);
 const ROUNDS_PER_MINUTE: u64 = 120;
 
-/// A new record that is due at this time, in milliseconds since 1970.
-pub(crate) fn timed_record(area: &str, name: &str, due_at: i64) -> RecordWrite {
-    RecordWrite::new(&[area, name], Some(due_at.to_string().into())).expecting(Zxid(0))
+/// A record whose data are the time at which it is due.
+pub(crate) struct Timer {
+    /// The command that has created it.
+    pub(crate) created: Zxid,
+    /// Milliseconds since 1970.
+    pub(crate) due_at: i64,
+    pub(crate) removal: RecordWrite,
 }
 
-/// The removal of each record that is due, and the command that has created it.
-fn due_records(api: &AdminApi, area: &str, now: i64) -> Vec<(RecordWrite, Zxid)> {
-    api.member.read(|state| {
-        let due = state.records(&[area]).filter(|record| {
-            String::from_utf8_lossy(record.data)
-                .parse()
-                .is_ok_and(|at: i64| at <= now)
-        });
-        due.map(|record| (RecordWrite::new(&[area, record.name], None), record.created))
-            .collect()
-    })
-}
-
-pub(crate) async fn run(api: &Arc<AdminApi>) {
-    for round in 1u64.. {
-        tokio::time::sleep(INTERVAL).await;
-        let (drains, now) = (DrainRecord::all(api), unix_ms());
-        let is_in_charge = api.member.is_leader() && api.member.has_majority();
-        if is_in_charge && let Err(error) = end_changes(api, &drains, now).await {
-            tracing::debug!(
-                reason = error.detail,
-                "cannot end a drain or a temporary change; retrying"
-            );
-        }
-        api.drains.update(api, &drains).await;
-        if round.is_multiple_of(ROUNDS_PER_MINUTE) {
-            api.list_reads.prune(Instant::now());
-            let _ = api.blocking(move |api| api.statistics.maintain(now)).await;
-            if is_in_charge {
-                drafts::remove_old(api, now);
-            }
-            for (removal, _) in [REQUESTS, ENDED_SESSIONS]
-                .into_iter()
-                .filter(|_| is_in_charge)
-                .flat_map(|area| due_records(api, area, now))
-            {
-                api.member
-                    .submit_and_forget(Command::of_server(CommandAction::WriteRecord(removal)));
-            }
-        }
+impl Timer {
+    /// The write of a new timer.
+    pub(crate) fn start(area: &str, name: &str, due_at: i64) -> RecordWrite {
+        RecordWrite::new(&[area, name], Some(due_at.to_string().into())).expecting(Zxid(0))
     }
-}
 
-async fn end_changes(api: &Arc<AdminApi>, drains: &[DrainRecord], now: i64) -> Result<(), ApiError> {
-    let note = |action: &str, subject: &str, reason: &str, is_refusal| AuditNote {
-        action: action.into(),
-        subject: subject.into(),
-        reason: reason.into(),
-        is_refusal,
-    };
-    for drain in drains {
-        if let Some(reason) = drain.end_reason(api, now).await? {
-            let removal = RecordWrite::new(&[drain::AREA, &drain.address], None).expecting(drain.changed);
-            let change = drain.to_change(api, vec![removal]).await?;
-            commit(api, change, note("end drain", &drain.address, reason, false)).await?;
-        }
-    }
-    for (removal, id) in due_records(api, REVERTS, now) {
-        let failure = match changes::reversal(api, id) {
-            Ok((subject, mut change)) => {
-                change.records.push(removal.clone());
-                match commit(api, change, note("revert", &subject, "its time is over", false)).await? {
-                    // A text has just changed. The next round plans the revert again.
-                    Some(RefusalReason::BadVersion) => None,
-                    refusal => refusal.map(ApiError::from),
-                }
-            }
-            Err(error) => Some(error),
+    /// A timer that cannot be read is never due.
+    pub(crate) fn all(state: &State, area: &str) -> Vec<Timer> {
+        let decode = |record: RecordRef<'_>| Timer {
+            created: record.created,
+            due_at: String::from_utf8_lossy(record.data).parse().unwrap_or(i64::MAX),
+            removal: RecordWrite::new(&[area, record.name], None),
         };
-        match failure {
-            Some(error) if error.status.is_server_error() => return Err(error),
-            Some(error) => {
-                tracing::warn!(
-                    change = id.0,
-                    reason = error.detail,
-                    "a temporary change was not reverted"
-                );
-                commit(
-                    api,
-                    record_change([removal]),
-                    note("revert", &id.0.to_string(), &error.detail, true),
-                )
-                .await?;
-            }
-            None => {}
-        }
+        state.records(&[area]).map(decode).collect()
     }
-    Ok(())
 }
 
-async fn commit(api: &AdminApi, change: AuditedChange, note: AuditNote) -> Result<Option<RefusalReason>, ApiError> {
-    let action = CommandAction::Audited(Box::new(AuditedChange { note, ..change }));
-    Ok(api.member.propose(Command::of_server(action)).await?.result.err())
+impl Operations {
+    /// Each member keeps its own observations. Only the leader writes.
+    pub(crate) async fn expire(self: &Arc<Self>) {
+        for round in 1u64.. {
+            tokio::time::sleep(INTERVAL).await;
+            let drains = self.member.read(DrainRecord::all).drains;
+            let now = unix_ms();
+            let is_in_charge = self.member.is_leader() && self.member.has_majority();
+            if is_in_charge && let Err(error) = self.end_changes(&drains, now).await {
+                tracing::debug!(%error, "cannot end a drain or a temporary change; retrying");
+            }
+            self.observe_drains(&drains).await;
+            if !round.is_multiple_of(ROUNDS_PER_MINUTE) {
+                continue;
+            }
+            let maintained = self.blocking(move |operations| {
+                operations.statistics.maintain(now);
+                Ok(())
+            });
+            if let Err(error) = maintained.await {
+                tracing::warn!(%error, "cannot write the statistics of calls");
+            }
+            if is_in_charge {
+                self.remove_old_records(now);
+            }
+        }
+    }
+
+    fn due_timers(&self, area: &str, now: i64) -> Vec<Timer> {
+        let mut timers = self.member.read(|state| Timer::all(state, area));
+        timers.retain(|timer| timer.due_at <= now);
+        timers
+    }
+
+    fn remove_old_records(&self, now: i64) {
+        let mut removals = self.member.read(|state| drafts::old_drafts(state, now));
+        for area in [REQUESTS, ENDED_SESSIONS] {
+            removals.extend(self.due_timers(area, now).into_iter().map(|timer| timer.removal));
+        }
+        for removal in removals {
+            self.member
+                .submit_and_forget(Command::of_server(CommandAction::WriteRecord(removal)));
+        }
+    }
+
+    async fn end_changes(&self, drains: &[DrainRecord], now: i64) -> OperationResult<()> {
+        for drain in drains {
+            if let Some(reason) = self.drain_end_reason(drain, now).await? {
+                let removal = DrainRecord::removal(&drain.address).expecting(drain.changed);
+                let mut change = drain_change(&self.catalog.snapshot().await?, &drain.address, vec![removal]);
+                change.note = audit_note("end drain", &drain.address, Some(reason));
+                // A refusal means that an operator has just changed or ended the drain.
+                self.member
+                    .propose(Command::of_server(CommandAction::Audited(change.into())))
+                    .await?;
+            }
+        }
+        for timer in self.due_timers(REVERTS, now) {
+            match self.revert(&timer).await {
+                Ok(()) => {}
+                Err(error) if error.code() == ProblemCode::Unavailable => return Err(error),
+                Err(error) => self.give_up_revert(timer, &error).await?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn revert(&self, timer: &Timer) -> OperationResult<()> {
+        let mut plan = ConfigPlan::default();
+        let subject = {
+            let state = self.member.clone_state();
+            let undo = plan_undo(&state, timer.created)?;
+            undo.add_to(&mut plan, &state, &[], Author::Server)?;
+            undo.subject
+        };
+        let note = audit_note("revert", &subject, Some("its time is over"));
+        match self.catalog.commit(Author::Server, note, plan).await {
+            // A text has just changed. The next round plans the revert again.
+            Ok(_) | Err(CatalogError::Replaced(_)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Removes the timer, with the reason in the audit log.
+    async fn give_up_revert(&self, timer: Timer, error: &OperationError) -> OperationResult<()> {
+        let id = timer.created.0;
+        tracing::warn!(change = id, reason = %error, "a temporary change was not reverted");
+        let mut change = record_change([timer.removal]);
+        change.note = AuditNote {
+            is_refusal: true,
+            ..audit_note("revert", &id.to_string(), Some(&error.to_string()))
+        };
+        self.member
+            .propose(Command::of_server(CommandAction::Audited(change.into())))
+            .await?;
+        Ok(())
+    }
 }

@@ -1,42 +1,36 @@
-//! The API for operators below `/v1`. The console, the command line and scripts all use it.
+//! What operators ask and do: lists, drains, rules, configurations, the journal, the monitor and accounts. The
+//! console, the command line and scripts all reach it through the router of `orana-server`.
 //!
 //! ```text
-//!  HTTP request, page of the console ─▶ ApiRequest ─▶ routes.rs: role, fields ─▶ handler ─▶ JSON
+//!  (&Caller, request of orana-api) ─▶ Operations ─▶ decision over a Snapshot ─▶ command ─▶ response of orana-api
 //! ```
 //!
-//! Drains, texts, accounts and the audit log are in the replicated state. Each member has its own index,
-//! journal, subscribers and statistics, and `members.rs` joins them.
+//! This crate knows no HTTP. The route has checked the role of the caller; an operation checks its patterns.
+//! Services and configurations come from `orana-catalog`, to which this crate adds the effect of rules. Drains,
+//! drafts, accounts and the audit log are in the replicated state. Each member has its own journal and
+//! statistics, and `members.rs` joins them.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
 mod accounts;
-mod api;
 mod audit;
 mod drains;
 mod error;
-mod events;
 mod expiry;
-mod export;
+#[cfg(test)]
+mod fixture;
 mod governance;
-mod http;
 mod inventory;
 mod journal;
 mod masking;
 mod members;
 mod monitor;
-mod openapi;
+mod operations;
 mod paging;
-mod request;
-mod routes;
+mod search_words;
 mod self_check;
-mod subscribers;
 
-pub use api::{AdminApi, AdminConfig, ClientPort, FrontendReports};
-pub use error::{ApiError, shorten};
-pub use http::{session_cookie, set_session_cookie};
+pub use error::{OperationError, OperationResult, shorten};
+pub use members::describe_member_role;
 pub use monitor::serve_monitor;
-pub use request::{ApiRequest, parse_form};
-pub use subscribers::{ConfigListener, ListReads, ServiceSubscriber};
-
-/// The answer of a handler.
-pub type ApiResult = Result<serde_json::Value, ApiError>;
+pub use operations::{ClientPort, FrontendLoad, Operations, OperationsConfig};

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use orana_access::{Caller, Role};
+
 pub(crate) const MASK: &str = "******";
 const SECRET_WORDS: [&str; 10] = [
     "authorization",
@@ -15,6 +17,21 @@ const SECRET_WORDS: [&str; 10] = [
     "apikey",
     "privatekey",
 ];
+
+pub(crate) fn sees_secrets(caller: &Caller) -> bool {
+    caller.role() >= Some(Role::Operator)
+}
+
+/// Leaves out the parameters of a URL in the name of a node, if they may have a secret.
+pub(crate) fn mask_node_name(name: &str) -> String {
+    if name.contains("%40") || name.contains('@') {
+        return MASK.to_owned();
+    }
+    match name.split_once("%3F").or_else(|| name.split_once('?')) {
+        Some((address, parameters)) if is_secret_name(parameters) => format!("{address}%3F{MASK}"),
+        _ => name.to_owned(),
+    }
+}
 
 pub(crate) fn is_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase().replace(['-', '_', '.'], "");

@@ -1,148 +1,133 @@
-//! Joins the data that each member keeps for itself.
+//! Joins the data that each member keeps for itself: journal, statistics and load.
 
 use std::sync::Arc;
-use std::time::Instant;
 
+use orana_access::Caller;
+use orana_api::cluster::{self as api, Centre, CentreMember, GetCentre, MemberLoad, MemberState};
+use orana_member::membership::MemberRole;
 use orana_member::{MemberQueryHandler, MemberSummary};
-use orana_state::ServiceDirectory;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use crate::journal::JournalQuery;
 use crate::monitor::SeriesQuery;
-use crate::paging::merge;
-use crate::{AdminApi, ApiRequest, ApiResult, ConfigListener, ServiceSubscriber, subscribers};
+use crate::{OperationResult, Operations};
+
+/// The topic of the questions of this crate to other members.
+pub(crate) const TOPIC: &str = "operations";
 
 /// A question to each member. The answer is a JSON array.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum MemberQuery {
     Journal(JournalQuery),
     Series(SeriesQuery),
-    /// The clients that follow these directories, by a member that has applied this revision.
-    Subscribers(Vec<ServiceDirectory>, i64),
-    ConfigListeners([String; 3]),
     Load,
 }
 
-impl MemberQueryHandler for AdminApi {
+#[derive(Serialize, Deserialize)]
+struct LoadReport {
+    id: String,
+    #[serde(flatten)]
+    load: MemberLoad,
+}
+
+impl MemberQueryHandler for Operations {
     fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String> {
         let rows = match serde_json::from_slice(question).map_err(|error| error.to_string())? {
-            MemberQuery::Journal(query) => serde_json::to_vec(&self.views.journal.search(&query)),
+            MemberQuery::Journal(query) => serde_json::to_vec(&self.journal.search(&query)),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
-            MemberQuery::Subscribers(_, revision) if self.revision() < revision => {
-                return Err("the member is behind".into());
-            }
-            MemberQuery::Subscribers(directories, _) => {
-                let mut all = self.frontends.subscribers(&directories);
-                all.extend(self.list_reads.subscribers(&directories, Instant::now()));
-                serde_json::to_vec(&subscribers::by_client(all))
-            }
-            MemberQuery::ConfigListeners(place) => {
-                serde_json::to_vec(&self.frontends.config_listeners(place.each_ref().map(String::as_str)))
-            }
             MemberQuery::Load => serde_json::to_vec(&[self.load()]),
         };
         rows.map_err(|error| error.to_string())
     }
 }
 
-impl AdminApi {
-    /// The clients of all members that follow a directory. Leaves out members that do not answer.
-    pub async fn subscribers(&self, directory: ServiceDirectory) -> Vec<ServiceSubscriber> {
-        let (subscribers, _) = self.ask_members(&MemberQuery::Subscribers(vec![directory], 0)).await;
-        subscribers
+/// The role of a member in answers of the API.
+pub fn describe_member_role(role: MemberRole) -> api::MemberRole {
+    match role {
+        MemberRole::Leader => api::MemberRole::Leader,
+        MemberRole::Follower => api::MemberRole::Follower,
+        MemberRole::Learner => api::MemberRole::Learner,
+    }
+}
+
+pub(crate) fn state_of(member: &MemberSummary) -> MemberState {
+    match member.load {
+        None => MemberState::Unreachable,
+        Some(load) if load.refuses_writes || load.has_disk_failed => MemberState::ReadOnly,
+        Some(_) => MemberState::Ok,
+    }
+}
+
+/// `None` on systems other than Linux.
+fn resident_bytes() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    let kibibytes: u64 = line.split_whitespace().next()?.parse().ok()?;
+    Some(kibibytes << 10)
+}
+
+impl Operations {
+    /// Lists the members with their load.
+    pub async fn centre(self: &Arc<Self>, _: &Caller, _: GetCentre) -> OperationResult<Centre> {
+        let (report, loads) = tokio::join!(
+            self.member.cluster_report(),
+            self.ask_members::<LoadReport>(&MemberQuery::Load)
+        );
+        let describe = |member: &MemberSummary| {
+            let id = member.member.to_string();
+            let reported = loads.iter().find(|reported| reported.id == id);
+            CentreMember {
+                id,
+                state: state_of(member),
+                role: describe_member_role(member.role),
+                address: member.addresses.peer.clone(),
+                lag: member.lag,
+                version: member.version.clone(),
+                connections: member.load.map(|load| load.connections),
+                disk_free_bytes: member.load.and_then(|load| load.free_bytes),
+                load: reported.map(|reported| reported.load.clone()).unwrap_or_default(),
+            }
+        };
+        Ok(Centre {
+            revision: self.revision(),
+            majority: self.member.has_majority(),
+            members: report.members.iter().map(describe).collect(),
+        })
     }
 
-    /// The clients of all members that follow the configuration with this namespace, group and key. Leaves
-    /// out members that do not answer.
-    pub async fn config_listeners(&self, names: [&str; 3]) -> Vec<ConfigListener> {
-        let (listeners, _) = self
-            .ask_members(&MemberQuery::ConfigListeners(names.map(str::to_owned)))
-            .await;
-        listeners
-    }
-
-    /// The rows of all members, and the number of members that did not answer.
-    pub(crate) async fn ask_members<T: DeserializeOwned>(&self, query: &MemberQuery) -> (Vec<T>, usize) {
-        let (mut rows, mut silent) = (Vec::new(), 0);
-        for answer in self
-            .member
-            .query_members(&serde_json::to_vec(query).unwrap_or_default())
-            .await
-        {
-            match answer
-                .ok()
-                .and_then(|bytes| serde_json::from_slice::<Vec<T>>(&bytes).ok())
-            {
-                Some(more) => rows.extend(more),
-                None => silent += 1,
+    /// The rows of all members that answer.
+    pub(crate) async fn ask_members<T: DeserializeOwned>(&self, query: &MemberQuery) -> Vec<T> {
+        // All keys are texts, and writing to memory cannot fail.
+        let question = serde_json::to_vec(query).unwrap_or_default();
+        let mut rows = Vec::new();
+        for answer in self.member.query_members(TOPIC, &question).await.into_iter().flatten() {
+            match serde_json::from_slice::<Vec<T>>(&answer) {
+                Ok(more) => rows.extend(more),
+                Err(error) => tracing::debug!(%error, "cannot read the answer of a member; its version may differ"),
             }
         }
-        (rows, silent)
+        rows
     }
 
-    fn load(&self) -> Value {
-        let process = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let kilobytes = process.lines().find_map(|line| {
-            line.strip_prefix("VmRSS:")?
-                .split_whitespace()
-                .next()?
-                .parse::<u64>()
-                .ok()
-        });
+    /// The members of a cluster that do not answer or cannot write.
+    pub(crate) async fn failing_members(&self) -> Vec<MemberSummary> {
+        let mut members = self.member.cluster_report().await.members;
+        members.retain(|member| state_of(member) != MemberState::Ok && !member.addresses.peer.is_empty());
+        members
+    }
+
+    fn load(&self) -> LoadReport {
         let status = self.member.status();
-        merge(
-            self.frontends.load(),
-            json!({
-                "id": status.member.to_string(),
-                "uptime_ms": status.uptime.as_millis() as u64,
-                "leases": self.member.state_stats().leases,
-                "watches": self.member.watch_stats().watches,
-                "memory_bytes": kilobytes.map(|size| size << 10),
-            }),
-        )
+        LoadReport {
+            id: status.member.to_string(),
+            load: MemberLoad {
+                uptime_ms: Some(status.uptime.as_millis() as u64),
+                leases: Some(self.member.state_stats().leases),
+                watches: Some(self.member.watch_stats().watches),
+                memory_bytes: resident_bytes(),
+                ..(self.frontend_load)()
+            },
+        }
     }
-}
-
-pub(crate) fn state(member: &MemberSummary) -> &'static str {
-    match member.load {
-        None => "unreachable",
-        Some(load) if load.refuses_writes || load.has_disk_failed => "read_only",
-        Some(_) => "ok",
-    }
-}
-
-/// The members of a cluster that do not answer or cannot write.
-pub(crate) async fn failing(api: &AdminApi) -> Vec<MemberSummary> {
-    let mut members = api.member.cluster_report().await.members;
-    members.retain(|member| state(member) != "ok" && !member.addresses.peer.is_empty());
-    members
-}
-
-pub(crate) async fn centre(api: &Arc<AdminApi>, _: &ApiRequest) -> ApiResult {
-    let (report, (loads, _)) = tokio::join!(
-        api.member.cluster_report(),
-        api.ask_members::<Value>(&MemberQuery::Load)
-    );
-    let members = report.members.iter().map(|member| {
-        let id = member.member.to_string();
-        let load = loads.iter().find(|load| load["id"] == id).cloned();
-        let fields = json!({
-            "id": id,
-            "state": state(member),
-            "role": member.role,
-            "address": member.addresses.peer,
-            "lag": member.lag,
-            "version": member.version,
-            "connections": member.load.map(|load| load.connections),
-            "disk_free_bytes": member.load.and_then(|load| load.free_bytes),
-        });
-        merge(fields, load.unwrap_or_default())
-    });
-    Ok(json!({
-        "revision": api.revision(),
-        "majority": api.member.has_majority(),
-        "members": members.collect::<Vec<_>>(),
-    }))
 }

@@ -2,95 +2,184 @@
 
 use std::cmp::Ordering;
 
-use axum::http::StatusCode;
-use serde_json::{Value, json};
+use orana_api::{ListOptions, MAX_PAGE_SIZE, Page, Problem, ProblemCode};
+use serde::Serialize;
 
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
+use crate::{OperationError, OperationResult};
 
-pub(crate) const MAX_PAGE_SIZE: i64 = 1_000;
+const DEFAULT_SIZE: u32 = 50;
+const MAX_PAGE: u32 = 1 << 30;
 
-/// Adds the fields of `more` to an object. An array stays as it is.
-pub(crate) fn merge(mut object: Value, more: Value) -> Value {
-    if let (Value::Object(object), Value::Object(more)) = (&mut object, more) {
-        object.extend(more);
-    }
-    object
+/// The rows that a request wants.
+pub(crate) struct PageSelector {
+    options: ListOptions,
+    max_size: u32,
+    revision: i64,
 }
 
-fn compare(one: &Value, other: &Value) -> Ordering {
-    let number = |value: &Value| {
-        value
-            .as_f64()
-            .or(value.as_array().map(|items| items.len() as f64))
-            .unwrap_or(-1.0)
-    };
-    number(one)
-        .total_cmp(&number(other))
-        .then_with(|| one.as_str().cmp(&other.as_str()))
+/// A page with its rows.
+pub(crate) struct SelectedPage<T> {
+    pub(crate) page: Page,
+    pub(crate) rows: Vec<T>,
 }
 
-impl AdminApi {
-    /// The answer `{"total", "revision", "page", "size", NAME: [rows]}`. `row` is only called for the rows
-    /// that are needed.
-    pub(crate) fn page(
-        &self,
-        request: &ApiRequest,
-        name: &str,
-        total: usize,
-        row: &dyn Fn(usize) -> Value,
-    ) -> ApiResult {
-        // `orana services` fetches all services at once.
-        let max_size = if name == "services" {
-            100 * MAX_PAGE_SIZE
-        } else {
-            MAX_PAGE_SIZE
-        };
-        let number = |name, max| {
-            request.number(name, 1..=max).map_err(|error| ApiError {
-                status: StatusCode::BAD_REQUEST,
-                ..error
-            })
-        };
-        let (page, size) = match request.wants_all_rows {
-            true => (1, total),
-            false => (
-                number("page", 1 << 30)?.unwrap_or(1) as usize,
-                number("size", max_size)?.unwrap_or(50) as usize,
-            ),
-        };
-        let rows: Vec<Value> = match request.text("sort") {
-            None => (0..total).skip((page - 1) * size).take(size).map(row).collect(),
-            Some(sort) => {
-                let field = sort.trim_start_matches('-');
-                let keys: Option<Vec<_>> = (0..total)
-                    .map(|index| Some((row(index).get_mut(field)?.take(), index)))
-                    .collect();
-                let mut keys =
-                    keys.ok_or_else(|| ApiError::field("sort", format_args!("the rows have no field `{field}`")))?;
-                keys.sort_by(|(one, _), (other, _)| {
-                    if sort.starts_with('-') {
-                        compare(other, one)
-                    } else {
-                        compare(one, other)
-                    }
-                });
-                keys.iter()
-                    .skip((page - 1) * size)
-                    .take(size)
-                    .map(|(_, index)| row(*index))
-                    .collect()
-            }
-        };
-        if request.wants_all_rows {
-            return Ok(rows.into());
+/// The value of one field of a row. Lists count by their length, and absent values come first.
+#[derive(PartialEq, PartialOrd)]
+enum SortKey {
+    Absent,
+    Number(f64),
+    Text(String),
+}
+
+impl PageSelector {
+    pub(crate) fn new(options: ListOptions, revision: i64) -> PageSelector {
+        PageSelector {
+            options,
+            max_size: MAX_PAGE_SIZE,
+            revision,
         }
-        let mut answer = json!({"total": total, "revision": self.revision(), "page": page, "size": size});
-        answer[name] = rows.into();
-        Ok(answer)
     }
 
-    /// Like [`AdminApi::page`], for rows that exist already.
-    pub(crate) fn page_of(&self, request: &ApiRequest, name: &str, rows: &[Value]) -> ApiResult {
-        self.page(request, name, rows.len(), &|index| rows[index].clone())
+    pub(crate) fn with_max_size(self, max_size: u32) -> PageSelector {
+        PageSelector { max_size, ..self }
+    }
+
+    /// The most rows of a page.
+    pub(crate) fn size(&self) -> OperationResult<usize> {
+        within("size", self.options.size.unwrap_or(DEFAULT_SIZE), self.max_size)
+    }
+
+    /// Selects from rows that exist already.
+    pub(crate) fn of<T: Clone + Serialize>(&self, rows: &[T]) -> OperationResult<SelectedPage<T>> {
+        self.describing(rows, T::clone)
+    }
+
+    /// Unless the list is sorted, `describe` is only called for the items on the page.
+    pub(crate) fn describing<I, T: Serialize>(
+        &self,
+        items: &[I],
+        describe: impl Fn(&I) -> T,
+    ) -> OperationResult<SelectedPage<T>> {
+        let mut ordered: Vec<&I> = items.iter().collect();
+        if let Some(sort) = &self.options.sort {
+            ordered = sorted(ordered, sort, &describe)?;
+        }
+        let selected = self.cut(ordered)?;
+        Ok(SelectedPage {
+            page: selected.page,
+            rows: selected.rows.into_iter().map(describe).collect(),
+        })
+    }
+
+    /// Selects from items that are in the wanted order.
+    pub(crate) fn cut<I>(&self, items: Vec<I>) -> OperationResult<SelectedPage<I>> {
+        let mut page = Page {
+            total: items.len(),
+            revision: self.revision,
+            page: 1,
+            size: items.len(),
+        };
+        if !self.options.wants_all_rows {
+            page.page = within("page", self.options.page.unwrap_or(1), MAX_PAGE)?;
+            page.size = self.size()?;
+        }
+        let rows = items
+            .into_iter()
+            .skip((page.page - 1) * page.size)
+            .take(page.size)
+            .collect();
+        Ok(SelectedPage { page, rows })
+    }
+}
+
+fn within(field: &str, number: u32, max: u32) -> OperationResult<usize> {
+    if (1..=max).contains(&number) {
+        return Ok(number as usize);
+    }
+    let detail = format!("`{field}`: expected a whole number from 1 to {max}");
+    Err(Problem {
+        field: Some(field.to_owned()),
+        ..Problem::new(ProblemCode::BadRequest, detail)
+    }
+    .into())
+}
+
+/// `sort` is the name of a field, after `-` for descending order.
+fn sorted<'a, I, T: Serialize>(
+    items: Vec<&'a I>,
+    sort: &str,
+    describe: impl Fn(&I) -> T,
+) -> OperationResult<Vec<&'a I>> {
+    let field = sort.trim_start_matches('-');
+    let mut keyed = Vec::with_capacity(items.len());
+    for item in items {
+        keyed.push((sort_key(&describe(item), field)?, item));
+    }
+    keyed.sort_by(|(one, _), (other, _)| {
+        let order = one.partial_cmp(other).unwrap_or(Ordering::Equal);
+        if sort.starts_with('-') { order.reverse() } else { order }
+    });
+    Ok(keyed.into_iter().map(|(_, item)| item).collect())
+}
+
+/// Clients name a field as they see it, so the key comes from the serialised row.
+fn sort_key(row: &impl Serialize, field: &str) -> OperationResult<SortKey> {
+    use serde_json::Value;
+
+    let mut row = serde_json::to_value(row).map_err(OperationError::internal)?;
+    match row.get_mut(field).map(Value::take) {
+        None => Err(OperationError::field(
+            "sort",
+            format_args!("the rows have no field `{field}`"),
+        )),
+        Some(Value::Null | Value::Object(_)) => Ok(SortKey::Absent),
+        Some(Value::Bool(flag)) => Ok(SortKey::Number(f64::from(u8::from(flag)))),
+        Some(Value::Number(number)) => Ok(number.as_f64().map_or(SortKey::Absent, SortKey::Number)),
+        Some(Value::Array(items)) => Ok(SortKey::Number(items.len() as f64)),
+        Some(Value::String(text)) => Ok(SortKey::Text(text)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Clone, Serialize)]
+    struct Row {
+        name: char,
+        calls: Option<u32>,
+    }
+
+    fn select(sort: Option<&str>, page: u32, size: u32) -> Result<String, ProblemCode> {
+        let rows = [('b', Some(10)), ('a', None), ('c', Some(9))].map(|(name, calls)| Row { name, calls });
+        let options = ListOptions {
+            sort: sort.map(str::to_owned),
+            page: Some(page),
+            size: Some(size),
+            wants_all_rows: false,
+        };
+        let selected = PageSelector::new(options, 0).of(&rows).map_err(|error| error.code())?;
+        assert_eq!(selected.page.total, 3);
+        Ok(selected.rows.iter().map(|row| row.name).collect())
+    }
+
+    #[test]
+    fn rows_are_sorted_before_the_page_is_cut() {
+        for (sort, page, size, expected) in [
+            (None, 1, 50, Ok("bac")),
+            (None, 2, 2, Ok("c")),
+            (None, 3, 2, Ok("")),
+            (Some("name"), 1, 2, Ok("ab")),
+            (Some("-calls"), 1, 3, Ok("bca")),
+            (Some("colour"), 1, 3, Err(ProblemCode::InvalidField)),
+            (None, 0, 3, Err(ProblemCode::BadRequest)),
+            (None, 1, 1_001, Err(ProblemCode::BadRequest)),
+        ] {
+            assert_eq!(
+                select(sort, page, size),
+                expected.map(str::to_owned),
+                "{sort:?} {page} {size}"
+            );
+        }
     }
 }

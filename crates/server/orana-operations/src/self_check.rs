@@ -1,139 +1,221 @@
 //! The self-check: open ports, defaults in use, and clients that write rules without the API.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
-use orana_access::{Account, AccountKind, Frontend};
-use serde_json::{Value, json};
+use orana_access::{Account, AccountKind, Caller, Frontend};
+use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, SelfCheck};
+use orana_catalog::Snapshot;
+use orana_member::unix_ms;
+use orana_state::State;
 
+use crate::audit::AuditQuery;
 use crate::inventory::visible_services;
-use crate::{AdminApi, ApiRequest, ApiResult, ClientPort, audit, members};
+use crate::{ClientPort, OperationResult, Operations};
 
-fn finding(level: &str, subject: &str, finding: &str, advice: &str) -> Value {
-    json!({"level": level, "subject": subject, "finding": finding, "advice": advice})
-}
+const RECENT_MS: i64 = 30 * 86_400_000;
+const MAX_SEARCHED_WRITES: usize = 1_000;
+const MAX_LISTED_CLIENTS: usize = 20;
 
-fn check_port(port: &ClientPort) -> Value {
-    let restrict = "Create users with the role `client`, then remove this front-end from `anonymous`.";
-    let (level, text, advice) = match (
-        port.address.ip().to_canonical().is_loopback(),
-        port.anonymous,
-        port.frontend,
-    ) {
-        (true, Some(_), _) => ("ok", "Loopback only. Every process on this machine is an operator.", ""),
-        (false, Some(_), Frontend::Http | Frontend::Eureka) => (
-            "warning",
-            "Every client that can connect may read, register and remove instances.",
-            restrict,
-        ),
-        (false, Some(_), _) => (
-            "danger",
-            "Every client that can connect may register, and write rules without the API.",
-            restrict,
-        ),
-        (_, None, Frontend::Dubbo) => (
-            "warning",
-            "All clients are refused, because this protocol has no passwords.",
-            "Require client certificates, or add `dubbo` to `anonymous`.",
-        ),
-        (false, None, _) if !port.has_tls => (
-            "warning",
-            "Clients need a user, but cannot send a password without TLS.",
-            "Enable TLS for this port, or add it to `anonymous`.",
-        ),
-        (_, None, _) => ("ok", "Clients need a user or a token.", ""),
-    };
-    finding(
+fn finding(level: FindingLevel, subject: &str, finding: &str, advice: &str) -> Finding {
+    Finding {
         level,
-        &format!("{} {}", port.frontend.name(), port.address),
-        text,
-        advice,
-    )
+        subject: subject.to_owned(),
+        finding: finding.to_owned(),
+        advice: advice.to_owned(),
+    }
 }
 
-pub(crate) async fn report(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let mut findings: Vec<_> = api.config.ports.iter().map(check_port).collect();
-    let mut warn = |applies: bool, subject: &str, text: &str, advice: &str| {
-        findings.extend(applies.then(|| finding("warning", subject, text, advice)))
-    };
-    warn(
-        !api.has_administrator(),
-        "users",
-        "There is no administrator yet.",
-        "Run `orana users setup NAME`.",
-    );
-    warn(
-        api.member.members().len() < 3,
-        "cluster",
-        "The loss of one machine stops all writes.",
-        "Run three members.",
-    );
-    for member in members::failing(api).await {
-        let text = "This member does not answer, or cannot write.";
-        warn(true, &member.addresses.peer, text, "`orana cluster` shows the members.");
-    }
-    if let Some(address) = api.config.monitor {
-        warn(
-            !address.ip().to_canonical().is_loopback(),
-            &format!("monitor {address}"),
-            "The monitor service has no passwords, so its clients may report and read all statistics.",
-            "Limit this port with a firewall.",
-        );
-    }
-    let weak = api.access.users().iter().filter(|user| user.has_digest_md5()).count();
-    warn(
-        weak > 0,
-        "users",
-        &format!("Users with a DIGEST-MD5 secret, which is as good as the password: {weak}."),
-        "Protect data directories and backups.",
-    );
-    let endless = api
-        .member
-        .read(|state| Account::all(state, AccountKind::Token))
-        .iter()
-        .filter(|token| token.expires_at.is_none())
-        .count();
-    warn(
-        endless > 0,
-        "tokens",
-        &format!("Tokens that never expire: {endless}."),
-        "Create tokens with `--for`.",
-    );
+fn warning(subject: &str, text: &str, advice: &str) -> Finding {
+    finding(FindingLevel::Warning, subject, text, advice)
+}
 
-    let recent = ApiRequest::new(request.caller.clone(), json!({"from": "30d"}));
-    let writes = audit::search(api, &recent, 1_000, |entry| {
+fn is_loopback(address: SocketAddr) -> bool {
+    address.ip().to_canonical().is_loopback()
+}
+
+fn check_port(port: &ClientPort) -> Finding {
+    let subject = &format!("{} {}", port.frontend.name(), port.address);
+    let restrict = "Create users with the role `client`, then remove this front-end from `anonymous`.";
+    if port.anonymous.is_some() {
+        if is_loopback(port.address) {
+            finding(
+                FindingLevel::Ok,
+                subject,
+                "Loopback only. Every process on this machine is an operator.",
+                "",
+            )
+        } else if matches!(port.frontend, Frontend::Http | Frontend::Eureka) {
+            warning(
+                subject,
+                "Every client that can connect may read, register and remove instances.",
+                restrict,
+            )
+        } else {
+            let text = "Every client that can connect may register, and write rules without the API.";
+            finding(FindingLevel::Danger, subject, text, restrict)
+        }
+    } else if port.frontend == Frontend::Dubbo {
+        let text = "All clients are refused, because this protocol has no passwords.";
+        warning(
+            subject,
+            text,
+            "Require client certificates, or add `dubbo` to `anonymous`.",
+        )
+    } else if !is_loopback(port.address) && !port.has_tls {
+        let text = "Clients need a user, but cannot send a password without TLS.";
+        warning(subject, text, "Enable TLS for this port, or add it to `anonymous`.")
+    } else {
+        finding(FindingLevel::Ok, subject, "Clients need a user or a token.", "")
+    }
+}
+
+fn check_secrets(state: &State) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let users = Account::all(state, AccountKind::User);
+    let weak = users.iter().filter(|user| user.has_digest_md5()).count();
+    if weak > 0 {
+        let text = format!("Users with a DIGEST-MD5 secret, which is as good as the password: {weak}.");
+        findings.push(warning("users", &text, "Protect data directories and backups."));
+    }
+    let tokens = Account::all(state, AccountKind::Token);
+    let endless = tokens.iter().filter(|token| token.expires_at.is_none()).count();
+    if endless > 0 {
+        let text = format!("Tokens that never expire: {endless}.");
+        findings.push(warning("tokens", &text, "Create tokens with `--for`."));
+    }
+    findings
+}
+
+fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Finding> {
+    let recent = AuditQuery {
+        from: Some(now - RECENT_MS),
+        limit: MAX_SEARCHED_WRITES,
+        ..AuditQuery::default()
+    };
+    let writes = recent.search(state, caller, |entry| {
         !entry.texts.is_empty() && !matches!(&*entry.frontend, "" | "http")
-    })
-    .await?;
-    for (client, frontend) in writes
+    });
+    let clients: BTreeSet<_> = writes.iter().map(|entry| (&entry.address, &entry.frontend)).collect();
+    let describe = |(client, frontend): (&String, &String)| {
+        let text = format!("This {frontend} client has written rules or configurations without the API.");
+        warning(client, &text, "`orana audit` shows its changes.")
+    };
+    clients.into_iter().take(MAX_LISTED_CLIENTS).map(describe).collect()
+}
+
+fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Finding> {
+    let services = visible_services(snapshot, caller, None);
+    let processes = services
         .iter()
-        .map(|entry| (&entry.address, &entry.frontend))
-        .collect::<BTreeSet<_>>()
-        .into_iter()
-        .take(20)
-    {
-        warn(
-            true,
-            client,
-            &format!("This {frontend} client has written rules or configurations without the API."),
-            "`orana audit` shows its changes.",
-        );
+        .flat_map(|service| service.providers().chain(service.registered_consumers.iter()));
+    let mut releases = BTreeSet::new();
+    releases.extend(
+        processes
+            .map(|process| &**process.release())
+            .filter(|release| !release.is_empty()),
+    );
+    if releases.is_empty() {
+        return None;
     }
-    let services = visible_services(api, request).await?;
-    let releases: BTreeSet<&str> = services
-        .iter()
-        .flat_map(|service| &service.groups)
-        .map(|group| &*group.release)
-        .filter(|release| !release.is_empty())
-        .collect();
-    if !releases.is_empty() {
-        findings.push(finding(
-            "ok",
-            "Dubbo",
-            &format!("Versions in use: {}.", Vec::from_iter(releases).join(", ")),
-            "",
-        ));
+    let text = format!("Versions in use: {}.", Vec::from_iter(releases).join(", "));
+    Some(finding(FindingLevel::Ok, "Dubbo", &text, ""))
+}
+
+impl Operations {
+    /// Shows open ports, defaults in use, and clients that bypass the API.
+    pub async fn self_check(self: &Arc<Self>, caller: &Caller, _: GetSelfCheck) -> OperationResult<SelfCheck> {
+        let mut findings: Vec<Finding> = self.config.ports.iter().map(check_port).collect();
+        if !self.has_administrator() {
+            findings.push(warning(
+                "users",
+                "There is no administrator yet.",
+                "Run `orana users setup NAME`.",
+            ));
+        }
+        if self.member.members().len() < 3 {
+            findings.push(warning(
+                "cluster",
+                "The loss of one machine stops all writes.",
+                "Run three members.",
+            ));
+        }
+        for member in self.failing_members().await {
+            let text = "This member does not answer, or cannot write.";
+            findings.push(warning(
+                &member.addresses.peer,
+                text,
+                "`orana cluster` shows the members.",
+            ));
+        }
+        if let Some(address) = self.config.monitor
+            && !is_loopback(address)
+        {
+            let text = "The monitor service has no passwords, so its clients may report and read all statistics.";
+            findings.push(warning(
+                &format!("monitor {address}"),
+                text,
+                "Limit this port with a firewall.",
+            ));
+        }
+        let snapshot = self.catalog.snapshot().await?;
+        let caller = caller.clone();
+        self.blocking(move |_| {
+            findings.extend(check_secrets(&snapshot.state));
+            findings.extend(check_writers(&snapshot.state, &caller, unix_ms()));
+            findings.extend(check_releases(&snapshot, &caller));
+            findings.sort_by_key(|finding| finding.level);
+            Ok(SelfCheck {
+                revision: snapshot.revision,
+                findings,
+            })
+        })
+        .await
     }
-    findings.sort_by_key(|finding| (finding["level"] != "danger", finding["level"] == "ok"));
-    Ok(json!({"revision": api.revision(), "findings": findings}))
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_access::Role;
+
+    use super::*;
+
+    #[test]
+    fn a_port_is_judged_by_its_address_and_its_anonymous_role() {
+        for (frontend, address, has_tls, anonymous, expected) in [
+            (
+                Frontend::ZooKeeper,
+                "127.0.0.1:1",
+                false,
+                Some(Role::Operator),
+                FindingLevel::Ok,
+            ),
+            (
+                Frontend::ZooKeeper,
+                "0.0.0.0:1",
+                false,
+                Some(Role::Client),
+                FindingLevel::Danger,
+            ),
+            (
+                Frontend::Http,
+                "0.0.0.0:1",
+                false,
+                Some(Role::Client),
+                FindingLevel::Warning,
+            ),
+            (Frontend::Dubbo, "127.0.0.1:1", false, None, FindingLevel::Warning),
+            (Frontend::Nacos, "0.0.0.0:1", false, None, FindingLevel::Warning),
+            (Frontend::Nacos, "0.0.0.0:1", true, None, FindingLevel::Ok),
+        ] {
+            let port = ClientPort {
+                frontend,
+                address: address.parse().unwrap(),
+                has_tls,
+                anonymous,
+            };
+            assert_eq!(check_port(&port).level, expected, "{frontend:?} {address}");
+        }
+    }
 }

@@ -183,7 +183,12 @@ pub struct ListPrometheusTargets {
     /// The path of the metrics; `/metrics` if absent.
     pub path: Option<String>,
 }
-endpoint!(ListPrometheusTargets => Vec<PrometheusTargets>, GET "/v1/prometheus/targets", Query);
+endpoint!(ListPrometheusTargets => PrometheusTargetList, GET "/v1/prometheus/targets", Query);
+
+/// The processes of all applications.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct PrometheusTargetList(pub Vec<PrometheusTargets>);
 
 /// The processes of one application.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -67,6 +67,8 @@ pub enum ServiceFilter {
     Unused,
     /// The state `unknown`.
     Unknown,
+    /// The state `blocked` or `no_provider`.
+    Failing,
     /// Dubbo interfaces with providers that take calls, and without consumers.
     NoConsumer,
     /// Services with providers of which none takes calls.

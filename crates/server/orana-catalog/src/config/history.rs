@@ -40,16 +40,30 @@ pub struct RecordedWrite {
 /// If a version cannot be read.
 pub fn history(state: &State, id: &ConfigId) -> Result<Vec<HistoryEntry>, DamagedRecord> {
     let path = id.history_path(state);
-    let entry = |stored: TextVersion<'_>| {
-        Ok(HistoryEntry {
-            number: stored.number,
-            zxid: stored.zxid,
-            at: stored.at,
-            version: decode(&path, &stored)?,
-            audit: state.audit_entry(stored.zxid).filter(|_| stored.number > 0),
-        })
-    };
-    state.versions(&path).map(entry).collect()
+    state
+        .versions(&path)
+        .map(|stored| read_entry(state, &path, &stored))
+        .collect()
+}
+
+/// The first entry of [`history`], without the cost of the others.
+///
+/// # Errors
+/// If the version cannot be read.
+pub fn latest_change(state: &State, id: &ConfigId) -> Result<Option<HistoryEntry>, DamagedRecord> {
+    let path = id.history_path(state);
+    let newest = state.versions(&path).next();
+    newest.map(|stored| read_entry(state, &path, &stored)).transpose()
+}
+
+fn read_entry(state: &State, path: &str, stored: &TextVersion<'_>) -> Result<HistoryEntry, DamagedRecord> {
+    Ok(HistoryEntry {
+        number: stored.number,
+        zxid: stored.zxid,
+        at: stored.at,
+        version: decode(path, stored)?,
+        audit: state.audit_entry(stored.zxid).filter(|_| stored.number > 0),
+    })
 }
 
 /// The writes of an audited command. Leaves out those whose versions are no longer kept.

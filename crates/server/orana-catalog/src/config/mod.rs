@@ -20,7 +20,7 @@ mod watches;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use dubbo::{mapped_applications, provided_services};
-pub use history::{HistoryEntry, RecordedWrite, history, recorded_writes};
+pub use history::{HistoryEntry, RecordedWrite, history, latest_change, recorded_writes};
 pub use id::ConfigId;
 pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_rights};
 pub(crate) use stored::VersionRecord;

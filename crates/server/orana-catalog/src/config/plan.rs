@@ -333,7 +333,11 @@ impl Catalog {
             }
             let note = AuditNote {
                 action: publication.action().to_owned(),
-                subject: id.shown_key(),
+                // The entry of a gray release names no text, so its subject has the namespace.
+                subject: publication
+                    .audience
+                    .as_ref()
+                    .map_or_else(|| id.shown_key(), |_| id.to_string()),
                 ..AuditNote::default()
             };
             match self.commit(Author::Client(caller), note, plan).await {

@@ -127,6 +127,11 @@ impl Instance {
         &self.primary().facts.application
     }
 
+    /// The id of its process on its host; 0 if it is unknown.
+    pub fn process_id(&self) -> u32 {
+        self.primary().process_id
+    }
+
     /// Its version of Dubbo; empty for other applications.
     pub fn release(&self) -> &Arc<str> {
         &self.primary().facts.release

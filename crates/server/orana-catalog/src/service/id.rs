@@ -115,7 +115,12 @@ impl ServiceId {
 
     /// The namespace of the services in a directory.
     pub fn namespace_of(directory: &ServiceDirectory) -> &str {
-        directory.namespace.trim_end_matches(APART)
+        ServiceId::client_namespace(&directory.namespace)
+    }
+
+    /// The namespace of a directory in the words of clients.
+    pub fn client_namespace(stored: &str) -> &str {
+        stored.trim_end_matches(APART)
     }
 
     /// Whether its names lead to its directory. ZooKeeper clients can use other directories, too.

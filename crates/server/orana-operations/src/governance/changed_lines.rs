@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 
+use orana_access::Caller;
+use orana_catalog::{DamagedRecord, recorded_writes};
 use orana_state::State;
 use orana_state::audit::AuditEntry;
 
-use super::changes::recorded_writes;
-use crate::ApiRequest;
-use crate::masking::mask_text;
+use super::versions::text_of;
+use crate::masking::{mask_text, sees_secrets};
 
 const MAX_SHOWN_BYTES: usize = 80;
 /// The beginnings of the lines that say nothing about a new or deleted rule.
@@ -38,14 +39,15 @@ fn surplus<'a>(text: &'a str, other: &str) -> Vec<&'a str> {
 impl ChangedLines {
     /// Reads the kept versions, without the texts and secrets that the client may not see. The entry must be
     /// visible to the client.
-    pub(crate) fn read(state: &State, entry: &AuditEntry, request: &ApiRequest) -> ChangedLines {
+    pub(crate) fn read(state: &State, entry: &AuditEntry, caller: &Caller) -> Result<ChangedLines, DamagedRecord> {
         let mut changed = ChangedLines::default();
-        for write in recorded_writes(state, entry) {
-            if !request.is_administrator() && write.place.is_protected(state) {
+        for write in recorded_writes(state, entry)? {
+            if !caller.overrides_access_lists() && write.id.is_protected(state) {
                 continue;
             }
-            let [before, after] = [&write.before, &write.after].map(|text| mask_text(text, request.sees_secrets()));
-            let has_frame = write.place.is_rule() && (before.is_empty() || after.is_empty());
+            let [before, after] =
+                [&write.before, &write.after].map(|version| mask_text(text_of(version.as_ref()), sees_secrets(caller)));
+            let has_frame = write.id.is_rule() && (before.is_empty() || after.is_empty());
             let is_content = |line: &&str| !has_frame || !RULE_FRAME.iter().any(|start| line.starts_with(start));
             for (lines, text, other) in [
                 (&mut changed.removed, &before, &after),
@@ -54,7 +56,7 @@ impl ChangedLines {
                 lines.extend(surplus(text, other).into_iter().filter(is_content).map(str::to_owned));
             }
         }
-        changed
+        Ok(changed)
     }
 
     pub(crate) fn search_text(&self) -> String {

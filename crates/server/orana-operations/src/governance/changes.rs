@@ -1,324 +1,230 @@
-//! Publishes changes of texts, and undoes them. The id of a change is the revision of its command.
+//! Applies intents, and shows and undoes changes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::http::StatusCode;
-use orana_access::{AccessDenied, random_text};
+use orana_access::Caller;
+use orana_api::ProblemCode;
+use orana_api::changes::{ApplyIntent, ChangeDetails, ChangeResult, GetChange, IntentKind, UndoChange};
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_rights, recorded_writes};
 use orana_member::unix_ms;
-use orana_state::audit::{AuditEntry, AuditedChange, describe_client};
-use orana_state::{RecordWrite, RefusalReason, State, Zxid};
-use serde_json::{Value, json};
+use orana_state::Zxid;
 
-use super::intents::IntentPlan;
-use super::text_place::{TextPlace, TextWrite, etag, unified_diff};
-use super::{dry_run, legacy_rules, rule_editor, validation};
-use crate::expiry::{REQUESTS, REVERTS, timed_record};
-use crate::inventory::{ServiceKind, applications, find_service, visible_services};
-use crate::paging::merge;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult, audit, shorten};
+use super::RuleBook;
+use super::configs::next_version;
+use super::intents::plan_intent;
+use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
+use super::undo::{find_change, plan_undo, unknown_change};
+use crate::expiry::{REQUESTS, REVERTS, Timer};
+use crate::inventory::{ServiceRef, find_service, may_read_details, visible_services};
+use crate::{OperationError, OperationResult, Operations, audit, shorten};
 
 const IDEMPOTENCY_MS: i64 = 86_400_000;
 /// An intent is planned again if another client has changed one of its texts.
 const MAX_ATTEMPTS: usize = 16;
-const MAX_CHANGE_BYTES: usize = 8 << 20;
+const MAX_SERVICES: usize = 1_000;
 
-/// Checks the patterns of the client, and the access list of the node.
-pub(super) async fn check_access(
-    api: &Arc<AdminApi>,
-    request: &ApiRequest,
-    place: &TextPlace,
-    is_write: bool,
-) -> Result<(), ApiError> {
-    let caller = &request.caller;
-    if caller.patterns().is_some() && !place.has_visible_service(caller, &api.services().await?) {
-        if is_write {
-            caller.check_path(&place.namespace, &place.tree_path())?
-        } else {
-            caller.check_reading(&place.namespace, &place.tree_path())?
-        }
-    }
-    if !request.is_administrator() && api.member.read(|state| place.is_protected(state)) {
-        let denial = AccessDenied::Forbidden(format!(
-            "a ZooKeeper access list protects `{}`; only administrators can use it here",
-            place.key
-        ));
-        return Err(caller.refuse("access", &place.key, denial).into());
-    }
-    Ok(())
+/// The services that an intent concerns. All are Dubbo interfaces of one namespace.
+struct IntentScope {
+    /// For the audit log.
+    subject: String,
+    namespace: Arc<str>,
+    services: Vec<Arc<Service>>,
 }
 
-fn to_change(state: &State, writes: &[TextWrite]) -> AuditedChange {
-    let mut change = AuditedChange::default();
-    for write in writes {
-        write.add_to(&mut change, state);
-        change.writes.extend(legacy_rules::update_copies(state, write));
+fn parse_change_id(text: &str) -> OperationResult<Zxid> {
+    match text.parse() {
+        Ok(revision @ 0..) => Ok(Zxid(revision)),
+        _ => Err(OperationError::field("id", "expected the number of a change")),
     }
-    change
 }
 
-fn describe_writes(writes: &[TextWrite], written: Option<Zxid>, request: &ApiRequest) -> Value {
-    let describe = |write: &TextWrite| {
-        merge(
-            json!(write.place),
-            json!({
-                "etag": etag(written.unwrap_or(write.changed)),
-                "diff": unified_diff(&write.before, &write.after, request.sees_secrets()),
-            }),
-        )
-    };
-    writes.iter().map(describe).collect()
-}
-
-/// A change of texts with its entry in the audit log.
-pub(super) struct PlannedChange {
-    pub(super) action: String,
-    pub(super) subject: String,
-    pub(super) writes: Vec<TextWrite>,
-    pub(super) records: Vec<RecordWrite>,
-    pub(super) warnings: Vec<String>,
-}
-
-impl PlannedChange {
-    pub(super) fn new(action: &str, subject: &str, writes: Vec<TextWrite>) -> PlannedChange {
-        PlannedChange {
-            action: action.to_owned(),
-            subject: subject.to_owned(),
-            writes,
-            records: Vec::new(),
-            warnings: Vec::new(),
-        }
+/// The interfaces that an application provides. Of several namespaces, the default one wins.
+fn provided_interfaces(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    name: &str,
+    namespace: Option<&str>,
+) -> OperationResult<Vec<Arc<Service>>> {
+    let mut services = visible_services(snapshot, caller, namespace);
+    services.retain(|service| service.involves(name));
+    if services.is_empty() {
+        return Err(OperationError::not_found(format!(
+            "no process of the application `{name}` is registered"
+        )));
     }
+    services.retain(|service| {
+        service.kind == ServiceKind::Interface
+            && service.provided_by.contains(name)
+            && may_read_details(service, caller)
+    });
+    let is_default = |service: &Arc<Service>| *service.id.namespace == *DEFAULT_NAMESPACE;
+    if services.iter().any(is_default) {
+        services.retain(is_default);
+    }
+    Ok(services)
+}
 
-    /// Checks the change and finds its effect. Then writes it, unless the request is a dry run.
-    pub(super) async fn publish(mut self, api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-        let (is_dry_run, revert_at) = (request.flag("dry_run")?, request.deadline("revert_after")?);
-        // A viewer could otherwise guess a masked value, by trying texts until nothing changes.
-        self.writes
-            .retain(|write| write.before != write.after || !request.sees_secrets());
-        if self.writes.iter().map(|write| write.after.len()).sum::<usize>() > MAX_CHANGE_BYTES {
-            return Err(ApiError::new(
-                StatusCode::PAYLOAD_TOO_LARGE,
-                "the change has too many texts; make it in parts",
+impl IntentScope {
+    fn find(snapshot: &Snapshot, caller: &Caller, request: &ApplyIntent) -> OperationResult<IntentScope> {
+        let ids = request.service.as_ref().map_or(&[][..], |ids| &ids.0);
+        let (subject, services) = match &request.application {
+            Some(name) if ids.is_empty() => (
+                name.clone(),
+                provided_interfaces(snapshot, caller, name, request.namespace.as_deref())?,
+            ),
+            None if (1..=MAX_SERVICES).contains(&ids.len()) => {
+                let find = |id: &String| find_service(snapshot, caller, ServiceRef::new(id, &request.namespace, &None));
+                (ids.join(", "), ids.iter().map(find).collect::<OperationResult<_>>()?)
+            }
+            _ => {
+                return Err(OperationError::field(
+                    "service",
+                    "name either `service` or `application`",
+                ));
+            }
+        };
+        let namespace = match services.first() {
+            Some(first) if services.iter().all(|service| service.kind == ServiceKind::Interface) => {
+                first.id.namespace.clone()
+            }
+            _ => {
+                return Err(OperationError::field(
+                    "service",
+                    "intents apply to Dubbo interfaces; a drain works for all services",
+                ));
+            }
+        };
+        if services.iter().any(|service| service.id.namespace != namespace) {
+            return Err(OperationError::field(
+                "namespace",
+                "the services are in several namespaces; name one",
             ));
         }
-        for write in &self.writes {
-            check_access(api, request, &write.place, true).await?;
-            self.warnings.extend(validation::check(&write.place, &write.after)?);
-            if write.place.is_rule() && legacy_rules::has_too_many_copies(&rule_editor::parse_to_json(&write.after)) {
-                self.warnings
-                    .push("Dubbo 2.6 does not get this rule, because it names too many addresses".to_owned());
-            }
+        Ok(IntentScope {
+            subject,
+            namespace,
+            services,
+        })
+    }
+
+    fn plan(&self, book: &RuleBook, request: &ApplyIntent, now: i64) -> OperationResult<PlannedChange> {
+        let services: Vec<_> = self
+            .services
+            .iter()
+            .filter_map(|service| book.routed(service, now))
+            .collect();
+        let plan = plan_intent(request, &services, &book.texts(&self.namespace))?;
+        let mut writes = Vec::new();
+        for (key, text) in plan.texts {
+            let present = Config::read(&book.state, &ConfigId::of_rule(&self.namespace, &key)?)?;
+            let after = (!text.is_empty()).then(|| next_version(present.version(), text));
+            writes.push(PlannedWrite::new(&present, after));
         }
-        let (services, state) = (visible_services(api, request).await?, api.member.clone_state());
-        let effect = dry_run::effect(&state, &services, &self.writes, request, &mut self.warnings).await?;
-        let mut written = None;
-        if !is_dry_run && (!self.writes.is_empty() || !self.records.is_empty()) {
-            let mut change = to_change(&state, &self.writes);
-            change.records.extend(self.records);
-            if let Some(at) = revert_at {
+        let mut change = PlannedChange::new(&request.intent.to_string(), &self.subject, writes);
+        change.warnings = plan.warnings;
+        Ok(change)
+    }
+}
+
+/// Shows a change. A caller with patterns must be able to read all of its configurations.
+fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationResult<ChangeDetails> {
+    let state = &snapshot.state;
+    let entry = find_change(state, id)?;
+    if entry.texts.is_empty() && !audit::is_visible(&entry, caller) {
+        return Err(unknown_change(id.0));
+    }
+    for config in audit::configs_of(&entry) {
+        check_rights(state, &snapshot.services, caller, &config, Access::Read)?;
+    }
+    let writes = recorded_writes(state, &entry)?.into_iter().map(|made| {
+        let write = PlannedWrite {
+            id: made.id,
+            before: made.before,
+            after: made.after,
+            changed: id,
+        };
+        write.describe(None, caller)
+    });
+    let timer = Timer::all(state, REVERTS).into_iter().find(|timer| timer.created == id);
+    Ok(ChangeDetails {
+        entry: audit::describe(state, &entry, caller),
+        writes: writes.collect(),
+        revert_at: timer.map(|timer| timer.due_at),
+    })
+}
+
+impl Operations {
+    /// Writes the rules for an intent.
+    pub async fn apply_intent(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ApplyIntent,
+    ) -> OperationResult<ChangeResult> {
+        let user = caller.account().map_or("", |_| caller.name());
+        let key = request
+            .idempotency_key
+            .as_ref()
+            .map(|key| shorten(&format!("{user} {key}")));
+        let options = ChangeOptions {
+            method: request.method.clone().filter(|method| !method.is_empty()),
+            sets_weights: matches!(request.intent, IntentKind::Weight | IntentKind::Share) && !request.remove,
+            ..ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone())
+        };
+        for _ in 0..MAX_ATTEMPTS {
+            let snapshot = self.catalog.snapshot().await?;
+            if let Some(earlier) = key.as_ref().and_then(|key| snapshot.state.record(&[REQUESTS, key])) {
+                let details = describe_change(&snapshot, caller, earlier.created)?;
+                return Ok(ChangeResult {
+                    id: Some(details.entry.id),
+                    revision: details.entry.revision,
+                    dry_run: request.dry_run,
+                    revert_at: details.revert_at,
+                    writes: details.writes,
+                    effect: None,
+                    warnings: Vec::new(),
+                });
+            }
+            let scope = IntentScope::find(&snapshot, caller, &request)?;
+            let book = self.rule_book(&snapshot).await?;
+            let intent = request.clone();
+            let mut change = self.blocking(move |_| scope.plan(&book, &intent, unix_ms())).await?;
+            if let Some(key) = &key {
                 change
                     .records
-                    .push(timed_record(REVERTS, &random_text().map_err(ApiError::internal)?, at));
+                    .push(Timer::start(REQUESTS, key, unix_ms() + IDEMPOTENCY_MS));
             }
-            written = Some(
-                api.commit(request, &self.action, &self.subject, change)
-                    .await?
-                    .map_err(|refusal| match refusal {
-                        RefusalReason::BadVersion => ApiError::new(
-                            StatusCode::PRECONDITION_FAILED,
-                            "another client has just changed the text; read it again",
-                        ),
-                        other => other.into(),
-                    })?,
-            );
+            match self.publish(snapshot, caller, change, &options).await {
+                Err(error) if error.code() == ProblemCode::PreconditionFailed => {}
+                result => return result,
+            }
         }
-        self.warnings.sort();
-        self.warnings.dedup();
-        Ok(json!({
-            "id": written.map(|zxid| zxid.0.to_string()),
-            "revision": written.unwrap_or(state.zxid()).0,
-            "dry_run": is_dry_run,
-            "revert_at": revert_at,
-            "writes": describe_writes(&self.writes, written, request),
-            "effect": effect,
-            "warnings": self.warnings,
-        }))
+        Err(OperationError::conflict(
+            "other clients keep changing these rules; try again",
+        ))
     }
-}
 
-async fn plan_intent(api: &Arc<AdminApi>, request: &ApiRequest) -> Result<PlannedChange, ApiError> {
-    let (intent, ids, mut services) = (
-        request.required("intent")?.into_owned(),
-        request.list("service")?,
-        Vec::new(),
-    );
-    let subject = match (request.text("application"), &ids[..]) {
-        (Some(name), []) => {
-            services = applications::services_of(api, request, &name).await?;
-            services.retain(|service| {
-                service.kind == ServiceKind::Interface && service.applications(false).contains(&*name)
-            });
-            name.into_owned()
+    /// Shows one change with its differences.
+    pub async fn get_change(self: &Arc<Self>, caller: &Caller, request: GetChange) -> OperationResult<ChangeDetails> {
+        let id = parse_change_id(&request.id)?;
+        describe_change(&self.catalog.snapshot().await?, caller, id)
+    }
+
+    /// Writes the previous versions again, with their attributes.
+    pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> OperationResult<ChangeResult> {
+        let id = parse_change_id(&request.id)?;
+        let snapshot = self.catalog.snapshot().await?;
+        // Before the plan, whose refusals name the configurations.
+        for config in audit::configs_of(&find_change(&snapshot.state, id)?) {
+            check_rights(&snapshot.state, &snapshot.services, caller, &config, Access::Read)?;
         }
-        (None, [_, ..]) => ids.join(", "),
-        _ => return Err(ApiError::field("service", "name either `service` or `application`")),
-    };
-    for id in &ids {
-        services.push(find_service(api, request, id).await?);
+        let undo = plan_undo(&snapshot.state, id)?;
+        self.publish(
+            snapshot,
+            caller,
+            undo,
+            &ChangeOptions::new(request.dry_run, None, request.reason),
+        )
+        .await
     }
-    if services.is_empty()
-        || services
-            .iter()
-            .any(|service| service.kind != ServiceKind::Interface || *service.directory.namespace != *"public")
-    {
-        return Err(ApiError::field(
-            "service",
-            "intents apply to Dubbo interfaces in the namespace `public`; a drain works for all services",
-        ));
-    }
-    let request = request.clone();
-    api.blocking(move |api| {
-        let state = api.member.clone_state();
-        let mut plan = IntentPlan {
-            request: &request,
-            state: &state,
-            services: &services,
-            writes: BTreeMap::new(),
-            warnings: Vec::new(),
-        };
-        plan.build()?;
-        Ok(PlannedChange {
-            warnings: plan.warnings,
-            ..PlannedChange::new(&intent, &subject, plan.writes.into_values().collect())
-        })
-    })
-    .await?
-}
-
-pub(crate) async fn apply_intent(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let key = request
-        .text("idempotency_key")
-        .map(|key| shorten(&format!("{} {key}", describe_client(request.caller.identities())[0])));
-    for _ in 0..MAX_ATTEMPTS {
-        if let Some(earlier) = api
-            .member
-            .read(|state| Some(state.record(&[REQUESTS, key.as_ref()?])?.created))
-        {
-            return describe(api, request, earlier).await;
-        }
-        let mut change = plan_intent(api, request).await?;
-        change.records.extend(
-            key.iter()
-                .map(|key| timed_record(REQUESTS, key, unix_ms() + IDEMPOTENCY_MS)),
-        );
-        match change.publish(api, request).await {
-            Err(error) if error.status == StatusCode::PRECONDITION_FAILED => {}
-            answer => return answer,
-        }
-    }
-    Err(ApiError::conflict("other clients keep changing these rules; try again"))
-}
-
-/// A change with its texts before and after it.
-fn recorded(state: &State, id: Zxid) -> Result<(AuditEntry, Vec<TextWrite>), ApiError> {
-    let entry = state
-        .audit_entry(id)
-        .ok_or_else(|| ApiError::not_found(format!("there is no change {}", id.0)))?;
-    let writes = recorded_writes(state, &entry);
-    Ok((entry, writes))
-}
-
-/// Leaves out the texts whose versions are no longer kept.
-pub(super) fn recorded_writes(state: &State, entry: &AuditEntry) -> Vec<TextWrite> {
-    let id = entry.zxid;
-    let read = |path: &Arc<str>| {
-        let (place, mut versions) = (
-            TextPlace::of_path(path)?,
-            state.versions(path).skip_while(|version| version.zxid != id),
-        );
-        let after = versions.next()?;
-        let before = versions
-            .next()
-            .map(|version| version.data)
-            .or((after.number == 1).then_some(&[][..]))?;
-        Some(TextWrite {
-            before: place.decode(before),
-            after: place.decode(after.data),
-            place,
-            changed: id,
-        })
-    };
-    entry.texts.iter().filter_map(read).collect()
-}
-
-fn plan_undo(state: &State, id: Zxid) -> Result<PlannedChange, ApiError> {
-    let (entry, made) = recorded(state, id)?;
-    if made.is_empty() || made.len() < entry.texts.len() {
-        return Err(ApiError::conflict(
-            "this change has written no text, or its versions are no longer kept",
-        ));
-    }
-    let reverse = |made: TextWrite| {
-        let present = made.place.read(state);
-        let reverted = match present.before == made.after {
-            true => Some(made.before),
-            false if made.place.is_rule() => rule_editor::revert_items(&made.before, &made.after, &present.before),
-            false => None,
-        };
-        reverted.map(|after| TextWrite { after, ..present }).ok_or_else(|| {
-            ApiError::conflict(format!(
-                "`{}` was changed again; undo the later changes first, or edit the text",
-                made.place.key
-            ))
-        })
-    };
-    Ok(PlannedChange::new(
-        "undo",
-        &entry.note.subject,
-        made.into_iter().map(reverse).collect::<Result<_, _>>()?,
-    ))
-}
-
-/// The subject of a change, and the command that undoes it.
-pub(crate) fn reversal(api: &AdminApi, id: Zxid) -> Result<(String, AuditedChange), ApiError> {
-    api.member
-        .read(|state| plan_undo(state, id).map(|undo| (undo.subject, to_change(state, &undo.writes))))
-}
-
-pub(crate) async fn undo(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let id = Zxid(request.required_number("id", 0..=i64::MAX)?);
-    let mut undo = api.member.read(|state| plan_undo(state, id))?;
-    undo.records = api.member.read(|state| {
-        state
-            .records(&[REVERTS])
-            .filter(|timer| timer.created == id)
-            .map(|timer| RecordWrite::new(&[REVERTS, timer.name], None))
-            .collect()
-    });
-    undo.publish(api, request).await
-}
-
-async fn describe(api: &Arc<AdminApi>, request: &ApiRequest, id: Zxid) -> ApiResult {
-    let (entry, writes) = api.member.read(|state| recorded(state, id))?;
-    if writes.is_empty() && !audit::is_visible(&entry, request) {
-        return Err(ApiError::not_found(format!("there is no change {}", id.0)));
-    }
-    for write in &writes {
-        check_access(api, request, &write.place, false).await?;
-    }
-    let timer = api.member.read(|state| {
-        state
-            .records(&[REVERTS])
-            .find(|timer| timer.created == id)
-            .and_then(|timer| serde_json::from_slice::<i64>(timer.data).ok())
-    });
-    Ok(merge(
-        audit::describe(&entry),
-        json!({"writes": describe_writes(&writes, None, request), "revert_at": timer}),
-    ))
-}
-
-pub(crate) async fn get(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    describe(api, request, Zxid(request.required_number("id", 0..=i64::MAX)?)).await
 }

@@ -1,20 +1,21 @@
-//! Unpublished texts, one for each author and key. Other users learn only the authors of recent drafts, so
-//! that two operators do not edit one text without knowing.
+//! Unpublished texts, one for each author and configuration. Other users learn only the authors of recent
+//! drafts, so that two operators do not edit one text without knowing.
 
 use std::sync::Arc;
 
+use orana_access::Caller;
+use orana_api::Written;
+use orana_api::configs::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
+use orana_catalog::{Access, ConfigId, DamagedRecord};
 use orana_member::unix_ms;
-use orana_state::audit::describe_client;
-use orana_state::{Command, CommandAction, RecordWrite};
-use serde_json::{Value, json};
+use orana_state::system::RecordRef;
+use orana_state::{Command, CommandAction, RecordWrite, State};
+use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
-use super::TextPlace;
-use super::changes::check_access;
-use crate::paging::merge;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
+use crate::{OperationError, OperationResult, Operations};
 
-/// The name of a record is the path of the text, a line end, and the author.
+/// The name of a record is the path of the configuration, a line end, and the author.
 const AREA: &str = "drafts";
 const MAX_DRAFTS: usize = 500;
 const MAX_DRAFTS_OF_AUTHOR: usize = 20;
@@ -22,100 +23,131 @@ const MAX_DRAFT_BYTES: usize = 128 << 10;
 const RETENTION_MS: i64 = 30 * 86_400_000;
 /// The author of a younger draft counts as editing. The console saves a draft while the user types.
 const EDITING_MS: i64 = 5 * 60_000;
+/// Concurrent saves would all pass the limits before the first one is applied.
+static SAVES: Semaphore = Semaphore::const_new(1);
 
-/// Anonymous authors differ by their address.
-fn record_name(request: &ApiRequest, place: &TextPlace) -> String {
-    let [user, _, client] = describe_client(request.caller.identities());
-    let author = if user.is_empty() {
-        &format!("anonymous ({client})")
-    } else {
-        user
-    };
-    format!("{}\n{author}", place.history_path())
+/// Stored as JSON.
+#[derive(Serialize, Deserialize)]
+struct DraftRecord {
+    text: String,
+    based_on: Option<String>,
 }
 
-async fn writable_place(api: &Arc<AdminApi>, request: &ApiRequest) -> Result<TextPlace, ApiError> {
-    let place = TextPlace::of_request(request)?;
-    check_access(api, request, &place, true).await.map(|()| place)
+/// Anonymous authors differ by their address.
+fn author_of(caller: &Caller) -> String {
+    match caller.account() {
+        Some(_) => caller.name().to_owned(),
+        None => format!("anonymous ({})", caller.name()),
+    }
+}
+
+fn record_name(state: &State, id: &ConfigId, author: &str) -> String {
+    format!("{}\n{author}", id.history_path(state))
+}
+
+fn decode(record: RecordRef<'_>) -> Result<Draft, DamagedRecord> {
+    let stored: DraftRecord = serde_json::from_slice(record.data).map_err(|error| DamagedRecord {
+        name: format!("{AREA}/{}", record.name.escape_debug()),
+        reason: error.to_string(),
+    })?;
+    Ok(Draft {
+        text: stored.text,
+        based_on: stored.based_on,
+        at: record.changed_at,
+    })
 }
 
 fn write(name: &str, data: Option<Vec<u8>>) -> Command {
     Command::of_server(CommandAction::WriteRecord(RecordWrite::new(&[AREA, name], data)))
 }
 
-pub(crate) async fn get(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let place = TextPlace::of_request(request)?;
-    check_access(api, request, &place, false).await?;
-    let (own, prefix, now) = (record_name(request, &place), place.history_path() + "\n", unix_ms());
-    Ok(api.member.read(|state| {
-        let others = state
-            .records(&[AREA])
-            .filter(|draft| draft.name != own && now - draft.changed_at < EDITING_MS);
-        let editors: Value = others.filter_map(|draft| draft.name.strip_prefix(&prefix)).collect();
-        let draft = state.record(&[AREA, &own]).map(|draft| {
-            merge(
-                serde_json::from_slice(draft.data).unwrap_or_default(),
-                json!({"at": draft.changed_at}),
-            )
-        });
-        json!({"draft": draft, "editors": editors})
-    }))
-}
-
-pub(crate) async fn put(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let name = record_name(request, &writable_place(api, request).await?);
-    let data = json!({"text": request.required("text")?, "based_on": request.text("based_on")}).to_string();
-    if data.len() > MAX_DRAFT_BYTES {
-        return Err(ApiError::field(
-            "text",
-            format_args!("a draft has at most {MAX_DRAFT_BYTES} bytes"),
-        ));
-    }
-    // Concurrent saves would all pass the limits before the first one is applied.
-    static SAVES: Semaphore = Semaphore::const_new(1);
-    let _permit = SAVES.acquire().await.map_err(ApiError::internal)?;
-    let (all, own) = api.member.read(|state| {
-        let others = || state.record_names(&[AREA]).filter(|other| *other != name);
-        (
-            others().count(),
-            others()
-                .filter(|other| other.lines().last() == name.lines().last())
-                .count(),
-        )
-    });
-    if all >= MAX_DRAFTS || own >= MAX_DRAFTS_OF_AUTHOR {
-        return Err(ApiError::conflict(format!(
-            "you have {own} of {all} drafts; publish or discard some"
+/// Checks that there is room for the draft with this name.
+fn check_room(state: &State, name: &str) -> OperationResult<()> {
+    let others: Vec<&str> = state.record_names(&[AREA]).filter(|other| *other != name).collect();
+    let own = others
+        .iter()
+        .filter(|other| other.lines().last() == name.lines().last())
+        .count();
+    if others.len() >= MAX_DRAFTS || own >= MAX_DRAFTS_OF_AUTHOR {
+        return Err(OperationError::conflict(format!(
+            "you have {own} of {} drafts; publish or discard some",
+            others.len()
         )));
-    }
-    let outcome = api.member.propose(write(&name, Some(data.into()))).await?;
-    Ok(outcome.result.map(|_| json!({"revision": outcome.zxid.0}))?)
-}
-
-pub(crate) async fn delete(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    discard(api, request, &writable_place(api, request).await?).await?;
-    Ok(json!({"revision": api.revision()}))
-}
-
-/// Removes the draft of the client, if it has one.
-pub(super) async fn discard(api: &AdminApi, request: &ApiRequest, place: &TextPlace) -> Result<(), ApiError> {
-    let name = record_name(request, place);
-    if api.member.read(|state| state.record(&[AREA, &name]).is_some()) {
-        api.member.propose(write(&name, None)).await?;
     }
     Ok(())
 }
 
-pub(crate) fn remove_old(api: &AdminApi, now: i64) {
-    let removals: Vec<_> = api.member.read(|state| {
-        let old = state
+/// The removals of the drafts that were left alone for too long.
+pub(crate) fn old_drafts(state: &State, now: i64) -> Vec<RecordWrite> {
+    let old = state
+        .records(&[AREA])
+        .filter(|draft| now - draft.changed_at > RETENTION_MS);
+    old.map(|draft| RecordWrite::new(&[AREA, draft.name], None).expecting(draft.changed))
+        .collect()
+}
+
+impl Operations {
+    /// Shows the caller's draft of a configuration, and its other editors.
+    pub async fn get_draft(self: &Arc<Self>, caller: &Caller, request: GetDraft) -> OperationResult<DraftStatus> {
+        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let state = &snapshot.state;
+        let own = record_name(state, &id, &author_of(caller));
+        let prefix = record_name(state, &id, "");
+        let now = unix_ms();
+        let recent = state
             .records(&[AREA])
-            .filter(|draft| now - draft.changed_at > RETENTION_MS);
-        old.map(|draft| RecordWrite::new(&[AREA, draft.name], None).expecting(draft.changed))
-            .collect()
-    });
-    removals.into_iter().for_each(|removal| {
-        api.member
-            .submit_and_forget(Command::of_server(CommandAction::WriteRecord(removal)))
-    });
+            .filter(|draft| draft.name != own && now - draft.changed_at < EDITING_MS);
+        Ok(DraftStatus {
+            editors: recent
+                .filter_map(|draft| draft.name.strip_prefix(&prefix))
+                .map(str::to_owned)
+                .collect(),
+            draft: state.record(&[AREA, &own]).map(decode).transpose()?,
+        })
+    }
+
+    /// Saves a draft.
+    pub async fn put_draft(self: &Arc<Self>, caller: &Caller, request: PutDraft) -> OperationResult<Written> {
+        let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        if request.text.is_empty() {
+            return Err(OperationError::missing("text"));
+        }
+        let draft = DraftRecord {
+            text: request.text,
+            based_on: request.based_on,
+        };
+        let data = serde_json::to_vec(&draft).map_err(OperationError::internal)?;
+        if data.len() > MAX_DRAFT_BYTES {
+            return Err(OperationError::field(
+                "text",
+                format_args!("a draft has at most {MAX_DRAFT_BYTES} bytes"),
+            ));
+        }
+        let _permit = SAVES.acquire().await.map_err(OperationError::internal)?;
+        let name = self.member.read(|state| record_name(state, &id, &author_of(caller)));
+        self.member.read(|state| check_room(state, &name))?;
+        let outcome = self.member.propose(write(&name, Some(data))).await?;
+        outcome.result?;
+        Ok(Written {
+            revision: outcome.zxid.0,
+        })
+    }
+
+    /// Discards the caller's draft.
+    pub async fn delete_draft(self: &Arc<Self>, caller: &Caller, request: DeleteDraft) -> OperationResult<Written> {
+        let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        self.discard_draft(caller, &id).await?;
+        Ok(Written {
+            revision: self.revision(),
+        })
+    }
+
+    /// Removes the draft of the caller, if it has one.
+    pub(super) async fn discard_draft(&self, caller: &Caller, id: &ConfigId) -> OperationResult<()> {
+        let name = self.member.read(|state| record_name(state, id, &author_of(caller)));
+        if self.member.read(|state| state.record(&[AREA, &name]).is_some()) {
+            self.member.propose(write(&name, None)).await?;
+        }
+        Ok(())
+    }
 }

@@ -1,294 +1,423 @@
-//! Shows what consumers reach with the present rules, or with changed ones. It runs the code of the SDK that
-//! routes calls, once for each application and host.
+//! Finds out what consumers reach with the present rules, or with changed ones. It runs the code of the SDK
+//! that routes calls, once for each application and host, and reads nothing but its arguments.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana::{Explanation, RegistrySnapshot};
+use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnjudgedConsumers};
 use orana_core::ServiceUrl;
-use orana_state::{InstanceAddress, State};
-use serde_json::{Value, json};
+use orana_state::InstanceAddress;
 
-use super::text_place::{TextPlace, TextWrite};
+use super::routed_service::{RoutedConsumer, RoutedService, RuleSource};
 use super::tried_methods::tried_methods;
-use crate::inventory::{ServiceKind, ServiceSummary, find_service, sibling};
-use crate::paging::merge;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
+use crate::{OperationError, OperationResult};
 
+/// The time that the dry runs of one request may take.
+pub(crate) const DRY_RUN_TIME: Duration = Duration::from_secs(3);
+/// The most names in an answer.
+pub(crate) const MAX_LISTED: usize = 20;
 const MAX_CONSUMERS: usize = 1_000;
-const MAX_TIME: Duration = Duration::from_secs(3);
 const LIMIT_REACHED: &str = "a dry run ends after 1,000 consumers or 3 seconds";
-const MAX_LISTED: usize = 20;
+const READS_ONLY_URLS: &str = "Dubbo 2.6 reads only copies of the rules of services";
+/// The name of the consumer that stands in if none is registered.
+const ANY_CONSUMER: &str = "any";
 
-type DocumentSource<'a> = dyn Fn(&str) -> Option<Arc<str>> + Sync + 'a;
-
-fn read_document(state: &State, writes: &[TextWrite], key: &str) -> Option<Arc<str>> {
-    let text = writes.iter().find(|write| write.place.key == key).map_or_else(
-        || TextPlace::of_rule(key).read(state).before,
-        |write| write.after.clone(),
-    );
-    (!text.trim().is_empty()).then(|| text.into())
+/// What the present rules do to a service.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct RuleVerdict {
+    /// The addresses that overrides disable for all consumers, each with its override.
+    pub(crate) disabled: BTreeMap<String, String>,
+    /// The consumers that have no provider for some method, by the rule that removes the last one.
+    pub(crate) blocked: BTreeMap<String, BTreeSet<String>>,
 }
 
-fn snapshot<'a>(state: &State, service: &ServiceSummary, document: &'a DocumentSource<'a>) -> RegistrySnapshot<'a> {
-    let entries = ["configurators", "routers"]
-        .into_iter()
-        .filter_map(|category| sibling(&service.directory, category))
-        .flat_map(|directory| state.instances(&directory));
-    let mut snapshot = RegistrySnapshot {
-        service: service.key.clone(),
-        providers: service
-            .read_providers(state)
-            .into_iter()
-            .filter(|provider| provider.is_listed())
-            .map(|provider| provider.url)
-            .collect(),
-        rule_urls: entries
-            .filter_map(|entry| ServiceUrl::from_node_name(&entry.name).ok())
-            .filter(|url| service.contains(url))
-            .collect(),
-        document,
-    };
-    snapshot.apply_provider_overrides();
-    snapshot
-}
-
-/// The URL of `APPLICATION@HOST`, for a consumer that is not registered.
-fn assumed_consumer(service: &ServiceSummary, name: &str) -> ServiceUrl {
-    let (application, host) = name.split_once('@').unwrap_or((name, "127.0.0.1"));
-    service.name_in(
-        &ServiceUrl::builder("consumer", host)
-            .set("application", application)
-            .build(),
-    )
-}
-
-async fn explain_for(
-    snapshot: &RegistrySnapshot<'_>,
-    consumer: &ServiceUrl,
-    method: &str,
-) -> Result<Explanation, ApiError> {
-    // Dubbo changes these parameters when it registers the URL of a consumer.
-    let url = consumer
-        .edit()
-        .remove("category")
-        .set("side", "consumer")
-        .set_if_absent("register.ip", consumer.host().unwrap_or_default())
-        .build();
-    snapshot.explain(&url, method).await.map_err(ApiError::internal)
-}
-
-/// Without a method in the request, the first one of the service is explained.
-pub(crate) async fn explain(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let (service, state) = (
-        find_service(api, request, &request.required("id")?).await?,
-        api.member.clone_state(),
-    );
-    if service.kind != ServiceKind::Interface {
-        return Err(ApiError::field("id", "rules apply to Dubbo interfaces only"));
-    }
-    let (wanted, document) = (request.text("as"), |key: &str| read_document(&state, &[], key));
-    let mut consumers = service.read_consumers(&state).into_iter().map(|consumer| {
-        (
-            format!("{}@{}", consumer.application(), consumer.address.host),
-            consumer.url,
-        )
-    });
-    let found = consumers.find(|(name, _)| {
-        wanted
-            .as_deref()
-            .is_none_or(|wanted| name == wanted || name.split('@').next() == Some(wanted))
-    });
-    let wanted = wanted.as_deref().unwrap_or("any");
-    let (name, url) = found.unwrap_or_else(|| (wanted.to_owned(), assumed_consumer(&service, wanted)));
-    let snapshot = snapshot(&state, &service, &document);
-    let method = request
-        .text("method")
-        .or_else(|| snapshot.providers.first()?.list("methods").next().map(Into::into));
-    let explanation = explain_for(&snapshot, &url, method.as_deref().unwrap_or("any")).await?;
-    Ok(merge(
-        json!(explanation),
-        json!({
-            "as": name,
-            "revision": state.zxid().0,
-            "not_listed": service.providers().saturating_sub(explanation.registered),
-            "notes": explanation.notes,
-            "no_provider_reason": explanation.no_provider_reason.as_ref().or(explanation.unknown_method.as_ref()),
-        }),
-    ))
-}
-
-/// The services of which a consumer would have no provider without the instances at `target`, because rules
-/// exclude all others.
-pub(crate) async fn stranded_without<'a>(
-    state: &State,
-    services: &[&'a ServiceSummary],
-    target: &InstanceAddress<'_>,
-    request: &ApiRequest,
-) -> Result<Vec<&'a str>, ApiError> {
-    let (places, document) = (TextPlace::all(state), |key: &str| read_document(state, &[], key));
-    let mut stranded = Vec::new();
-    for service in services.iter().filter(|service| service.kind == ServiceKind::Interface) {
-        let before = snapshot(state, service, &document);
-        if before.rule_urls.is_empty() && !places.iter().any(|place| place.is_rule() && place.governs(service)) {
-            continue;
-        }
-        let mut after = snapshot(state, service, &document);
-        after
-            .providers
-            .retain(|url| !target.covers(&InstanceAddress::parse(&url.address())));
-        let mut consumers: Vec<_> = service
-            .read_consumers(state)
-            .into_iter()
-            .map(|consumer| consumer.url)
-            .collect();
-        if consumers.is_empty() {
-            consumers.push(assumed_consumer(service, "any"));
-        }
-        // Each service gets its share of the time, and at least one call.
-        let deadline = Instant::now() + MAX_TIME / services.len() as u32;
-        let methods = tried_methods(service, &[&before], request);
-        'consumers: for consumer in &consumers {
-            for method in &methods {
-                if explain_for(&after, consumer, method).await?.candidates.is_empty()
-                    && !explain_for(&before, consumer, method).await?.candidates.is_empty()
-                {
-                    stranded.push(&*service.id);
-                    break 'consumers;
-                }
-                if Instant::now() > deadline {
-                    break 'consumers;
-                }
-            }
-        }
-    }
-    Ok(stranded)
+/// Compares the present rules with planned ones, service by service.
+pub(super) struct RuleComparison<'a> {
+    /// The only method to try.
+    method: Option<&'a str>,
+    deadline: Instant,
+    services: usize,
+    runs: usize,
+    instances: BTreeSet<String>,
+    remaining: BTreeSet<String>,
+    judged: BTreeSet<String>,
+    affected: BTreeSet<String>,
+    stranded: BTreeSet<String>,
+    not_judged: BTreeMap<&'static str, usize>,
+    /// Also counts the effect on a consumer that stands in.
+    pub(super) has_effect: bool,
+    /// Whether a consumer will use `consistenthash`.
+    pub(super) ignores_weights: bool,
 }
 
 /// The parts of an explanation that a rule can change.
-fn outcome(explanation: &Explanation) -> Value {
-    let weights: BTreeMap<_, _> = explanation
-        .candidates
-        .iter()
-        .map(|candidate| (&candidate.address, candidate.full_weight))
-        .collect();
-    json!([
-        weights,
-        explanation.timeout.value,
-        explanation.retries.value,
-        explanation.loadbalance.value,
-        explanation.mock.as_ref().map(|mock| &mock.value)
-    ])
+#[derive(PartialEq)]
+struct CallOutcome<'a> {
+    weights: BTreeMap<&'a str, u32>,
+    timeout: u64,
+    retries: u64,
+    balancer: &'a str,
+    mock: Option<&'a str>,
 }
 
-/// The effect of `writes` on the registered consumers. `remain` counts, for each service, the instances of
-/// the consumer with the shortest list that is not empty.
-pub(super) async fn effect(
-    state: &State,
-    services: &[Arc<ServiceSummary>],
-    writes: &[TextWrite],
-    request: &ApiRequest,
-    warnings: &mut Vec<String>,
-) -> ApiResult {
-    let rules: Vec<_> = writes
-        .iter()
-        .map(|write| &write.place)
-        .filter(|place| place.is_rule())
-        .collect();
-    if rules.is_empty() {
-        return Ok(Value::Null);
+impl CallOutcome<'_> {
+    fn of(explanation: &Explanation) -> CallOutcome<'_> {
+        let candidates = explanation.candidates.iter();
+        CallOutcome {
+            weights: candidates
+                .map(|candidate| (&*candidate.address, candidate.full_weight))
+                .collect(),
+            timeout: explanation.timeout.value,
+            retries: explanation.retries.value,
+            balancer: &explanation.loadbalance.value,
+            mock: explanation.mock.as_ref().map(|mock| mock.value.as_str()),
+        }
     }
-    let services: Vec<_> = services
+}
+
+pub(super) async fn explain(
+    registry: &RegistrySnapshot<'_>,
+    consumer: &RoutedConsumer,
+    method: &str,
+) -> OperationResult<Explanation> {
+    // Dubbo changes these parameters when it registers the URL of a consumer.
+    let host = consumer.url.host().unwrap_or_default();
+    let url = consumer
+        .url
+        .edit()
+        .remove("category")
+        .set("side", "consumer")
+        .set_if_absent("register.ip", host)
+        .build();
+    registry.explain(&url, method).await.map_err(OperationError::internal)
+}
+
+/// One consumer of each application and host, or else one that stands in.
+fn distinct_consumers<'a>(
+    service: &RoutedService,
+    consumers: impl Iterator<Item = &'a RoutedConsumer>,
+) -> Vec<RoutedConsumer> {
+    let by_name: BTreeMap<_, _> = consumers.map(|consumer| (&consumer.name, consumer)).collect();
+    if by_name.is_empty() {
+        return vec![service.assumed_consumer(ANY_CONSUMER)];
+    }
+    by_name.into_values().cloned().collect()
+}
+
+/// The providers that overrides take from one consumer, each with its override.
+fn disabled_providers(registry: &RegistrySnapshot<'_>, explanation: &Explanation) -> BTreeMap<String, String> {
+    let mut disabled = BTreeMap::new();
+    // Such a provider would not be listed if its own client had disabled it.
+    for url in registry.providers.iter().filter(|url| url.flag_or("disabled", false)) {
+        disabled.insert(url.address(), "an override with `side: provider`".to_owned());
+    }
+    for stage in explanation.stages.iter().filter(|stage| stage.name == "configurator") {
+        disabled.extend(
+            stage
+                .removed
+                .iter()
+                .map(|address| (address.to_string(), stage.rule.clone())),
+        );
+    }
+    disabled
+}
+
+/// The rule that has removed the last provider. `None` if there are providers, or if no rule is the cause.
+fn blocking_rule(explanation: &Explanation) -> Option<&str> {
+    if !explanation.candidates.is_empty() {
+        return None;
+    }
+    let last = explanation
+        .stages
         .iter()
-        .filter(|service| rules.iter().any(|place| place.governs(service)))
-        .collect();
-    let (present, planned) = (
-        |key: &str| read_document(state, &[], key),
-        |key: &str| read_document(state, writes, key),
-    );
-    let [mut instances, mut remaining, mut judged, mut affected, mut stranded] =
-        [(); 5].map(|()| BTreeSet::<String>::new());
-    let (mut not_judged, mut runs, started) = (BTreeMap::<&str, usize>::new(), 0, Instant::now());
-    let mut has_effect = false;
-    for service in &services {
-        let mut consumers = BTreeMap::new();
-        for consumer in service.read_consumers(state) {
-            match consumer.is_before_dubbo_27() {
-                true => {
-                    *not_judged
-                        .entry("Dubbo 2.6 reads only copies of the rules of services")
-                        .or_default() += 1
-                }
-                false => {
-                    _ = consumers.insert(
-                        Some(format!("{}@{}", consumer.application(), consumer.address.host)),
-                        consumer.url,
-                    )
-                }
+        .rfind(|stage| stage.before > 0 && stage.after == 0)?;
+    let is_rule = !matches!(&*last.name, "usable" | "reachable" | "method");
+    is_rule.then_some(&last.rule)
+}
+
+/// Applies the present rules to the registered consumers. The first one is judged even after `deadline`.
+pub(crate) async fn judge(
+    service: &RoutedService,
+    rules: &RuleSource<'_>,
+    deadline: Instant,
+) -> OperationResult<RuleVerdict> {
+    let registry = service.registry(rules);
+    let methods = tried_methods(service, &[&registry]);
+    let mut verdict = RuleVerdict::default();
+    let mut disabled_for_all: Option<BTreeMap<String, String>> = None;
+    for consumer in distinct_consumers(service, service.consumers.iter())
+        .iter()
+        .take(MAX_CONSUMERS)
+    {
+        for method in &methods {
+            let explanation = explain(&registry, consumer, method).await?;
+            let disabled = disabled_providers(&registry, &explanation);
+            match &mut disabled_for_all {
+                Some(so_far) => so_far.retain(|address, _| disabled.contains_key(address)),
+                None => disabled_for_all = Some(disabled),
+            }
+            if let Some(rule) = blocking_rule(&explanation)
+                && !service.consumers.is_empty()
+            {
+                verdict
+                    .blocked
+                    .entry(rule.to_owned())
+                    .or_default()
+                    .insert(consumer.name.clone());
+                break;
             }
         }
-        if consumers.is_empty() {
-            consumers.insert(None, assumed_consumer(service, "any"));
+        if Instant::now() > deadline {
+            break;
         }
-        let (mut snapshots, mut shortest) = (None, Vec::new());
-        'consumers: for (name, url) in consumers {
-            runs += 1;
-            if runs > MAX_CONSUMERS || started.elapsed() > MAX_TIME {
-                *not_judged.entry(LIMIT_REACHED).or_default() += 1;
+    }
+    verdict.disabled = disabled_for_all.unwrap_or_default();
+    Ok(verdict)
+}
+
+/// Whether a consumer would have no provider without the instances at `target`, because rules exclude all
+/// others. One call is tried even after `deadline`.
+pub(crate) async fn strands_consumers(
+    service: &RoutedService,
+    rules: &RuleSource<'_>,
+    target: &InstanceAddress<'_>,
+    deadline: Instant,
+) -> OperationResult<bool> {
+    let before = service.registry(rules);
+    let mut after = service.registry(rules);
+    after
+        .providers
+        .retain(|url| !target.covers(&InstanceAddress::parse(&url.address())));
+    let methods = tried_methods(service, &[&before]);
+    for consumer in &distinct_consumers(service, service.consumers.iter()) {
+        for method in &methods {
+            if explain(&after, consumer, method).await?.candidates.is_empty()
+                && !explain(&before, consumer, method).await?.candidates.is_empty()
+            {
+                return Ok(true);
+            }
+            if Instant::now() > deadline {
+                return Ok(false);
+            }
+        }
+    }
+    Ok(false)
+}
+
+impl<'a> RuleComparison<'a> {
+    pub(super) fn new(method: Option<&'a str>, deadline: Instant) -> RuleComparison<'a> {
+        RuleComparison {
+            method,
+            deadline,
+            services: 0,
+            runs: 0,
+            instances: BTreeSet::new(),
+            remaining: BTreeSet::new(),
+            judged: BTreeSet::new(),
+            affected: BTreeSet::new(),
+            stranded: BTreeSet::new(),
+            not_judged: BTreeMap::new(),
+            has_effect: false,
+            ignores_weights: false,
+        }
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.runs >= MAX_CONSUMERS || Instant::now() > self.deadline
+    }
+
+    /// Counts a service for which there is no time.
+    pub(super) fn skip(&mut self, consumers: usize) {
+        self.services += 1;
+        self.leave_out(LIMIT_REACHED, consumers.max(1));
+    }
+
+    fn leave_out(&mut self, reason: &'static str, consumers: usize) {
+        if consumers > 0 {
+            *self.not_judged.entry(reason).or_default() += consumers;
+        }
+    }
+
+    pub(super) async fn add(
+        &mut self,
+        service: &RoutedService,
+        present: &RuleSource<'_>,
+        planned: &RuleSource<'_>,
+    ) -> OperationResult<()> {
+        self.services += 1;
+        let (old, recent): (Vec<_>, Vec<_>) = service.consumers.iter().partition(|consumer| consumer.reads_only_urls);
+        self.leave_out(READS_ONLY_URLS, old.len());
+        let are_registered = !recent.is_empty();
+        let consumers = distinct_consumers(service, recent.into_iter());
+
+        let before = service.registry(present);
+        let after = service.registry(planned);
+        let methods = match self.method {
+            Some(method) => vec![method.to_owned()],
+            None => tried_methods(service, &[&before, &after]),
+        };
+        self.instances.extend(before.providers.iter().map(ServiceUrl::address));
+        let mut shortest_list = Vec::new();
+        for consumer in consumers {
+            if self.is_over() {
+                self.leave_out(LIMIT_REACHED, 1);
                 continue;
             }
-            let (before, after, methods) = &*snapshots.get_or_insert_with(|| {
-                let (before, after) = (snapshot(state, service, &present), snapshot(state, service, &planned));
-                let methods = tried_methods(service, &[&before, &after], request);
-                (before, after, methods)
-            });
-            instances.extend(before.providers.iter().map(ServiceUrl::address));
+            self.runs += 1;
+            let mut is_complete = true;
             for (position, method) in methods.iter().enumerate() {
-                if position > 0 && started.elapsed() > MAX_TIME {
-                    *not_judged.entry(LIMIT_REACHED).or_default() += 1;
-                    continue 'consumers;
+                if position > 0 && Instant::now() > self.deadline {
+                    is_complete = false;
+                    break;
                 }
-                let (before, after) = (
-                    explain_for(before, &url, method).await?,
-                    explain_for(after, &url, method).await?,
-                );
-                let is_affected = outcome(&before) != outcome(&after);
-                has_effect |= is_affected;
-                affected.extend(name.clone().filter(|_| is_affected));
-                stranded.extend(
-                    name.clone()
-                        .filter(|_| after.candidates.is_empty() && !before.candidates.is_empty()),
-                );
-                if after.loadbalance.value == "consistenthash"
-                    && request
-                        .fields
-                        .keys()
-                        .any(|field| field == "weight" || field == "percent")
-                {
-                    warnings.push("some consumers use `consistenthash`, which ignores weights".to_owned());
-                }
-                if !after.candidates.is_empty() && (shortest.is_empty() || after.candidates.len() < shortest.len()) {
-                    shortest = after.candidates;
+                let before = explain(&before, &consumer, method).await?;
+                let after = explain(&after, &consumer, method).await?;
+                self.compare(are_registered.then_some(&consumer.name), &before, &after);
+                let length = after.candidates.len();
+                if length > 0 && (shortest_list.is_empty() || length < shortest_list.len()) {
+                    shortest_list = after.candidates;
                 }
             }
-            judged.extend(name);
+            if !is_complete {
+                self.leave_out(LIMIT_REACHED, 1);
+            } else if are_registered {
+                self.judged.insert(consumer.name);
+            }
         }
-        remaining.extend(shortest.iter().map(|candidate| candidate.address.to_string()));
+        self.remaining
+            .extend(shortest_list.iter().map(|candidate| candidate.address.to_string()));
+        Ok(())
     }
-    if !has_effect && writes.iter().any(|write| write.after.len() >= write.before.len()) {
-        warnings
-            .push("the providers, weights, time-outs and retries of all registered consumers stay the same".to_owned());
+
+    /// `consumer` is `None` if it only stands in.
+    fn compare(&mut self, consumer: Option<&String>, before: &Explanation, after: &Explanation) {
+        self.ignores_weights |= after.loadbalance.value == "consistenthash";
+        if CallOutcome::of(before) == CallOutcome::of(after) {
+            return;
+        }
+        self.has_effect = true;
+        self.affected.extend(consumer.cloned());
+        if after.candidates.is_empty() && !before.candidates.is_empty() {
+            self.stranded.extend(consumer.cloned());
+        }
     }
-    Ok(json!({
-        "services": services.len(),
-        "instances": {"of": instances.len(), "remain": remaining.len()},
-        "consumers": {
-            "judged": judged.len(),
-            "affected": affected.len(),
-            "without_provider": stranded.len(),
-            "names": stranded.iter().take(MAX_LISTED).collect::<Vec<_>>(),
-        },
-        "not_judged": not_judged.iter().map(|(why, count)| json!({"why": why, "count": count})).collect::<Vec<_>>(),
-    }))
+
+    pub(super) fn into_effect(self) -> ChangeEffect {
+        let not_judged = self.not_judged.into_iter().map(|(why, count)| UnjudgedConsumers {
+            why: why.to_owned(),
+            count,
+        });
+        ChangeEffect {
+            services: self.services,
+            instances: InstanceEffect {
+                of: self.instances.len(),
+                remain: self.remaining.len(),
+            },
+            consumers: ConsumerEffect {
+                judged: self.judged.len(),
+                affected: self.affected.len(),
+                without_provider: self.stranded.len(),
+                names: self.stranded.into_iter().take(MAX_LISTED).collect(),
+            },
+            not_judged: not_judged.collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    const DISABLE_FIRST: &str =
+        "side: consumer\n  providerAddresses: ['10.0.0.1:20880']\n  parameters: {disabled: true}";
+
+    /// A route if `item` is a condition, otherwise an override.
+    fn rule(item: &'static str) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
+        let (key, list) = if item.contains("=>") {
+            ("a.B::.condition-router", "force: true\nconditions")
+        } else {
+            ("a.B::.configurators", "configs")
+        };
+        let text = format!("configVersion: v2.7\nscope: service\nkey: a.B\nenabled: true\n{list}:\n- {item}\n");
+        move |wanted| (wanted == key).then(|| text.as_str().into())
+    }
+
+    fn far_deadline() -> Instant {
+        Instant::now() + Duration::from_secs(3_600)
+    }
+
+    #[tokio::test]
+    async fn the_verdict_names_disabled_providers_and_blocked_consumers() {
+        for (item, consumers, disabled, blocked) in [
+            ("=> region=r1", 2, 0, 0),
+            ("=> region=r9", 2, 0, 2),
+            ("=> region=r9", 0, 0, 0),
+            ("method=reserve => region=r9", 2, 0, 2),
+            ("host=10.0.1.1 =>", 2, 0, 1),
+            (DISABLE_FIRST, 2, 1, 0),
+            (DISABLE_FIRST, 0, 1, 0),
+            (
+                "side: provider\n  addresses: ['10.0.0.1:20880']\n  parameters: {disabled: true}",
+                2,
+                1,
+                0,
+            ),
+            (
+                "side: consumer\n  addresses: ['10.0.1.1']\n  parameters: {disabled: true}",
+                2,
+                0,
+                1,
+            ),
+        ] {
+            let verdict = judge(&RoutedService::example(3, consumers), &rule(item), far_deadline())
+                .await
+                .unwrap();
+            let found = (verdict.disabled.len(), verdict.blocked.values().flatten().count());
+            assert_eq!(found, (disabled, blocked), "{item}: {verdict:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
+        let target = InstanceAddress::parse("10.0.0.2");
+        for (item, expected) in [
+            ("=> region=r1", false),
+            ("=> region=r2", true),
+            ("=> region=r9", false),
+            (DISABLE_FIRST, true),
+        ] {
+            let service = RoutedService::example(2, 1);
+            let strands = strands_consumers(&service, &rule(item), &target, far_deadline()).await;
+            assert_eq!(strands, Ok(expected), "{item}");
+        }
+    }
+
+    #[tokio::test]
+    async fn the_effect_counts_instances_and_consumers() {
+        for (item, remain, affected, without_provider) in [
+            ("=> region=r1", 1, 2, 0),
+            ("=> region=r9", 0, 2, 2),
+            ("host=10.0.1.1 =>", 3, 1, 1),
+            ("host=10.9.9.9 =>", 3, 0, 0),
+            ("side: consumer\n  parameters: {timeout: 5}", 3, 2, 0),
+        ] {
+            let mut comparison = RuleComparison::new(None, far_deadline());
+            comparison
+                .add(&RoutedService::example(3, 2), &|_| None, &rule(item))
+                .await
+                .unwrap();
+            let ChangeEffect {
+                instances, consumers, ..
+            } = comparison.into_effect();
+            assert_eq!((instances.of, consumers.judged), (3, 2), "{item}");
+            assert_eq!(
+                (instances.remain, consumers.affected, consumers.without_provider),
+                (remain, affected, without_provider),
+                "{item}"
+            );
+        }
+    }
 }

@@ -3,152 +3,186 @@
 
 use std::collections::BTreeSet;
 
+use orana_catalog::{ConfigId, Listing};
 use orana_core::registry::tree;
-use orana_core::{ServiceKey, ServiceUrl, percent};
-use orana_state::{InstanceAddress, ServiceDirectory, State, WriteOp};
-use serde_json::Value;
+use orana_core::{ServiceKey, ServiceUrl, UrlBuilder, percent};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{AclEntry, InstanceAddress, NodeLifetime, ServiceDirectory, State, WriteOp};
 
-use super::rule_editor::parse_to_json;
-use super::text_place::{TextWrite, create_node};
-use crate::inventory::read_consumers;
+use super::routed_service::is_before_dubbo_27;
+use super::rule_subject_of;
+use super::rule_value::RuleValue;
 
 const MARK: &str = "compatible_config";
 /// Each pair of an address and an application needs a copy with all parameters.
 const MAX_COPY_BYTES: usize = 4 << 20;
+/// An estimate of the parts that all copies have.
+const FRAME_BYTES: usize = 256;
 
-fn texts(list: &Value) -> Vec<&str> {
-    list.as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect()
+/// One item of an override rule.
+struct OverrideItem<'a> {
+    addresses: Vec<&'a str>,
+    applications: Vec<&'a str>,
+    parameters: Vec<(&'a str, &'a str)>,
 }
 
-/// Whether the copies of a document would be too large.
-pub(super) fn has_too_many_copies(document: &Value) -> bool {
-    let bytes = |item: &Value| {
-        let count = |list| texts(&item[list]).len().max(1);
-        let longest = ["providerAddresses", "addresses", "applications"]
+impl<'a> OverrideItem<'a> {
+    /// The items that Dubbo 2.6 can express.
+    fn all(document: &'a RuleValue) -> Vec<OverrideItem<'a>> {
+        let items = document.get("configs").items().iter();
+        items
+            .filter(|item| !item.is_disabled() && !item.has("match"))
+            .map(OverrideItem::read)
+            .collect()
+    }
+
+    fn read(item: &'a RuleValue) -> OverrideItem<'a> {
+        let first_list = |keys: &[&str], default| {
+            let mut lists = keys.iter().map(|key| item.texts(key));
+            lists.find(|list| !list.is_empty()).unwrap_or_else(|| vec![default])
+        };
+        let parameters = item.get("parameters").entries();
+        OverrideItem {
+            addresses: first_list(&["providerAddresses", "addresses"], "0.0.0.0"),
+            applications: first_list(&["applications"], "*"),
+            parameters: parameters
+                .filter_map(|(name, value)| Some((name, value.text()?)))
+                .collect(),
+        }
+    }
+
+    fn copy_bytes(&self) -> usize {
+        let longest_name = self
+            .addresses
             .iter()
-            .flat_map(|list| texts(&item[list]))
-            .map(str::len)
+            .chain(&self.applications)
+            .map(|name| name.len())
             .max();
-        let each = 256 + 2 * longest.unwrap_or(0) + item["parameters"].to_string().len();
-        each.saturating_mul(count("providerAddresses").max(count("addresses")) * count("applications"))
-    };
-    document["configs"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(bytes)
+        let parameters: usize = self
+            .parameters
+            .iter()
+            .map(|(name, value)| name.len() + value.len() + 6)
+            .sum();
+        let each = FRAME_BYTES + 2 * longest_name.unwrap_or_default() + parameters;
+        each.saturating_mul(self.addresses.len())
+            .saturating_mul(self.applications.len())
+    }
+}
+
+fn are_too_large(items: &[OverrideItem<'_>]) -> bool {
+    items
+        .iter()
+        .map(OverrideItem::copy_bytes)
         .fold(0, usize::saturating_add)
         > MAX_COPY_BYTES
 }
 
-fn copies(service: &ServiceKey, category: &str, document: &Value) -> Vec<ServiceUrl> {
-    if has_too_many_copies(document) {
+/// Whether the copies of a rule would be too large.
+pub(super) fn has_too_many_copies(text: &str) -> bool {
+    are_too_large(&OverrideItem::all(&RuleValue::parse(text)))
+}
+
+fn copy_url(service: &ServiceKey, protocol: &str, category: &str, address: &str) -> UrlBuilder {
+    let InstanceAddress { host, port } = InstanceAddress::parse(address);
+    let parts = [("group", service.group()), ("version", service.version())];
+    ServiceUrl::builder(protocol, &host)
+        .port(port)
+        .path(service.interface())
+        .extend(parts.into_iter().filter_map(|(name, value)| Some((name, value?))))
+        .set("category", category)
+        .set("dynamic", false)
+        .set(MARK, true)
+}
+
+fn copies(service: &ServiceKey, category: &str, document: &RuleValue) -> Vec<ServiceUrl> {
+    let items = OverrideItem::all(document);
+    if document.is_disabled() || are_too_large(&items) {
         return Vec::new();
     }
-    let url = |protocol, address: &str| {
-        let InstanceAddress { host, port } = InstanceAddress::parse(address);
-        let parts = [("group", service.group()), ("version", service.version())]
-            .into_iter()
-            .filter_map(|(name, value)| Some((name, value?)));
-        ServiceUrl::builder(protocol, &host)
-            .port(port)
-            .path(service.interface())
-            .extend(parts)
-            .set("category", category)
-            .set("dynamic", false)
-            .set(MARK, true)
-    };
-    let route = |condition| {
-        url("route", "0.0.0.0")
+    let mut copies = Vec::new();
+    for condition in document.texts("conditions") {
+        let route = copy_url(service, "route", category, "0.0.0.0")
             .set("router", "condition")
-            .set("runtime", true)
-            .set("force", document["force"] == "true")
-            .set("rule", percent::encode(condition))
-            .build()
-    };
-    let mut copies: Vec<_> = texts(&document["conditions"]).into_iter().map(route).collect();
-    for item in document["configs"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|item| item["enabled"] != "false" && item["match"].is_null())
-    {
-        let addresses = [
-            texts(&item["providerAddresses"]),
-            texts(&item["addresses"]),
-            vec!["0.0.0.0"],
-        ]
-        .into_iter()
-        .find(|list| !list.is_empty());
-        let applications = Some(texts(&item["applications"]))
-            .filter(|list| !list.is_empty())
-            .unwrap_or(vec!["*"]);
-        let parameters = || {
-            item["parameters"]
-                .as_object()
-                .into_iter()
-                .flatten()
-                .filter_map(|(key, value)| Some((&**key, value.as_str()?)))
-        };
-        for address in addresses.into_iter().flatten() {
-            copies.extend(applications.iter().map(|name| {
-                url("override", address)
-                    .extend(parameters())
-                    .set("application", name)
-                    .build()
-            }));
+            .set("runtime", true);
+        copies.push(
+            route
+                .set("force", document.says("force", "true"))
+                .set("rule", percent::encode(condition))
+                .build(),
+        );
+    }
+    for item in &items {
+        for address in &item.addresses {
+            for application in &item.applications {
+                let url = copy_url(service, "override", category, address).extend(item.parameters.iter().copied());
+                copies.push(url.set("application", application).build());
+            }
         }
     }
     copies
 }
 
-/// The writes that make the copies agree with the new text.
-pub(super) fn update_copies(state: &State, write: &TextWrite) -> Vec<WriteOp> {
-    let (subject, kind) = write.place.subject_and_kind();
-    let (service, category) = match (&subject.split(':').collect::<Vec<_>>()[..], kind) {
-        (&[interface, version, group], "configurators" | "condition-router") if write.place.is_rule() => (
-            ServiceKey::new(interface, Some(group), Some(version)),
-            if kind == "configurators" { kind } else { "routers" },
-        ),
+/// The writes that make the copies of a rule agree with its new text. Only ZooKeeper clients need them, so only
+/// the namespace `public` has any.
+pub(super) fn update_copies(state: &State, id: &ConfigId, text: &str) -> Vec<WriteOp> {
+    let key = id.dubbo_key();
+    let (subject, kind) = rule_subject_of(&key);
+    let category = match kind {
+        _ if !id.is_rule() || *id.namespace != *PUBLIC_NAMESPACE => return Vec::new(),
+        "configurators" => "configurators",
+        "condition-router" => "routers",
         _ => return Vec::new(),
     };
-    let directory = ServiceDirectory::new(
-        &write.place.namespace,
-        &tree::category_path(tree::DEFAULT_ROOT, service.interface(), category),
-    );
-    let is_copy = |name: &String| {
-        ServiceUrl::from_node_name(name)
-            .is_ok_and(|url| url.parameter(MARK).is_some() && url.service_key().as_ref() == Some(&service))
+    let [interface, version, group] = subject.split(':').collect::<Vec<_>>()[..] else {
+        return Vec::new();
     };
-    let present: BTreeSet<_> = state
-        .instances(&directory)
-        .map(|entry| entry.name.into_owned())
-        .filter(is_copy)
-        .collect();
-    let document = parse_to_json(&write.after);
-    let is_needed = document["enabled"] != "false"
-        && (!present.is_empty()
-            || read_consumers(state, &directory)
-                .iter()
-                .any(|consumer| consumer.is_before_dubbo_27()));
-    let wanted: BTreeSet<_> = if is_needed {
-        copies(&service, category, &document)
-    } else {
-        Vec::new()
+    let service = ServiceKey::new(interface, Some(group), Some(version));
+    let read = |category| {
+        let path = tree::category_path(tree::DEFAULT_ROOT, interface, category);
+        Listing::read(state, &ServiceDirectory::new(PUBLIC_NAMESPACE, &path), None)
+    };
+    let rules = read(category);
+    let is_copy = |url: &ServiceUrl| url.parameter(MARK).is_some() && url.service_key().as_ref() == Some(&service);
+    let entries = rules.instances().flat_map(|rule| &rule.registrations);
+    let present = entries.filter(|entry| entry.protocol.is_none() && entry.url().is_some_and(|url| is_copy(&url)));
+    let present: BTreeSet<String> = present.map(|entry| entry.id().into_owned()).collect();
+    if present.is_empty()
+        && !read("consumers")
+            .instances()
+            .any(|consumer| is_before_dubbo_27(consumer.release()))
+    {
+        return Vec::new();
     }
-    .iter()
-    .map(ServiceUrl::to_node_name)
-    .collect();
-    let path = |name| format!("{}/{name}", directory.path);
+
+    let wanted = copies(&service, category, &RuleValue::parse(text));
+    let wanted: BTreeSet<String> = wanted.iter().map(ServiceUrl::to_node_name).collect();
+    let path = |name| format!("{}/{name}", rules.directory.path).into();
     let removed = present.difference(&wanted).map(|name| WriteOp::Delete {
-        path: path(name).into(),
+        path: path(name),
         version: -1,
     });
-    removed
-        .chain(wanted.difference(&present).map(|name| create_node(&path(name), "")))
-        .collect()
+    let added = wanted.difference(&present).map(|name| WriteOp::CreateWithParents {
+        path: path(name),
+        data: Some(Vec::new()),
+        acl: vec![AclEntry::open()],
+        lifetime: NodeLifetime::Persistent,
+        siblings: Vec::new(),
+    });
+    removed.chain(added).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::snapshot_of;
+
+    #[test]
+    fn a_rule_is_copied_only_for_consumers_before_dubbo_27() {
+        let text = "configs:\n- addresses: [a, b]\n  parameters: {timeout: 5}\n- enabled: false\n";
+        let id = ConfigId::of_rule("public", "a.B::.configurators").unwrap();
+        for (version, expected) in [("dubbo=2.0.2", 2), ("dubbo=2.0.2&release=2.7.23", 0)] {
+            let snapshot = snapshot_of(&[&format!("consumer://c/a.B?category=consumers&{version}")]);
+            assert_eq!(update_copies(&snapshot.state, &id, text).len(), expected, "{version}");
+        }
+    }
 }

@@ -1,23 +1,31 @@
 //! Rules and configurations.
 //!
 //! ```text
-//!  intent ─▶ intents.rs, rule_editor.rs ─┐
-//!  text   ─▶ texts.rs ───────────────────┼▶ TextWrite ─▶ validation.rs ─▶ dry_run.rs ─▶ one audited command
-//!  undo   ─▶ changes.rs ─────────────────┘
+//!  intent ─▶ intents/ ───┐
+//!  text   ─▶ configs.rs ─┼▶ planned_change.rs: validation.rs, dry_run.rs ─▶ ConfigPlan of the catalog
+//!  undo   ─▶ undo.rs ────┘
 //! ```
 
 mod changed_lines;
-pub(crate) mod changes;
+mod changes;
+mod configs;
 pub(crate) mod drafts;
 pub(crate) mod dry_run;
+mod explain;
 mod intents;
 mod legacy_rules;
+mod planned_change;
+mod routed_service;
+mod rule_book;
 mod rule_editor;
+pub(crate) mod rule_list;
+mod rule_value;
 pub(crate) mod test_calls;
-mod text_place;
-pub(crate) mod texts;
 mod tried_methods;
+pub(crate) mod undo;
 mod validation;
+mod versions;
 
 pub(crate) use changed_lines::ChangedLines;
-pub(crate) use text_place::{TextPlace, rule_keys};
+pub(crate) use rule_book::{RuleBook, RuleRevisions, governs, rule_subject_of};
+pub(crate) use versions::describe_config_id;

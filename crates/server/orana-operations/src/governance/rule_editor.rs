@@ -1,54 +1,73 @@
 //! Changes single items of a rule document. People and other tools share the text, so all other lines stay as
 //! they are, with their comments and unknown keys.
 
-use orana_wire::rule::yaml::{self, YamlEntry, YamlNode, YamlValue};
-use serde_json::Value;
+use std::fmt;
 
-/// The node as JSON, with each scalar as a text.
-pub(super) fn to_json(node: &YamlNode) -> Value {
-    match &node.value {
-        YamlValue::Scalar(scalar) => scalar.to_text().as_deref().into(),
-        YamlValue::Sequence(items) => items.iter().map(to_json).collect(),
-        YamlValue::Mapping(entries) => entries
-            .iter()
-            .filter_map(|entry| Some((entry.key.to_text()?.to_string(), to_json(&entry.value))))
-            .collect(),
-    }
+use orana_wire::rule::yaml::{self, YamlEntry, YamlValue};
+
+use super::rule_value::RuleValue;
+
+/// The top-level lists of the three kinds of rules.
+const ITEM_LISTS: [&str; 3] = ["configs", "conditions", "tags"];
+
+/// Why the layout of a document allows no safe edit.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum EditRefusal {
+    Syntax { line: u32, reason: String },
+    IndentedKeys,
+    UnusualLineEnds,
+    NoDashes { list: String },
 }
 
-pub(super) fn parse_to_json(text: &str) -> Value {
-    yaml::parse(text).map_or(Value::Null, |document| to_json(&document.root))
+impl fmt::Display for EditRefusal {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            EditRefusal::Syntax { line, reason } => write!(formatter, "line {line}: {reason}"),
+            EditRefusal::IndentedKeys => formatter.write_str("its keys do not begin their lines"),
+            EditRefusal::UnusualLineEnds => formatter.write_str("its line ends are unusual"),
+            EditRefusal::NoDashes { list } => write!(formatter, "`{list}` is not written with one dash for each item"),
+        }
+    }
 }
 
 /// The top-level entries, each of which begins a line.
-fn entries(text: &str) -> Result<Vec<YamlEntry>, String> {
-    match yaml::parse(text)
-        .map_err(|error| format!("line {}: {}", error.at.line, error.reason))?
-        .root
-        .value
-    {
+fn entries(text: &str) -> Result<Vec<YamlEntry>, EditRefusal> {
+    let document = yaml::parse(text).map_err(|error| EditRefusal::Syntax {
+        line: error.at.line,
+        reason: error.reason.to_string(),
+    })?;
+    match document.root.value {
         YamlValue::Mapping(entries) if entries.iter().all(|entry| entry.at.column == 1) => Ok(entries),
-        _ => Err("its keys do not begin their lines".to_owned()),
+        _ => Err(EditRefusal::IndentedKeys),
     }
 }
 
-fn position(entries: &[YamlEntry], key: &str) -> Option<usize> {
-    entries
-        .iter()
-        .position(|entry| entry.key.to_text().as_deref() == Some(key))
+fn has_key(entry: &YamlEntry, key: &str) -> bool {
+    entry.key.to_text().as_deref() == Some(key)
+}
+
+/// The position of the first line of an entry, from 0.
+fn line_of(entry: &YamlEntry) -> usize {
+    (entry.at.line as usize).saturating_sub(1)
 }
 
 fn is_comment(line: &str) -> bool {
     line.trim().is_empty() || line.trim_start().starts_with('#')
 }
 
+fn indent_of(line: &str) -> &str {
+    line.strip_suffix(line.trim_start()).unwrap_or_default()
+}
+
 /// Sets a top-level key to a scalar.
-pub(super) fn set_field(text: &str, key: &str, value: &str) -> Result<String, String> {
-    let (entries, line) = (entries(text)?, format!("{key}: {value}"));
+pub(super) fn set_field(text: &str, key: &str, value: &str) -> Result<String, EditRefusal> {
+    let entries = entries(text)?;
+    let new_line = format!("{key}: {value}");
     let mut lines: Vec<&str> = text.lines().collect();
-    match position(&entries, key).and_then(|found| lines.get_mut(entries[found].at.line as usize - 1)) {
-        Some(old) => *old = &line,
-        None => lines.push(&line),
+    let entry = entries.iter().find(|entry| has_key(entry, key));
+    match entry.and_then(|entry| lines.get_mut(line_of(entry))) {
+        Some(old_line) => *old_line = &new_line,
+        None => lines.push(&new_line),
     }
     Ok(lines.join("\n") + "\n")
 }
@@ -58,110 +77,123 @@ pub(super) fn set_field(text: &str, key: &str, value: &str) -> Result<String, St
 pub(super) fn replace_items(
     text: &str,
     key: &str,
-    is_replaced: &dyn Fn(&Value) -> bool,
+    is_replaced: &dyn Fn(&RuleValue) -> bool,
     added: &[String],
-) -> Result<String, String> {
-    let (entries, lines) = (entries(text)?, text.lines().collect::<Vec<_>>());
-    let Some(found) = position(&entries, key) else {
+) -> Result<String, EditRefusal> {
+    let entries = entries(text)?;
+    let mut from_list = entries.iter().skip_while(|entry| !has_key(entry, key));
+    let Some(list) = from_list.next() else {
         return replace_items(&format!("{}\n{key}:\n", text.trim_end()), key, is_replaced, added);
     };
-    let (head, end) = (
-        entries[found].at.line as usize - 1,
-        entries
-            .get(found + 1)
-            .map_or(lines.len(), |next| next.at.line as usize - 1),
-    );
-    let body = lines.get(head + 1..end).ok_or("its line ends are unusual")?;
-    let items = to_json(&entries[found].value).as_array().cloned().unwrap_or_default();
+    let lines: Vec<&str> = text.lines().collect();
+    let end = from_list.next().map_or(lines.len(), line_of);
+    let (up_to_end, after) = lines.split_at_checked(end).ok_or(EditRefusal::UnusualLineEnds)?;
+    let Some((before, [head, body @ ..])) = up_to_end.split_at_checked(line_of(list)) else {
+        return Err(EditRefusal::UnusualLineEnds);
+    };
+
+    let list = RuleValue::of(&list.value);
+    let items = list.items();
     let indent = body
         .iter()
         .find(|line| !is_comment(line))
-        .map_or("  ", |first| first.split_at(first.len() - first.trim_start().len()).0);
+        .map_or("  ", |first| indent_of(first));
     let starts_item = |line: &str| line.strip_prefix(indent).is_some_and(|rest| rest.starts_with('-'));
     if body.iter().filter(|line| starts_item(line)).count() != items.len() {
-        return Err(format!("`{key}` is not written with one dash for each item"));
+        return Err(EditRefusal::NoDashes { list: key.to_owned() });
     }
     if added.is_empty() && items.iter().all(is_replaced) {
         return Ok(String::new());
     }
-    let mut result: Vec<String> = lines[..head].iter().map(|line| (*line).to_owned()).collect();
+
+    let mut result: Vec<String> = before.iter().map(|line| (*line).to_owned()).collect();
+    // The head of an empty list can be `KEY: []`.
     result.push(if items.is_empty() {
         format!("{key}:")
     } else {
-        lines[head].to_owned()
+        (*head).to_owned()
     });
-    let (mut items, mut is_kept) = (items.iter(), true);
+    let mut items = items.iter();
+    let mut is_kept = true;
     for line in body {
         if starts_item(line) {
             is_kept = !items.next().is_some_and(is_replaced);
         }
-        result.extend((is_kept || is_comment(line)).then(|| (*line).to_owned()));
+        if is_kept || is_comment(line) {
+            result.push((*line).to_owned());
+        }
     }
-    result.extend(
-        added
-            .iter()
-            .map(|item| format!("{indent}- {}", item.replace('\n', &format!("\n{indent}  ")))),
-    );
-    result.extend(lines[end..].iter().map(|line| (*line).to_owned()));
+    for item in added {
+        result.push(format!("{indent}- {}", item.replace('\n', &format!("\n{indent}  "))));
+    }
+    result.extend(after.iter().map(|line| (*line).to_owned()));
     Ok(result.join("\n") + "\n")
 }
 
 /// The YAML of one item of the top-level list `key`, without the dash.
-fn item_text(text: &str, key: &str, item: &Value) -> Option<String> {
+fn item_text(text: &str, key: &str, item: &RuleValue) -> Option<String> {
     let text = replace_items(text, key, &|other| other != item, &[]).ok()?;
     let entries = entries(&text).ok()?;
-    let lines = text.lines().skip(entries[position(&entries, key)?].at.line as usize);
-    let mut lines = lines.filter(|line| !is_comment(line));
+    let list = entries.iter().find(|entry| has_key(entry, key))?;
+    let mut lines = text.lines().skip(line_of(list) + 1).filter(|line| !is_comment(line));
     let (indent, first) = lines.next()?.split_once("- ")?;
     let further = lines.map_while(|line| line.strip_prefix(indent)?.strip_prefix("  "));
     Some(Vec::from_iter([first].into_iter().chain(further)).join("\n"))
 }
 
 /// Whether one item could overrule the other.
-fn overlap(one: &Value, other: &Value) -> bool {
-    // All access lists concern each other, whichever hosts they name.
-    let subject = |item: &Value| condition_parts(item).map(|(when, then)| (!then.is_empty()).then_some(when));
-    let parameters = one["parameters"].as_object();
-    let may_match = |field: &&str| one[field] == other[field] || one[field].is_null() || other[field].is_null();
-    subject(one) == subject(other)
-        && parameters.is_none_or(|all| all.keys().any(|name| !other["parameters"][name].is_null()))
-        && ["name", "side", "addresses", "providerAddresses"].iter().all(may_match)
+fn overlap(one: &RuleValue, other: &RuleValue) -> bool {
+    let has_same_subject = match (one.condition(), other.condition()) {
+        (None, None) => true,
+        // All access lists concern each other, whichever hosts they name.
+        (Some(one), Some(other)) if one.then.is_empty() || other.then.is_empty() => one.then == other.then,
+        (Some(one), Some(other)) => one.when == other.when,
+        _ => false,
+    };
+    let mut parameters = one.get("parameters").entries();
+    let shares_parameter = !one.has("parameters") || parameters.any(|(name, _)| other.get("parameters").has(name));
+    let may_match = |key: &&str| one.get(key) == other.get(key) || !one.has(key) || !other.has(key);
+    has_same_subject && shares_parameter && ["name", "side", "addresses", "providerAddresses"].iter().all(may_match)
 }
 
-/// The two halves of a condition, without spaces.
-pub(super) fn condition_parts(item: &Value) -> Option<(String, String)> {
-    item.as_str()?
-        .split_once("=>")
-        .map(|(when, then)| (when.replace(' ', ""), then.replace(' ', "")))
+fn without(items: &[RuleValue], others: &[RuleValue]) -> Vec<RuleValue> {
+    items.iter().filter(|item| !others.contains(item)).cloned().collect()
 }
 
 /// Undoes the change from `before` to `after` in `present`, and keeps the later changes of other items.
 /// `None` if the change concerns more than items, or if a later change concerns the same ones.
 pub(super) fn revert_items(before: &str, after: &str, present: &str) -> Option<String> {
-    let mut documents = [before, after, present].map(parse_to_json);
-    let key = ["configs", "conditions", "tags"]
+    let mut old_document = RuleValue::parse(before);
+    let mut new_document = RuleValue::parse(after);
+    let mut present_document = RuleValue::parse(present);
+    let key = ITEM_LISTS
         .into_iter()
-        .find(|key| documents[2][key].is_array())?;
-    let take_items = |document: &mut Value| document.as_object_mut()?.remove(key)?.as_array().cloned();
-    let [old, new, now] = documents
-        .each_mut()
-        .map(|document| take_items(document).unwrap_or_default());
-    let without =
-        |items: &[Value], others: &[Value]| Vec::from_iter(items.iter().filter(|item| !others.contains(item)).cloned());
-    let (added, removed, later) = (without(&new, &old), without(&old, &new), without(&now, &new));
-    let is_overruled = |item| later.iter().any(|other| overlap(item, other));
-    let has_same_fields = documents[0] == documents[1] || before.is_empty() || after.is_empty();
-    if !has_same_fields || added == removed || !without(&added, &now).is_empty() || removed.iter().any(is_overruled) {
+        .find(|key| matches!(present_document.get(key), RuleValue::List(_)))?;
+    let old_items = old_document.take_items(key);
+    let new_items = new_document.take_items(key);
+    let present_items = present_document.take_items(key);
+
+    let added = without(&new_items, &old_items);
+    let removed = without(&old_items, &new_items);
+    let later = without(&present_items, &new_items);
+    let changes_only_items =
+        added != removed && (old_document == new_document || before.is_empty() || after.is_empty());
+    let is_still_there = without(&added, &present_items).is_empty();
+    let is_overruled = removed
+        .iter()
+        .any(|item| later.iter().any(|other| overlap(item, other)));
+    if !changes_only_items || !is_still_there || is_overruled {
         return None;
     }
-    let restored: Vec<_> = removed
+
+    let restored: Vec<String> = removed
         .iter()
         .map(|item| item_text(before, key, item))
         .collect::<Option<_>>()?;
     let reverted = replace_items(present, key, &|item| added.contains(item), &restored).ok()?;
     // An unusual layout must not change the meaning of an item.
-    let items = take_items(&mut parse_to_json(&reverted)).unwrap_or_default();
-    (items == [without(&now, &added), removed].concat()).then_some(reverted)
+    let expected = [without(&present_items, &added), removed].concat();
+    (RuleValue::parse(&reverted).take_items(key) == expected).then_some(reverted)
 }
 
 #[cfg(test)]
@@ -194,7 +226,7 @@ mod tests {
     #[test]
     fn other_lines_stay() {
         let text = "# shop\nconfigs: # all\n- a: 1\n  b:\n  - x\n# mine\n- a: 2\nowner: ada\n";
-        let replace = |text, added: &[String]| replace_items(text, "configs", &|item| item["a"] == "1", added);
+        let replace = |text, added: &[String]| replace_items(text, "configs", &|item| item.says("a", "1"), added);
         assert_eq!(
             replace(text, &["a: 3\nc: 4".into()]).unwrap(),
             "# shop\nconfigs: # all\n# mine\n- a: 2\n- a: 3\n  c: 4\nowner: ada\n"

@@ -5,150 +5,173 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana::{Application, json_text, json_value};
-use orana_core::{ServiceUrl, percent};
+use orana_access::Caller;
+use orana_api::ProblemCode;
+use orana_api::services::ServiceMethod;
+use orana_api::test_calls::{CallMethod, CallOutcome};
+use orana_catalog::{Config, ConfigId, Instance, Service};
+use orana_core::{ServiceKey, percent};
+use orana_member::unix_ms;
 use orana_state::State;
 use orana_state::audit::AuditedChange;
-use serde_json::{Map, Value, json};
+use serde::Deserialize;
+use serde_json::Value;
 
-use crate::inventory::{RegisteredProcess, ServiceKind, ServiceSummary, find_service};
-use crate::paging::merge;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
+use crate::inventory::{ServiceRef, find_service};
+use crate::operations::audit_note;
+use crate::{OperationError, OperationResult, Operations};
 
 const MAX_RESULT_BYTES: usize = 1 << 20;
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The part of Dubbo's `FullServiceDefinition` that a call needs.
+#[derive(Deserialize)]
+struct ServiceDefinition {
+    methods: Vec<MethodDefinition>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct MethodDefinition {
+    name: String,
+    parameter_types: Option<Vec<String>>,
+    return_type: Option<String>,
+}
+
+/// The definition that an application has published. Clients write it, so it can be any text.
+fn read_definition(
+    state: &State,
+    service: &Service,
+    key: &ServiceKey,
+    application: &str,
+) -> OperationResult<Option<ServiceDefinition>> {
+    let version = key.version().unwrap_or_default();
+    let group = key.group().unwrap_or_default();
+    // Dubbo encodes the interface for ZooKeeper, but not for Nacos.
+    for interface in BTreeSet::from([key.interface().into(), percent::encode(key.interface())]) {
+        let name = format!("{interface}:{version}:{group}:provider:{application}");
+        if let Ok(id) = ConfigId::new(&service.id.namespace, "dubbo", &name)
+            && let Some(published) = Config::read(state, &id)?.version()
+        {
+            return Ok(serde_json::from_str(&published.text).ok());
+        }
+    }
+    Ok(None)
+}
+
 /// The methods of a service, with their types if a provider has published its definition.
-pub(crate) fn methods(state: &State, service: &ServiceSummary, providers: &[RegisteredProcess]) -> Vec<Value> {
-    let definition = service.applications(false).into_iter().find_map(|application| {
-        let (key, mut seen) = (&service.key, BTreeSet::from([""]));
-        let interface = percent::encode(key.interface());
-        let mut names = vec![
-            "/dubbo/metadata",
-            &interface,
-            key.version().unwrap_or_default(),
-            key.group().unwrap_or_default(),
-            "provider",
-            application,
-        ];
-        // Dubbo leaves out a name that the path has already.
-        names.retain(|name| seen.insert(name));
-        serde_json::from_slice::<Value>(state.node(&names.join("/"))?.data()?).ok()
-    });
-    match definition
-        .as_ref()
-        .and_then(|definition| definition["methods"].as_array())
-    {
-        Some(methods) => methods
-            .iter()
-            .map(|method| {
-                json!({
-                    "name": method["name"],
-                    "types": method["parameterTypes"],
-                    "returns": method["returnType"],
-                })
-            })
-            .collect(),
-        None => providers
-            .iter()
-            .flat_map(|provider| provider.url.list("methods"))
-            .collect::<BTreeSet<_>>()
-            .into_iter()
-            .map(|name| {
-                json!({
-                    "name": name,
-                })
-            })
-            .collect(),
+pub(crate) fn methods(state: &State, service: &Service) -> OperationResult<Vec<ServiceMethod>> {
+    let Some(key) = service.id.key() else {
+        return Ok(Vec::new());
+    };
+    for application in &service.provided_by {
+        if let Some(definition) = read_definition(state, service, key, application)? {
+            let describe = |method: MethodDefinition| ServiceMethod {
+                name: method.name,
+                types: method.parameter_types,
+                returns: method.return_type,
+            };
+            return Ok(definition.methods.into_iter().map(describe).collect());
+        }
+    }
+    let mut names = BTreeSet::new();
+    for provider in service.instances.iter() {
+        names.extend(provider.url().list("methods").map(str::to_owned));
+    }
+    Ok(names
+        .into_iter()
+        .map(|name| ServiceMethod {
+            name,
+            types: None,
+            returns: None,
+        })
+        .collect())
+}
+
+/// The JSON text of the arguments.
+fn arguments_text(arguments: Option<&Value>) -> String {
+    match arguments {
+        None => "[]".to_owned(),
+        Some(Value::String(text)) => text.clone(),
+        Some(array) => array.to_string(),
     }
 }
 
-pub(crate) async fn call(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let (service, method) = (
-        find_service(api, request, &request.required("service")?).await?,
-        request.required("method")?,
-    );
-    let arguments = json_value(request.text("arguments").as_deref().unwrap_or("[]"), "java.lang.Object")
-        .map_err(|error| ApiError::field("arguments", error))?;
-    let arguments = arguments
-        .as_list()
-        .map(|list| list.items.clone())
-        .ok_or_else(|| ApiError::field("arguments", "expected a JSON array"))?;
-    let attachments: std::collections::BTreeMap<String, String> =
-        serde_json::from_str(request.text("attachments").as_deref().unwrap_or("{}"))
-            .map_err(|error| ApiError::field("attachments", error))?;
-    let (types, timeout) = (
-        request.list("types")?,
-        request
-            .duration("timeout")?
-            .unwrap_or(Duration::from_secs(5))
-            .min(MAX_TIMEOUT),
-    );
-    let types: Vec<&str> = types.iter().map(String::as_str).collect();
+impl Operations {
+    /// Calls a method of a registered provider.
+    pub async fn call_method(self: &Arc<Self>, caller: &Caller, request: CallMethod) -> OperationResult<CallOutcome> {
+        let wanted = ServiceRef::new(&request.service, &request.namespace, &request.group);
+        let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
+        let arguments = json_value(&arguments_text(request.arguments.as_ref()), "java.lang.Object");
+        let arguments = arguments.map_err(|error| OperationError::field("arguments", error))?;
+        let Some(arguments) = arguments.as_list().map(|list| list.items.clone()) else {
+            return Err(OperationError::field("arguments", "expected a JSON array"));
+        };
+        let is_wanted = |provider: &&Instance| match &request.address {
+            Some(address) => provider.address.to_string() == *address,
+            None => provider.health(unix_ms()).is_listed(),
+        };
+        let (Some(key), Some(provider)) = (service.id.key(), service.providers().find(is_wanted)) else {
+            return Err(OperationError::not_found(format!(
+                "`{}` has no such Dubbo provider",
+                service.id
+            )));
+        };
+        let subject = format!("{} {} at {}", service.id, request.method, provider.address);
+        let note = audit_note("call", &subject, request.reason.as_deref());
+        self.commit(caller, note, AuditedChange::default()).await??;
 
-    // Only registered providers are called, and their URLs cannot configure filters in this process.
-    let is_wanted = |provider: &RegisteredProcess| {
-        request
-            .text("address")
-            .map_or(provider.is_listed(), |address| provider.address.to_string() == address)
-    };
-    let provider = service
-        .read_providers(&api.member.clone_state())
-        .into_iter()
-        .find(is_wanted)
-        .filter(|_| service.kind == ServiceKind::Interface);
-    let provider =
-        provider.ok_or_else(|| ApiError::not_found(format!("`{}` has no such Dubbo provider", service.id)))?;
-    let url: ServiceUrl = provider.url.edit().retain(|key, _| key == "token").build();
-    api.commit(
-        request,
-        "call",
-        &format!("{} {method} at {}", service.id, provider.address),
-        AuditedChange::default(),
-    )
-    .await??;
+        // The URL of a provider must not configure filters in this process.
+        let url = service
+            .url_of(provider)
+            .edit()
+            .retain(|name, _| name == "token")
+            .build();
+        let timeout = request
+            .timeout
+            .map_or(DEFAULT_TIMEOUT, |timeout| timeout.0)
+            .min(MAX_TIMEOUT);
+        let connected = Application::new("orana-console")
+            .consumer()
+            .refer_to(key.interface())
+            .group(key.group().unwrap_or_default())
+            .version(key.version().unwrap_or_default())
+            .direct(&url.full_text())
+            .retries(0)
+            .timeout(timeout)
+            .check_wait(timeout)
+            .await;
+        let mut reference =
+            connected.map_err(|error| OperationError::new(ProblemCode::BadGateway, error.to_string()))?;
+        for (name, text) in request.attachments.iter().flatten() {
+            reference = reference.attachment(name, text);
+        }
 
-    let key = &service.key;
-    let reference = Application::new("orana-console")
-        .consumer()
-        .refer_to(key.interface())
-        .group(key.group().unwrap_or_default())
-        .version(key.version().unwrap_or_default());
-    let reference = reference
-        .direct(&url.full_text())
-        .retries(0)
-        .timeout(timeout)
-        .check_wait(timeout)
-        .await;
-    let reference = reference.map_err(|error| ApiError::new(axum::http::StatusCode::BAD_GATEWAY, error.to_string()))?;
-    let reference = attachments
-        .iter()
-        .fold(reference, |reference, (name, text)| reference.attachment(name, text));
-    let started = Instant::now();
-    let (result, response) = orana::with_response_context(reference.call_generic(
-        &method,
-        (!types.is_empty()).then_some(&types),
-        &arguments,
-    ))
-    .await;
-    let outcome = match result
-        .map_err(|error| error.to_string())
-        .and_then(|value| json_text(&value, MAX_RESULT_BYTES).map_err(|error| error.to_string()))
-    {
-        Ok(text) => json!({"result": serde_json::from_str(&text).unwrap_or(Value::String(text))}),
-        Err(error) => json!({ "error": error }),
-    };
-    let attachments: Map<_, _> = response
-        .attachments
-        .iter()
-        .filter(|(name, _)| *name != "dubbo")
-        .map(|(name, text)| (name.to_owned(), text.into()))
-        .collect();
-    Ok(merge(
-        outcome,
-        json!({
-            "provider": provider.address.to_string(),
-            "elapsed_ms": started.elapsed().as_micros() as f64 / 1e3,
-            "attachments": attachments,
-        }),
-    ))
+        let types: Vec<&str> = request
+            .types
+            .iter()
+            .flat_map(|types| &types.0)
+            .map(String::as_str)
+            .collect();
+        let started = Instant::now();
+        let call = reference.call_generic(&request.method, (!types.is_empty()).then_some(&types), &arguments);
+        let (returned, response) = orana::with_response_context(call).await;
+        let attachments = response.attachments.iter().filter(|(name, _)| *name != "dubbo");
+        let mut outcome = CallOutcome {
+            result: Value::Null,
+            error: None,
+            provider: provider.address.to_string(),
+            elapsed_ms: started.elapsed().as_micros() as f64 / 1e3,
+            attachments: attachments
+                .map(|(name, text)| (name.to_owned(), text.to_owned()))
+                .collect(),
+        };
+        match returned.map(|value| json_text(&value, MAX_RESULT_BYTES)) {
+            Ok(Ok(text)) => outcome.result = serde_json::from_str(&text).unwrap_or(Value::String(text)),
+            Ok(Err(error)) => outcome.error = Some(error.to_string()),
+            Err(error) => outcome.error = Some(error.to_string()),
+        }
+        Ok(outcome)
+    }
 }

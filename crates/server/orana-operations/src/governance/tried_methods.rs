@@ -6,21 +6,12 @@ use std::collections::BTreeSet;
 use orana::RegistrySnapshot;
 use orana_core::percent;
 
-use crate::ApiRequest;
-use crate::inventory::ServiceSummary;
+use super::routed_service::RoutedService;
 
-/// The method of the request. Without one: the methods that the rules of `snapshots` name, then one other.
-pub(super) fn tried_methods(
-    service: &ServiceSummary,
-    snapshots: &[&RegistrySnapshot<'_>],
-    request: &ApiRequest,
-) -> Vec<String> {
-    if let Some(method) = request.text("method") {
-        return vec![method.into_owned()];
-    }
-    let (id, mut rules) = (service.rule_id(), String::new());
-    let applications = service.groups.iter().map(|group| &*group.application);
-    let subjects: BTreeSet<&str> = applications.chain([&*id]).collect();
+/// The methods that the rules of `snapshots` name, then one other.
+pub(super) fn tried_methods(service: &RoutedService, snapshots: &[&RegistrySnapshot<'_>]) -> Vec<String> {
+    let subjects = service.rule_subjects();
+    let mut rules = String::new();
     for snapshot in snapshots {
         for subject in &subjects {
             for kind in [".configurators", ".condition-router"] {

@@ -1,25 +1,19 @@
-//! Checks a text before it is written, with the parsers that the consumers of the SDK use.
+//! Checks the syntax of a text before an operator writes it, with the parsers that the consumers of the SDK use.
 
-use axum::http::StatusCode;
+use orana_api::{Problem, ProblemCode, TextError};
+use orana_catalog::{ConfigId, Version};
 use orana_core::rule::RuleError;
 use orana_wire::rule::{self, ParsedRule, RuleOutcome, yaml};
-use serde_json::json;
 
-use super::TextPlace;
-use crate::ApiError;
+use super::rule_subject_of;
+use crate::OperationResult;
 
-/// ZooKeeper clients refuse answers of a mebibyte.
-const MAX_TEXT_BYTES: usize = 1_000_000;
-
-pub(super) fn invalid_text(place: &TextPlace, line: u32, column: u32, message: &str) -> ApiError {
-    ApiError::new(
-        StatusCode::UNPROCESSABLE_ENTITY,
-        format!("`{}` line {line}: {message}", place.key),
-    )
-    .with("errors", json!([{"line": line, "column": column, "message": message}]))
-}
-
-fn remarks<T>(parsed: ParsedRule<T>) -> Result<Vec<String>, RuleError> {
+fn remarks<T>(parsed: Result<ParsedRule<T>, RuleError>) -> Result<Vec<String>, TextError> {
+    let parsed = parsed.map_err(|error| TextError {
+        line: error.location.line,
+        column: error.location.column,
+        message: error.reason.to_string(),
+    })?;
     let unsupported = match parsed.outcome {
         RuleOutcome::KeepPrevious(remark) | RuleOutcome::Unsupported(remark) => Some(remark),
         RuleOutcome::Rule(_) => None,
@@ -32,38 +26,70 @@ fn remarks<T>(parsed: ParsedRule<T>) -> Result<Vec<String>, RuleError> {
         .collect())
 }
 
-/// Returns the warnings about a valid text.
-pub(super) fn check(place: &TextPlace, text: &str) -> Result<Vec<String>, ApiError> {
-    if text.len() > MAX_TEXT_BYTES {
-        return Err(ApiError::new(
-            StatusCode::PAYLOAD_TOO_LARGE,
-            format!("the text exceeds {MAX_TEXT_BYTES} bytes"),
-        ));
+fn check_json(text: &str) -> Result<Vec<String>, TextError> {
+    match serde_json::from_str::<serde::de::IgnoredAny>(text) {
+        Ok(_) => Ok(Vec::new()),
+        Err(error) => Err(TextError {
+            line: error.line() as u32,
+            column: error.column() as u32,
+            message: error.to_string(),
+        }),
     }
-    let checked = match place.subject_and_kind().1 {
-        _ if text.is_empty() => Ok(Vec::new()),
-        "configurators" => rule::parse_override_rule(&place.key, text).and_then(remarks),
-        "condition-router" => rule::parse_condition_rule(&place.key, text).and_then(remarks),
-        "tag-router" => rule::parse_tag_rule(&place.key, text).and_then(remarks),
-        "migration" => rule::parse_migration_rule(&place.key, text).and_then(remarks),
-        "json" => match serde_json::from_str::<serde::de::IgnoredAny>(text) {
-            Ok(_) => Ok(Vec::new()),
-            Err(error) => {
-                return Err(invalid_text(
-                    place,
-                    error.line() as u32,
-                    error.column() as u32,
-                    &error.to_string(),
-                ));
-            }
-        },
-        // Only a warning, because Spring also reads several documents and tags.
-        "yaml" | "yml" => Ok(Vec::from_iter(
-            yaml::parse(text)
-                .err()
-                .map(|error| format!("line {}: {}", error.at.line, error.reason)),
-        )),
+}
+
+/// Only warns, because Spring also reads several documents and tags.
+fn check_yaml(text: &str) -> Vec<String> {
+    let error = yaml::parse(text).err();
+    Vec::from_iter(error.map(|error| format!("line {}: {}", error.at.line, error.reason)))
+}
+
+/// Returns the warnings about a valid text. The end of the key tells its syntax, or else its format does.
+pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<String>> {
+    let (_, kind) = rule_subject_of(key);
+    let checked = match (kind, format) {
+        ("configurators", _) => remarks(rule::parse_override_rule(key, text)),
+        ("condition-router", _) => remarks(rule::parse_condition_rule(key, text)),
+        ("tag-router", _) => remarks(rule::parse_tag_rule(key, text)),
+        ("migration", _) => remarks(rule::parse_migration_rule(key, text)),
+        ("yaml" | "yml", _) => Ok(check_yaml(text)),
+        ("json", _) | (_, "json") => check_json(text),
+        (_, "yaml") => Ok(check_yaml(text)),
         _ => Ok(Vec::new()),
     };
-    checked.map_err(|error| invalid_text(place, error.location.line, error.location.column, &error.reason))
+    checked.map_err(|error| {
+        let detail = format!("`{key}` line {}: {}", error.line, error.message);
+        Problem {
+            errors: vec![error],
+            ..Problem::new(ProblemCode::InvalidText, detail)
+        }
+        .into()
+    })
+}
+
+pub(super) fn check_version(id: &ConfigId, version: &Version) -> OperationResult<Vec<String>> {
+    check(&id.shown_key(), &version.attributes.format, &version.text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::check;
+
+    #[test]
+    fn rules_and_json_must_be_valid_and_yaml_only_gets_a_warning() {
+        for (key, format, text, warnings) in [
+            ("web.condition-router", "", "conditions: [", None),
+            ("a.json", "", "{", None),
+            ("a", "json", "{", None),
+            ("a.json", "", "{}", Some(0)),
+            ("a.yaml", "", "a: [", Some(1)),
+            ("a", "yaml", "a: [", Some(1)),
+            ("a.properties", "", "{", Some(0)),
+        ] {
+            assert_eq!(
+                check(key, format, text).ok().map(|found| found.len()),
+                warnings,
+                "{key} {format}"
+            );
+        }
+    }
 }

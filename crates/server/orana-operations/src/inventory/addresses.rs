@@ -1,111 +1,115 @@
-//! `/v1/addresses`: all registrations of a host or a process.
+//! All registrations of a host or a process.
 
+use std::net::Ipv6Addr;
 use std::sync::Arc;
 use std::time::Instant;
 
+use orana_access::Caller;
+use orana_api::Side;
+use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
+use orana_catalog::{Instance, Service};
 use orana_member::unix_ms;
 use orana_state::InstanceAddress;
-use serde_json::json;
 
-use super::{RegisteredProcess, ServiceSummary, sibling};
-use crate::drains::DrainRecord;
-use crate::paging::merge;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
+use super::processes::describe_process;
+use super::{may_read_details, visible_services};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations};
 
-type ServiceRegistrations = Vec<(Arc<ServiceSummary>, RegisteredProcess)>;
+const MAX_HOST_BYTES: usize = 253;
 
-pub(crate) fn parse(request: &ApiRequest, field: &str) -> Result<InstanceAddress<'static>, ApiError> {
-    let text = request.required(field)?;
-    let address = InstanceAddress::parse(text.trim());
-    let is_name = (1..=253).contains(&address.host.len())
-        && address
-            .host
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+/// `HOST` or `HOST:PORT`. The port of a host alone is 0.
+pub(crate) fn parse_address(field: &str, text: &str) -> OperationResult<InstanceAddress<'static>> {
+    let text = text.trim();
+    let address = InstanceAddress::parse(text);
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    let is_name = (1..=MAX_HOST_BYTES).contains(&address.host.len()) && address.host.bytes().all(is_plain);
     // Port 0 would stand for the whole host.
-    match (is_name && !text.ends_with(":0")) || address.host.parse::<std::net::Ipv6Addr>().is_ok() {
-        true => Ok(address.into_owned()),
-        false => Err(ApiError::field(field, "expected `HOST` or `HOST:PORT`")),
+    if (is_name && !text.ends_with(":0")) || address.host.parse::<Ipv6Addr>().is_ok() {
+        Ok(address.into_owned())
+    } else {
+        Err(OperationError::field(field, "expected `HOST` or `HOST:PORT`"))
     }
 }
 
-/// Sorted by service.
-async fn registrations_at(
-    api: &Arc<AdminApi>,
-    address: InstanceAddress<'static>,
-) -> Result<ServiceRegistrations, ApiError> {
-    api.blocking(move |api| {
+/// The registered providers and consumers of a service at an address.
+pub(super) fn registrations_at<'s>(
+    service: &'s Service,
+    address: &InstanceAddress<'_>,
+) -> impl Iterator<Item = (Side, &'s Instance)> {
+    let providers = service.instances.iter().map(|instance| (Side::Provider, instance));
+    let consumers = service
+        .registered_consumers
+        .iter()
+        .map(|instance| (Side::Consumer, instance));
+    providers
+        .chain(consumers)
+        .filter(|(_, instance)| address.covers(&instance.address))
+}
+
+/// Whether a provider or consumer of the service is at an address, also one that has registered only its
+/// application.
+pub(crate) fn runs_at(service: &Service, address: &InstanceAddress<'_>) -> bool {
+    let mut processes = service.providers().chain(service.registered_consumers.iter());
+    processes.any(|instance| address.covers(&instance.address))
+}
+
+impl Operations {
+    /// Shows all registrations of a host or a process, and its drains.
+    pub async fn get_address(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: GetAddress,
+    ) -> OperationResult<AddressDetails> {
+        let address = parse_address("host", &request.host)?;
+        let snapshot = self.catalog.snapshot().await?;
+        let words = SearchWords::new(request.q.as_deref());
+        let mut services = visible_services(&snapshot, caller, request.namespace.as_deref());
+        services.retain(|service| {
+            registrations_at(service, &address).next().is_some()
+                && may_read_details(service, caller)
+                && words.occur_in(&service.id.to_string())
+        });
+        let standings = self.standings(&self.rule_book(&snapshot).await?, services).await?;
+        let drains = self.drains_at(caller, &snapshot.state, &address).await?;
+
         let mut found = Vec::new();
-        for service in api
-            .views
-            .index
-            .services(&api.member)
-            .into_iter()
-            .filter(|service| service.may_have(&address))
-        {
-            for directory in [service.directory.clone()]
-                .into_iter()
-                .chain(sibling(&service.directory, "consumers"))
-            {
-                api.member.read(|state| {
-                    let instances = state.instances(&directory).filter(|instance| {
-                        instance
-                            .address(&directory.path)
-                            .is_some_and(|own| address.covers(&own))
-                    });
-                    let processes =
-                        instances.filter_map(|instance| RegisteredProcess::read(state, &directory.path, &instance));
-                    found.extend(
-                        processes
-                            .filter(|process| service.contains(&process.url))
-                            .map(|process| (service.clone(), process)),
-                    );
-                });
-            }
+        for standing in &standings {
+            found.extend(
+                registrations_at(&standing.service, &address).map(|(side, instance)| (standing, side, instance)),
+            );
         }
-        found
-    })
-    .await
+        let now = unix_ms();
+        let selected = self.pages(&request).describing(&found, |(standing, side, instance)| {
+            let lease = instance.primary().lease;
+            let remaining = lease.and_then(|lease| self.member.lease_remaining(lease, Instant::now()));
+            AddressRegistration {
+                process: describe_process(instance, *side, standing.disabling_rule(instance), now),
+                service: standing.service.id.to_string(),
+                namespace: standing.service.id.namespace.to_string(),
+                expires_in_ms: remaining.map(|time| time.as_millis() as u64),
+            }
+        })?;
+        Ok(AddressDetails {
+            page: selected.page,
+            address: address.to_string(),
+            drains,
+            registrations: selected.rows,
+        })
+    }
 }
 
-pub(crate) async fn providers_at(
-    api: &Arc<AdminApi>,
-    address: InstanceAddress<'_>,
-) -> Result<ServiceRegistrations, ApiError> {
-    Ok(registrations_at(api, address.into_owned())
-        .await?
-        .into_iter()
-        .filter(|(_, process)| !process.is_consumer)
-        .collect())
-}
+#[cfg(test)]
+mod tests {
+    use super::parse_address;
 
-pub(crate) async fn get(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let (address, words) = (parse(request, "host")?, request.search());
-    let mut found = registrations_at(api, address.clone()).await?;
-    found.retain(|(service, _)| {
-        service.is_visible(&request.caller)
-            && words.occur_in(&service.id)
-            && (request.is_administrator() || !api.member.read(|state| service.is_protected(state)))
-    });
-    let mut drains = Vec::new();
-    for drain in DrainRecord::all(api)
-        .into_iter()
-        .filter(|drain| drain.is_visible(request))
-    {
-        let drained = InstanceAddress::parse(&drain.address);
-        if drained.covers(&address) || address.covers(&drained) {
-            drains.push(drain.status(api).await?);
+    #[test]
+    fn an_address_is_a_host_with_or_without_a_port() {
+        for text in ["10.0.0.1", " web-1.example:80 ", "[::1]:80", "fd00::4"] {
+            assert!(parse_address("address", text).is_ok(), "{text}");
+        }
+        for text in ["", "h:0", "h:0 ", "h:99999", "a b", "a/b"] {
+            assert!(parse_address("address", text).is_err(), "{text}");
         }
     }
-    let page = api.page(request, "registrations", found.len(), &|index| {
-        let (service, process) = &found[index];
-        let remaining = process
-            .lease
-            .and_then(|lease| api.member.lease_remaining(lease, Instant::now()));
-        merge(
-            process.to_json(unix_ms()),
-            json!({"service": service.id, "expires_in_ms": remaining.map(|time| time.as_millis() as u64)}),
-        )
-    })?;
-    Ok(merge(page, json!({"address": address.to_string(), "drains": drains})))
 }

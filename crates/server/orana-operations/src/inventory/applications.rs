@@ -1,189 +1,309 @@
-//! `/v1/applications`: the services, grouped by the applications that provide and call them.
+//! The services, grouped by the applications that provide and call them.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+use ahash::RandomState;
+use orana_access::Caller;
+use orana_api::Side;
+use orana_api::applications::{
+    Application, ApplicationDetails, ApplicationGraph, ApplicationInstance, ApplicationList, GetApplication,
+    GetApplicationGraph, ListApplications, Neighbour,
+};
+use orana_catalog::{Instance, Service, ServiceKind};
 use orana_member::unix_ms;
-use serde::Serialize;
-use serde_json::{Value, json};
 
-use super::{ServiceKind, ServiceSummary, visible_services};
+use super::processes::describe_process;
+use super::standing::ServiceStanding;
+use super::{may_read_details, visible_services};
 use crate::monitor::{CallRates, CallTotals, GroupBy};
-use crate::paging::merge;
-use crate::{AdminApi, ApiError, ApiRequest, ApiResult};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations};
 
-#[derive(Default, Serialize)]
-pub(super) struct ApplicationSummary<'s> {
-    /// The highest number of its processes at one service.
-    pub(super) instances: usize,
-    services_provided: usize,
-    services_called: usize,
-    releases: BTreeSet<&'s str>,
+/// An application in one namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ApplicationKey<'s> {
+    pub(super) name: &'s str,
+    pub(super) namespace: &'s str,
 }
 
-pub(super) fn summarize(services: &[Arc<ServiceSummary>]) -> BTreeMap<&str, ApplicationSummary<'_>> {
-    let mut applications: BTreeMap<&str, ApplicationSummary<'_>> = BTreeMap::new();
+/// What the services say about an application.
+#[derive(Default)]
+pub(super) struct ApplicationSummary<'s> {
+    /// By host and port.
+    providers: HashMap<(&'s str, u16), &'s Instance, RandomState>,
+    /// By host and process id, because a consumer has no port.
+    consumers: HashMap<(&'s str, u32), &'s Instance, RandomState>,
+    services_provided: usize,
+    services_called: usize,
+    pub(super) releases: BTreeSet<&'s str>,
+}
+
+impl<'s> ApplicationSummary<'s> {
+    /// Each process once: the addresses of providers, and the consumers on other hosts. Every count of
+    /// instances comes from here.
+    pub(super) fn processes(&self) -> Vec<(Side, &'s Instance)> {
+        let hosts: HashSet<&str, RandomState> = self.providers.keys().map(|(host, _)| *host).collect();
+        let only_consuming = self.consumers.iter().filter(|((host, _), _)| !hosts.contains(host));
+        let providers = self.providers.values().map(|instance| (Side::Provider, *instance));
+        providers
+            .chain(only_consuming.map(|(_, instance)| (Side::Consumer, *instance)))
+            .collect()
+    }
+
+    fn add(&mut self, side: Side, instance: &'s Instance) {
+        let host = &*instance.address.host;
+        match side {
+            Side::Provider => self.providers.entry((host, instance.address.port)).or_insert(instance),
+            Side::Consumer => self.consumers.entry((host, instance.process_id())).or_insert(instance),
+        };
+        if !instance.release().is_empty() {
+            self.releases.insert(instance.release());
+        }
+    }
+}
+
+pub(super) fn summarize<'s>(
+    services: impl IntoIterator<Item = &'s Arc<Service>>,
+) -> BTreeMap<ApplicationKey<'s>, ApplicationSummary<'s>> {
+    let mut applications: BTreeMap<ApplicationKey<'s>, ApplicationSummary<'s>> = BTreeMap::new();
     for service in services {
-        for (position, group) in service
-            .groups
-            .iter()
-            .enumerate()
-            .filter(|(_, group)| !group.application.is_empty())
-        {
-            let summary = applications.entry(&group.application).or_default();
-            summary
-                .releases
-                .extend(Some(&*group.release).filter(|release| !release.is_empty()));
-            let mut same_side = service
-                .groups
-                .iter()
-                .enumerate()
-                .filter(|(_, other)| other.is_consumer == group.is_consumer && other.application == group.application)
-                .peekable();
-            if service.kind != ServiceKind::Application && same_side.peek().is_some_and(|(first, _)| *first == position)
-            {
-                *(if group.is_consumer {
-                    &mut summary.services_called
-                } else {
-                    &mut summary.services_provided
-                }) += 1;
+        let key = |name: &'s str| ApplicationKey {
+            name,
+            namespace: &service.id.namespace,
+        };
+        for (side, instances) in [
+            (Side::Provider, &service.instances),
+            (Side::Consumer, &service.registered_consumers),
+        ] {
+            for run in instances.chunk_by(|one, other| one.application() == other.application()) {
+                let Some(name) = run.first().map(Instance::application).filter(|name| !name.is_empty()) else {
+                    continue;
+                };
+                let summary = applications.entry(key(name)).or_default();
+                run.iter().for_each(|instance| summary.add(side, instance));
             }
-            summary.instances = summary.instances.max(same_side.map(|(_, other)| other.count).sum());
+        }
+        // The instances of a Dubbo 3 application are no service of their own.
+        if service.kind != ServiceKind::Application {
+            for name in &service.provided_by {
+                applications.entry(key(name)).or_default().services_provided += 1;
+            }
+            for name in &service.called_by {
+                applications.entry(key(name)).or_default().services_called += 1;
+            }
         }
     }
     applications
 }
 
-pub(crate) async fn list(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let (services, rates, words) = (
-        visible_services(api, request).await?,
-        CallRates::read(api, GroupBy::Application).await,
-        request.search(),
-    );
-    let found = summarize(&services).into_iter().filter(|(name, summary)| {
-        words.occur_in(name) || summary.releases.iter().any(|release| words.occur_in(release))
-    });
-    let found: Vec<_> = found.collect();
-    let releases: BTreeSet<_> = found.iter().flat_map(|(_, summary)| &summary.releases).collect();
-    let page = api.page(request, "applications", found.len(), &|index| {
-        let (name, summary) = &found[index];
-        merge(merge(json!({ "name": name }), json!(summary)), rates.of(name))
-    })?;
-    Ok(if page.is_object() {
-        merge(page, json!({ "releases": releases }))
-    } else {
-        page
-    })
+fn texts<'a>(items: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    BTreeSet::from_iter(items).into_iter().map(str::to_owned).collect()
 }
 
-/// The services that an application provides or calls.
-pub(crate) async fn services_of(
-    api: &Arc<AdminApi>,
-    request: &ApiRequest,
-    name: &str,
-) -> Result<Vec<Arc<ServiceSummary>>, ApiError> {
-    let services: Vec<_> = visible_services(api, request)
-        .await?
-        .into_iter()
-        .filter(|service| service.involves(name))
-        .collect();
-    if services.is_empty() {
-        Err(ApiError::not_found(format!(
-            "no process of the application `{name}` is registered"
-        )))
-    } else {
-        Ok(services)
+/// The services between an application and one of its neighbours.
+#[derive(Default)]
+struct GraphEdge {
+    services: usize,
+    calls: Option<CallTotals>,
+}
+
+/// The applications on the other side of the services that `name` provides or calls, the busiest one first.
+fn neighbours(standings: &[ServiceStanding], name: &str, own_side: Side, rates: &CallRates) -> Vec<Neighbour> {
+    let mut edges: BTreeMap<&str, GraphEdge> = BTreeMap::new();
+    for standing in standings {
+        let (own, others) = match own_side {
+            Side::Provider => (&standing.service.provided_by, &standing.called_by),
+            Side::Consumer => (&standing.called_by, &standing.service.provided_by),
+        };
+        if !own.contains(name) {
+            continue;
+        }
+        for neighbour in others {
+            let edge = edges.entry(neighbour).or_default();
+            edge.services += 1;
+            let calling = if own_side == Side::Provider { &**neighbour } else { name };
+            if let Some(calls) = rates.get(&format!("{calling} {}", standing.service.id.short_name())) {
+                edge.calls.get_or_insert_default().add(calls);
+            }
+        }
+    }
+    let describe = |(name, edge): (&str, GraphEdge)| Neighbour {
+        name: name.to_owned(),
+        services: edge.services,
+        calls: edge.calls.map(|calls| calls.describe(1)).unwrap_or_default(),
+    };
+    let mut neighbours: Vec<Neighbour> = edges.into_iter().map(describe).collect();
+    neighbours.sort_by_key(|neighbour| Reverse((neighbour.calls.calls, neighbour.services)));
+    neighbours
+}
+
+impl Operations {
+    /// Lists the applications of each namespace.
+    pub async fn list_applications(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListApplications,
+    ) -> OperationResult<ApplicationList> {
+        let services = visible_services(&self.catalog.snapshot().await?, caller, request.namespace.as_deref());
+        let rates = CallRates::read(self, GroupBy::Application).await;
+        self.blocking(move |operations| {
+            let words = SearchWords::new(request.q.as_deref());
+            let mut found = Vec::from_iter(summarize(&services));
+            found.retain(|(key, summary)| {
+                words.occur_in(key.name) || summary.releases.iter().any(|release| words.occur_in(release))
+            });
+            let selected = operations
+                .pages(&request)
+                .describing(&found, |(key, summary)| Application {
+                    name: key.name.to_owned(),
+                    namespace: key.namespace.to_owned(),
+                    instances: summary.processes().len(),
+                    services_provided: summary.services_provided,
+                    services_called: summary.services_called,
+                    releases: texts(summary.releases.iter().copied()),
+                    calls: rates.of(key.name),
+                })?;
+            Ok(ApplicationList {
+                page: selected.page,
+                applications: selected.rows,
+                releases: texts(found.iter().flat_map(|(_, summary)| &summary.releases).copied()),
+            })
+        })
+        .await
+    }
+
+    /// Shows one application with its instances.
+    pub async fn get_application(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: GetApplication,
+    ) -> OperationResult<ApplicationDetails> {
+        let standings = self
+            .standings_of_application(caller, &request.name, request.namespace.as_deref())
+            .await?;
+        let rates = CallRates::read(self, GroupBy::Host).await;
+        let caller = caller.clone();
+        self.blocking(move |operations| {
+            let name = request.name.as_str();
+            let services = standings.iter().map(|standing| &standing.service);
+            let mut summaries = summarize(services.clone().filter(|service| may_read_details(service, &caller)));
+            summaries.retain(|key, _| key.name == name);
+
+            let words = SearchWords::new(request.q.as_deref());
+            let mut processes = Vec::new();
+            for (key, summary) in &summaries {
+                processes.extend(
+                    summary
+                        .processes()
+                        .into_iter()
+                        .map(|(side, instance)| (key.namespace, side, instance)),
+                );
+            }
+            processes.retain(|(.., instance)| words.occur_in(&instance.address.to_string()));
+            processes.sort_by_cached_key(|(namespace, _, instance)| {
+                (*namespace, instance.address.to_string(), instance.process_id())
+            });
+            let now = unix_ms();
+            let selected = operations
+                .pages(&request)
+                .describing(&processes, |(namespace, side, instance)| {
+                    let mut of_namespace = standings
+                        .iter()
+                        .filter(|standing| *standing.service.id.namespace == **namespace);
+                    let rule = of_namespace.find_map(|standing| standing.disabling_rule(instance));
+                    ApplicationInstance {
+                        process: describe_process(instance, *side, rule, now),
+                        namespace: (*namespace).to_owned(),
+                        calls: rates.of(&instance.address.to_string()),
+                    }
+                })?;
+
+            let ids = |is_wanted: &dyn Fn(&ServiceStanding) -> bool| {
+                let wanted = standings.iter().filter(|standing| is_wanted(standing));
+                wanted.map(|standing| standing.service.id.to_string()).collect()
+            };
+            Ok(ApplicationDetails {
+                page: selected.page,
+                name: name.to_owned(),
+                namespaces: texts(services.map(|service| &*service.id.namespace)),
+                provides: ids(&|standing| standing.service.provided_by.contains(name)),
+                calls: ids(&|standing| standing.called_by.contains(name)),
+                releases: texts(summaries.values().flat_map(|summary| &summary.releases).copied()),
+                instances: selected.rows,
+            })
+        })
+        .await
+    }
+
+    /// Shows the callers of an application, and the applications that it calls.
+    pub async fn application_graph(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: GetApplicationGraph,
+    ) -> OperationResult<ApplicationGraph> {
+        let standings = self
+            .standings_of_application(caller, &request.name, request.namespace.as_deref())
+            .await?;
+        let rates = CallRates::read(self, GroupBy::CallerAndService).await;
+        Ok(ApplicationGraph {
+            callers: neighbours(&standings, &request.name, Side::Provider, &rates),
+            called: neighbours(&standings, &request.name, Side::Consumer, &rates),
+            revision: self.revision(),
+            name: request.name,
+        })
+    }
+
+    /// The services that an application provides, calls or follows. Only the subscribers of all services tell
+    /// which ones it follows.
+    async fn standings_of_application(
+        self: &Arc<Self>,
+        caller: &Caller,
+        name: &str,
+        namespace: Option<&str>,
+    ) -> OperationResult<Vec<ServiceStanding>> {
+        let snapshot = self.catalog.snapshot().await?;
+        let book = self.rule_book(&snapshot).await?;
+        let mut standings = self
+            .standings(&book, visible_services(&snapshot, caller, namespace))
+            .await?;
+        standings.retain(|standing| standing.involves(name));
+        if standings.is_empty() {
+            return Err(OperationError::not_found(format!(
+                "no process of the application `{name}` is registered"
+            )));
+        }
+        Ok(standings)
     }
 }
 
-pub(crate) async fn get(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let (name, request) = (request.required("name")?.into_owned(), request.clone());
-    let (services, rates) = (
-        services_of(api, &request, &name).await?,
-        CallRates::read(api, GroupBy::Host).await,
-    );
-    api.blocking(move |api| {
-        let ids = |of_consumers| {
-            services
-                .iter()
-                .filter(|service| service.applications(of_consumers).contains(&*name))
-                .map(|service| &service.id)
-                .collect::<Vec<_>>()
-        };
-        let (provides, calls, state, mut seen) = (ids(false), ids(true), api.member.clone_state(), HashSet::default());
-        let readable = services.iter().filter(|service| {
-            (provides.is_empty() || provides.contains(&&service.id))
-                && (request.is_administrator() || !service.is_protected(&state))
-        });
-        // Most services of an application have the same providers, so few are read.
-        let processes = readable
-            .filter(|service| service.has_new_addresses(&mut seen))
-            .flat_map(|service| {
-                if provides.is_empty() {
-                    service.read_consumers(&state)
-                } else {
-                    service.read_providers(&state)
-                }
-            });
-        let by_address: BTreeMap<_, _> = processes
-            .filter(|process| process.application() == name)
-            .map(|process| (process.address.to_string(), process))
-            .collect();
-        let rows: Vec<_> = by_address
-            .into_iter()
-            .filter(|(address, _)| request.search().occur_in(address))
-            .collect();
-        let page = api.page(&request, "instances", rows.len(), &|index| {
-            merge(rows[index].1.to_json(unix_ms()), rates.of(&rows[index].0))
-        })?;
-        Ok(merge(
-            page,
-            json!({
-                "name": name,
-                "provides": provides,
-                "calls": calls,
-                "releases": summarize(&services).get(&*name).map(|summary| &summary.releases),
-            }),
-        ))
-    })
-    .await?
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::snapshot_of;
 
-pub(crate) async fn graph(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let name = request.required("name")?;
-    let (services, rates) = (
-        services_of(api, request, &name).await?,
-        CallRates::read(api, GroupBy::CallerAndService).await,
-    );
-    let neighbours = |are_callers: bool| -> Vec<Value> {
-        let mut edges: BTreeMap<&str, (usize, Option<CallTotals>)> = BTreeMap::new();
-        for service in services
-            .iter()
-            .filter(|service| service.applications(!are_callers).contains(&*name))
-        {
-            for neighbour in service.applications(are_callers) {
-                let (count, calls) = edges.entry(neighbour).or_default();
-                *count += 1;
-                if let Some(more) = rates.get(&format!(
-                    "{} {}",
-                    if are_callers { neighbour } else { &name },
-                    service.id
-                )) {
-                    calls.get_or_insert_default().add(more);
-                }
-            }
-        }
-        let mut edges = Vec::from_iter(edges);
-        edges.sort_by_key(|(_, (count, calls))| std::cmp::Reverse((calls.map(|calls| calls.calls), *count)));
-        edges
-            .into_iter()
-            .map(|(name, (count, calls))| {
-                merge(
-                    json!({"name": name, "services": count}),
-                    CallTotals::to_json(calls.as_ref(), 1),
-                )
-            })
-            .collect()
-    };
-    Ok(json!({"name": name, "revision": api.revision(), "callers": neighbours(true), "called": neighbours(false)}))
+    #[test]
+    fn each_process_counts_once_whichever_services_it_has() {
+        let snapshot = snapshot_of(&[
+            "dubbo://10.0.0.1:1/a.B?application=shop&release=3.3.6",
+            "dubbo://10.0.0.1:1/a.C?application=shop",
+            "dubbo://10.0.0.2:1/a.C?application=shop",
+            "dubbo://10.0.0.3:1/a.D?application=shop",
+            "consumer://10.0.0.1/a.D?application=shop&category=consumers&pid=1",
+            "consumer://10.0.1.1/a.B?application=web&category=consumers&pid=1&timestamp=1",
+            "consumer://10.0.1.1/a.B?application=web&category=consumers&pid=1&timestamp=2",
+            "consumer://10.0.1.1/a.C?application=web&category=consumers&pid=2",
+        ]);
+        let summaries = summarize(snapshot.services.iter());
+        let counts = summaries.iter().map(|(key, summary)| {
+            (
+                key.name,
+                summary.processes().len(),
+                summary.services_provided,
+                summary.services_called,
+            )
+        });
+        assert_eq!(Vec::from_iter(counts), [("shop", 3, 3, 1), ("web", 2, 0, 2)]);
+    }
 }

@@ -1,15 +1,20 @@
-//! Services, applications and addresses. Lists come from an index, details from the state.
+//! Namespaces, services, applications and addresses: views of one snapshot of the catalog.
+//!
+//! ```text
+//!  Snapshot ─▶ lookup.rs: what the caller sees ─▶ standing.rs: with subscribers and rules ─▶ rows of the API
+//! ```
 
-pub(crate) mod addresses;
-pub(crate) mod applications;
-mod index;
-mod mapping;
-pub(crate) mod overview;
-mod registration;
-pub(crate) mod services;
-mod summary;
+mod addresses;
+mod applications;
+mod instances;
+mod lookup;
+mod overview;
+mod problems;
+mod processes;
+mod services;
+mod standing;
 
-pub(crate) use index::ServiceIndex;
-pub(crate) use registration::{RegisteredProcess, ServiceKind, name_of_directory, read_consumers, sibling};
-pub(crate) use services::{find_service, visible_services};
-pub(crate) use summary::ServiceSummary;
+pub(crate) use addresses::{parse_address, runs_at};
+pub(crate) use lookup::{ServiceRef, find_service, may_read_details, visible_services};
+pub(crate) use processes::describe_frontend;
+pub(crate) use standing::VerdictCache;

@@ -1,124 +1,239 @@
-//! The two entries to the API: the problems that need an operator, and the search over everything.
+//! The entries to the API: totals with the problems that need an operator, the namespaces, and the search over
+//! everything.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 
+use orana_access::Caller;
+use orana_api::overview::{GetOverview, Overview, Search, SearchHit, SearchHitKind, SearchResult};
+use orana_api::services::{self as api, ListNamespaces, NamespaceList};
+use orana_catalog::{ConfigId, Namespace, Service};
 use orana_member::unix_ms;
 use orana_state::InstanceEvent;
-use serde_json::{Value, json};
 
-use super::{addresses, applications, visible_services};
+use super::addresses::registrations_at;
+use super::applications::summarize;
+use super::lookup::has_words;
+use super::problems::{ProblemSources, find_problems};
+use super::{parse_address, visible_services};
+use crate::audit::{self, AuditQuery};
 use crate::drains::DrainRecord;
-use crate::governance::{TextPlace, texts};
-use crate::journal::JournalQuery;
-use crate::paging::merge;
-use crate::{AdminApi, ApiRequest, ApiResult, audit, members};
+use crate::governance::rule_list::summarize_rules;
+use crate::journal::{self, JournalQuery};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations, members};
 
-const MAX_PROBLEMS_OF_A_KIND: usize = 12;
 const MAX_HITS: usize = 10;
+const MAX_SERVICE_HITS: usize = 20;
+const LATEST_CHANGES: usize = 6;
 const RECENT_MS: i64 = 30 * 60_000;
 
-pub(crate) async fn now(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let services = visible_services(api, request).await?;
-    let events = vec![InstanceEvent::Expired, InstanceEvent::HeldBack];
-    let query = JournalQuery {
-        events,
-        from: Some(unix_ms() - RECENT_MS),
-        limit: 500,
-        max_files: Some(2),
-        ..JournalQuery::default()
-    };
-    let (expiries, changes) = (
-        api.journal(request, query).await,
-        audit::search(api, request, 6, |entry| !entry.note.is_refusal).await?,
-    );
-    let describe = |member| json!({"kind": members::state(&member), "subject": member.addresses.peer});
-    let mut problems: Vec<Value> = members::failing(api).await.into_iter().map(describe).collect();
-    let request = request.clone();
-    api.blocking(move |api| {
-        let mut failing: Vec<_> = services.iter().filter(|service| service.taking_calls == 0 && service.state() != "unused").collect();
-        failing.sort_by_key(|service| std::cmp::Reverse(service.consumers()));
-        let mut hosts = BTreeMap::new();
-        for entry in expiries.iter().filter(|entry| !entry.is_consumer()) {
-            hosts.entry(&entry.host).or_insert((entry, 0)).1 += 1;
-        }
-        let mut add = |rows: &mut dyn Iterator<Item = Value>| problems.extend(rows.take(MAX_PROBLEMS_OF_A_KIND));
-        add(&mut failing.iter().map(|service| json!({
-            "kind": service.state(),
-            "subject": service.id,
-            "count": service.consumers(),
-            "called_by": service.applications(true),
-        })));
-        add(&mut hosts.into_iter().map(|(host, (entry, count))| json!({
-            "kind": entry.event,
-            "subject": host,
-            "count": count,
-            "at": entry.at,
-        })));
-        let idle_rules = texts::rule_rows(api, &request, &services).into_iter().filter(|rule| rule["state"] != "in_force" && rule["state"] != "disabled");
-        add(&mut idle_rules.map(|rule| json!({
-            "kind": rule["state"],
-            "subject": rule["key"],
-            "at": rule["at"],
-            "by": rule["user"],
-        })));
-        let drains = DrainRecord::all(api).into_iter().filter(|drain| drain.is_visible(&request));
-        add(&mut drains.map(|drain| merge(drain.to_json(), json!({"kind": "drained", "subject": drain.address}))));
-        let applications = applications::summarize(&services);
-        json!({
-            "revision": api.revision(),
-            "services": services.len(),
-            "failing_services": failing.len(),
-            "instances": applications.values().map(|application| application.instances).sum::<usize>(),
-            "applications": applications.len(),
-            "problems": problems,
-            "changes": audit::describe_all(api, &request, &changes),
-            "ports": api.config.ports.iter().map(|port| (port.frontend.name(), port.address)).collect::<BTreeMap<_, _>>(),
-        })
-    }).await
+fn hit(kind: SearchHitKind, id: String) -> SearchHit {
+    SearchHit {
+        kind,
+        id,
+        namespace: None,
+        group: None,
+        key: None,
+        count: None,
+        state: None,
+    }
 }
 
-pub(crate) async fn search(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    request.required("q")?;
-    let (services, words, mut hits) = (visible_services(api, request).await?, request.search(), Vec::new());
-    if let Ok(address) = addresses::parse(request, "q") {
-        let count = services.iter().filter(|service| service.may_have(&address)).count();
-        // An address without registrations still has its journal.
-        let is_address = count > 0 || address.port != 0 || address.host.parse::<std::net::IpAddr>().is_ok();
-        hits.extend(is_address.then(|| json!({"kind": "address", "id": address.to_string(), "count": count})));
+fn address_hit(services: &[Arc<Service>], text: &str) -> Option<SearchHit> {
+    let address = parse_address("q", text).ok()?;
+    let count = services
+        .iter()
+        .filter(|service| registrations_at(service, &address).next().is_some())
+        .count();
+    // An address without registrations still has its journal.
+    let is_address = count > 0 || address.port != 0 || address.host.parse::<IpAddr>().is_ok();
+    is_address.then(|| SearchHit {
+        count: Some(count),
+        ..hit(SearchHitKind::Address, address.to_string())
+    })
+}
+
+fn application_hits(services: &[Arc<Service>], words: &SearchWords) -> Vec<SearchHit> {
+    let mut applications = BTreeSet::new();
+    for service in services {
+        let names = service.provided_by.iter().chain(&service.called_by);
+        applications.extend(names.map(|name| (name, &service.id.namespace)));
     }
-    let names: std::collections::HashSet<&str, ahash::RandomState> = services
-        .iter()
-        .flat_map(|service| &service.groups)
-        .map(|group| &*group.application)
-        .collect();
-    let names: std::collections::BTreeSet<_> = names
-        .into_iter()
-        .filter(|name| !name.is_empty() && words.occur_in(name))
-        .collect();
-    hits.extend(
-        names
+    let found = applications.into_iter().filter(|(name, _)| words.occur_in(name));
+    let hits = found.map(|(name, namespace)| SearchHit {
+        namespace: Some(namespace.to_string()),
+        ..hit(SearchHitKind::Application, name.to_string())
+    });
+    hits.take(MAX_HITS).collect()
+}
+
+fn config_hit(id: &ConfigId) -> SearchHit {
+    let kind = if id.is_rule() {
+        SearchHitKind::Rule
+    } else {
+        SearchHitKind::Config
+    };
+    SearchHit {
+        namespace: Some(id.namespace.to_string()),
+        group: Some(id.group.to_string()),
+        key: Some(id.shown_key()),
+        ..hit(kind, id.shown_key())
+    }
+}
+
+impl Operations {
+    /// Shows totals, and the problems that need an operator.
+    pub async fn overview(self: &Arc<Self>, caller: &Caller, request: GetOverview) -> OperationResult<Overview> {
+        let snapshot = self.catalog.snapshot().await?;
+        let services = visible_services(&snapshot, caller, request.namespace.as_deref());
+        let book = self.rule_book(&snapshot).await?;
+        let expiries = JournalQuery {
+            namespace: request.namespace.clone(),
+            events: vec![InstanceEvent::Expired, InstanceEvent::HeldBack],
+            from: Some(unix_ms() - RECENT_MS),
+            limit: 500,
+            max_files: Some(2),
+            ..JournalQuery::default()
+        };
+        let (standings, expiries, failing_members) = tokio::join!(
+            self.standings(&book, services.clone()),
+            self.search_journal(caller, expiries),
+            self.failing_members()
+        );
+        let standings = standings?;
+        let caller = caller.clone();
+        self.blocking(move |operations| {
+            let state = &snapshot.state;
+            let namespace = request.namespace.as_deref();
+            let stored = DrainRecord::all(state);
+            let drains = stored
+                .drains
+                .iter()
+                .filter(|drain| drain.is_visible(&caller) && drain.concerns(namespace));
+            let mut sources = ProblemSources {
+                members: failing_members
+                    .iter()
+                    .map(|member| (member.addresses.peer.clone(), members::state_of(member)))
+                    .collect(),
+                services: &standings,
+                expiries: expiries.iter().map(journal::describe).collect(),
+                rules: summarize_rules(&book, &services, &caller, namespace),
+                drains: drains.map(DrainRecord::describe).collect(),
+                damaged: Vec::new(),
+            };
+            if caller.patterns().is_none() {
+                sources.damaged = [&book.damaged[..], &stored.damaged].concat();
+            }
+            let latest = AuditQuery {
+                namespace: request.namespace.clone(),
+                limit: LATEST_CHANGES,
+                ..AuditQuery::default()
+            };
+            let changes = latest.search(state, &caller, |entry| !entry.note.is_refusal);
+            let applications = summarize(&services);
+            let ports = operations.config.ports.iter();
+            Ok(Overview {
+                revision: snapshot.revision,
+                services: services.len(),
+                failing_services: standings.iter().filter(|standing| standing.is_failing()).count(),
+                instances: applications
+                    .values()
+                    .map(|application| application.processes().len())
+                    .sum(),
+                applications: applications.len(),
+                problems: find_problems(&sources),
+                changes: changes
+                    .iter()
+                    .map(|entry| audit::describe(state, entry, &caller))
+                    .collect(),
+                ports: ports
+                    .map(|port| (port.frontend.name().to_owned(), port.address.to_string()))
+                    .collect(),
+            })
+        })
+        .await
+    }
+
+    /// Lists the namespaces. A caller with patterns gets those in which it sees something.
+    pub async fn list_namespaces(
+        self: &Arc<Self>,
+        caller: &Caller,
+        _: ListNamespaces,
+    ) -> OperationResult<NamespaceList> {
+        let snapshot = self.catalog.snapshot().await?;
+        let caller = caller.clone();
+        self.blocking(move |_| {
+            let mut namespaces = Vec::new();
+            for namespace in Namespace::all(&snapshot)? {
+                let services = visible_services(&snapshot, &caller, Some(&namespace.id));
+                let mut configs = ConfigId::all(&snapshot.state, Some(&namespace.id));
+                configs.retain(|id| id.is_visible(&services, &caller));
+                if caller.patterns().is_some() && services.is_empty() && configs.is_empty() {
+                    continue;
+                }
+                let label = namespace.label.unwrap_or_default();
+                namespaces.push(api::Namespace {
+                    name: if label.name.is_empty() {
+                        namespace.id.clone()
+                    } else {
+                        label.name
+                    },
+                    id: namespace.id,
+                    description: label.description,
+                    services: services.len(),
+                    instances: summarize(&services)
+                        .values()
+                        .map(|application| application.processes().len())
+                        .sum(),
+                    configs: configs.len(),
+                });
+            }
+            Ok(NamespaceList {
+                revision: snapshot.revision,
+                namespaces,
+            })
+        })
+        .await
+    }
+
+    /// Finds addresses, applications, services and configurations.
+    pub async fn search(self: &Arc<Self>, caller: &Caller, request: Search) -> OperationResult<SearchResult> {
+        if request.q.is_empty() {
+            return Err(OperationError::missing("q"));
+        }
+        let snapshot = self.catalog.snapshot().await?;
+        let namespace = request.namespace.as_deref();
+        let services = visible_services(&snapshot, caller, namespace);
+        let words = SearchWords::new(Some(&request.q));
+        let mut hits = Vec::from_iter(address_hit(&services, &request.q));
+        hits.extend(application_hits(&services, &words));
+
+        let found: Vec<&Arc<Service>> = services.iter().filter(|service| has_words(service, &words)).collect();
+        let first = found
             .iter()
-            .take(MAX_HITS)
-            .map(|name| json!({"kind": "application", "id": name})),
-    );
-    let found: Vec<_> = services
-        .iter()
-        .filter(|service| words.occur_in_lowercase(&service.search_text))
-        .collect();
-    hits.extend(found.iter().take(2 * MAX_HITS).map(
-        |service| json!({"kind": "service", "id": service.id, "count": service.providers(), "state": service.state()}),
-    ));
-    let places = api
-        .member
-        .read(TextPlace::all)
-        .into_iter()
-        .filter(|place| words.occur_in(&place.key) && place.is_visible(&request.caller, &services));
-    hits.extend(places.take(MAX_HITS).map(|place| {
-        merge(
-            json!(place),
-            json!({"kind": if place.is_rule() { "rule" } else { "config" }, "id": place.key}),
-        )
-    }));
-    Ok(json!({"revision": api.revision(), "services": found.len(), "hits": hits}))
+            .take(MAX_SERVICE_HITS)
+            .map(|service| Arc::clone(service))
+            .collect();
+        for standing in self.standings(&self.rule_book(&snapshot).await?, first).await? {
+            let id = &standing.service.id;
+            hits.push(SearchHit {
+                namespace: Some(id.namespace.to_string()),
+                group: Some(id.group.to_string()),
+                count: Some(standing.service.provider_count()),
+                state: Some(standing.state),
+                ..hit(SearchHitKind::Service, id.to_string())
+            });
+        }
+
+        let mut configs = ConfigId::all(&snapshot.state, namespace);
+        configs.retain(|id| words.occur_in(&id.shown_key()) && id.is_visible(&services, caller));
+        hits.extend(configs.iter().take(MAX_HITS).map(config_hit));
+        Ok(SearchResult {
+            revision: snapshot.revision,
+            services: found.len(),
+            hits,
+        })
+    }
 }

@@ -2,28 +2,26 @@
 
 use std::sync::Arc;
 
+use orana_catalog::{ConfigId, Service};
 use orana_state::InstanceAddress;
 use orana_state::audit::AuditEntry;
 
 use super::SeriesQuery;
-use crate::governance::TextPlace;
-use crate::inventory::ServiceSummary;
+use crate::audit::{configs_of, is_drain};
+use crate::governance::{governs, rule_subject_of};
+use crate::inventory::runs_at;
 
 /// The service, host or application of a chart, with the services that it involves now.
 pub(super) struct ChartScope {
     query: SeriesQuery,
-    services: Vec<Arc<ServiceSummary>>,
-}
-
-fn runs_at(service: &ServiceSummary, address: &InstanceAddress<'_>) -> bool {
-    service.may_have(address) || service.may_have_mapped(address)
+    services: Vec<Arc<Service>>,
 }
 
 impl ChartScope {
-    pub(super) fn new(query: &SeriesQuery, mut services: Vec<Arc<ServiceSummary>>) -> ChartScope {
+    pub(super) fn new(query: &SeriesQuery, mut services: Vec<Arc<Service>>) -> ChartScope {
         let host = query.host.as_deref().map(InstanceAddress::parse);
         services.retain(|service| {
-            query.service.as_ref().is_none_or(|id| service.rule_id() == *id)
+            query.service.as_ref().is_none_or(|id| service.id.short_name() == *id)
                 && query.application.as_ref().is_none_or(|name| service.involves(name))
                 && host.as_ref().is_none_or(|host| runs_at(service, host))
         });
@@ -34,7 +32,8 @@ impl ChartScope {
     }
 
     pub(super) fn includes(&self, entry: &AuditEntry) -> bool {
-        let (query, is_drain) = (&self.query, entry.note.action.ends_with("drain"));
+        let query = &self.query;
+        let is_drain = is_drain(entry);
         if entry.note.is_refusal || (!is_drain && entry.texts.is_empty()) {
             return false;
         }
@@ -48,22 +47,22 @@ impl ChartScope {
                 None => self.services.iter().any(|service| runs_at(service, &drained)),
             };
         }
-        let mut places = entry.texts.iter().filter_map(|path| TextPlace::of_path(path));
-        places.any(|place| self.is_affected_by(&place))
+        configs_of(entry).any(|config| self.is_affected_by(&config))
     }
 
-    fn is_affected_by(&self, place: &TextPlace) -> bool {
+    fn is_affected_by(&self, config: &ConfigId) -> bool {
         // Statistics outlive their services, so the names of the chart count as well.
         let is_named =
             |name: &str| [self.query.service.as_deref(), self.query.application.as_deref()].contains(&Some(name));
         let is_involved = |name: &str| is_named(name) || self.services.iter().any(|service| service.involves(name));
-        let (subject, _) = place.subject_and_kind();
-        if place.is_rule() {
-            return is_named(subject) || self.services.iter().any(|service| place.governs(service));
+        let key = config.shown_key();
+        let (subject, _) = rule_subject_of(&key);
+        if config.is_rule() {
+            return is_named(subject) || self.services.iter().any(|service| governs(config, service));
         }
         // Dubbo reads the groups `dubbo` and APPLICATION; Spring reads the key APPLICATION.TYPE.
-        (place.group == "dubbo" && place.key == "dubbo.properties")
-            || [&*place.group, subject, &*place.key].into_iter().any(is_involved)
+        (&*config.group == "dubbo" && key == "dubbo.properties")
+            || [&*config.group, subject, &key].into_iter().any(is_involved)
     }
 }
 

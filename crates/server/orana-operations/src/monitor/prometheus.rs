@@ -1,16 +1,18 @@
 //! Answers a question about statistics from the metrics of Dubbo 3 in a Prometheus server.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use axum::http::{Request, StatusCode};
 use futures_util::future::try_join_all;
+use http::Request;
+use orana_api::ProblemCode;
 use orana_core::percent;
 use orana_discovery::backend::http_client::{HttpClient, excerpt};
 use orana_state::InstanceAddress;
-use serde_json::Value;
+use serde::Deserialize;
 
 use super::query::{CallTotals, GroupBy, SeriesPoint, SeriesQuery};
-use crate::ApiError;
+use crate::OperationError;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The version in a call of a service that has none.
@@ -38,6 +40,31 @@ const COLUMNS: [MetricColumn; 5] = [
     }),
 ];
 
+/// The answer to a range query.
+#[derive(Deserialize)]
+struct RangeAnswer {
+    data: RangeMatrix,
+}
+
+#[derive(Deserialize)]
+struct RangeMatrix {
+    result: Vec<RangeSeries>,
+}
+
+#[derive(Deserialize)]
+struct RangeSeries {
+    #[serde(default)]
+    metric: BTreeMap<String, String>,
+    /// Seconds since 1970, and the value as a text.
+    #[serde(default)]
+    values: Vec<(f64, String)>,
+}
+
+/// A JSON string is a valid string of PromQL.
+fn quote(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
+}
+
 fn expression(query: &SeriesQuery, (aggregation, function, metric, _): MetricColumn) -> String {
     let labels = match query.by {
         GroupBy::Service => "interface,version,group",
@@ -59,14 +86,13 @@ fn expression(query: &SeriesQuery, (aggregation, function, metric, _): MetricCol
         ("method", query.method.as_deref()),
         ("application_name", query.application.as_deref()),
     ];
-    // A JSON string is a valid string of PromQL.
     let filters = service
         .chain(others.into_iter().filter_map(|(label, value)| Some((label, value?))))
         .map(|(label, value)| match (label, value) {
             ("version", "") => format!("version=~'|{NO_VERSION}'"),
-            _ => format!("{label}={}", Value::from(value)),
+            _ => format!("{label}={}", quote(value)),
         })
-        .chain(host.map(|pattern| format!("instance=~{}", Value::from(pattern))));
+        .chain(host.map(|pattern| format!("instance=~{}", quote(&pattern))));
     let side = if query.is_consumer == Some(true) {
         "consumer"
     } else {
@@ -79,7 +105,7 @@ fn expression(query: &SeriesQuery, (aggregation, function, metric, _): MetricCol
     )
 }
 
-pub(super) async fn query(server: &str, query: &SeriesQuery) -> Result<Vec<SeriesPoint>, ApiError> {
+pub(super) async fn query(server: &str, query: &SeriesQuery) -> Result<Vec<SeriesPoint>, OperationError> {
     let client = HttpClient::new(TIMEOUT, MAX_RESPONSE_BYTES);
     let columns = try_join_all(COLUMNS.map(|column| read_column(&client, server, query, column))).await;
     columns.map(|columns| columns.concat()).map_err(|reason| {
@@ -87,7 +113,7 @@ pub(super) async fn query(server: &str, query: &SeriesQuery) -> Result<Vec<Serie
         if let Some((account, _)) = server.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')) {
             detail = detail.replace(&format!("{account}@"), "");
         }
-        ApiError::new(StatusCode::BAD_GATEWAY, detail)
+        OperationError::new(ProblemCode::BadGateway, detail)
     })
 }
 
@@ -113,13 +139,13 @@ async fn read_column(
         .await
         .map_err(|error| error.to_string())?
         .into_body();
-    let (answer, mut points) = (serde_json::from_slice::<Value>(&body).unwrap_or_default(), Vec::new());
-    for series in answer["data"]["result"].as_array().ok_or_else(|| excerpt(&body))? {
-        let label = |name| {
-            series["metric"][name]
-                .as_str()
-                .filter(|text| *text != NO_VERSION)
-                .unwrap_or_default()
+    let answer: RangeAnswer = serde_json::from_slice(&body).map_err(|_| excerpt(&body))?;
+    let (.., set_value) = column;
+    let mut points = Vec::new();
+    for series in &answer.data.result {
+        let label = |name: &str| match series.metric.get(name) {
+            Some(text) if text != NO_VERSION => text.as_str(),
+            _ => "",
         };
         let name = query.by.name([
             &["interface", "version", "group"].map(label).join(":"),
@@ -127,21 +153,12 @@ async fn read_column(
             label("application_name"),
             &InstanceAddress::parse(label("instance")).host,
         ]);
-        for sample in series["values"].as_array().into_iter().flatten() {
+        for (seconds, value) in &series.values {
             let mut totals = CallTotals::default();
-            column.3(
-                &mut totals,
-                sample[1]
-                    .as_str()
-                    .and_then(|text| text.parse::<f64>().ok())
-                    .unwrap_or_default()
-                    .round(),
-            );
-            points.push((
-                name.clone(),
-                ((sample[0].as_f64().unwrap_or_default() / 60.0) as u32).saturating_sub(query.step),
-                totals,
-            ));
+            let value: f64 = value.parse().map_err(|_| format!("`{value}` is no number"))?;
+            set_value(&mut totals, value.round());
+            let minute = (seconds / 60.0) as u32;
+            points.push((name.clone(), minute.saturating_sub(query.step), totals));
         }
     }
     Ok(points)

@@ -1,7 +1,7 @@
 //! A question about statistics, and the numbers of its answer. Times are minutes since 1970.
 
+use orana_api::monitor::{CallStatistics, Grouping};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 pub(super) fn minute_of(millis: i64) -> u32 {
     u32::try_from(millis / 60_000).unwrap_or_default()
@@ -41,6 +41,18 @@ pub(crate) struct SeriesQuery {
 /// The name of a group, the first minute of a step, and its calls.
 pub(super) type SeriesPoint = (String, u32, CallTotals);
 
+impl From<Grouping> for GroupBy {
+    fn from(grouping: Grouping) -> GroupBy {
+        match grouping {
+            Grouping::Service => GroupBy::Service,
+            Grouping::Method => GroupBy::Method,
+            Grouping::Application => GroupBy::Application,
+            Grouping::Host => GroupBy::Host,
+            Grouping::CallerAndService => GroupBy::CallerAndService,
+        }
+    }
+}
+
 impl GroupBy {
     pub(super) fn name(self, [service, method, application, host]: [&str; 4]) -> String {
         match self {
@@ -73,17 +85,17 @@ impl CallTotals {
         self.most_concurrent = self.most_concurrent.max(other.most_concurrent);
     }
 
-    /// Each field is `null` if there are no statistics.
-    pub(crate) fn to_json(totals: Option<&CallTotals>, minutes: u32) -> Value {
+    /// The statistics of a period of this length.
+    pub(crate) fn describe(&self, minutes: u32) -> CallStatistics {
         let ratio = |part: u64, whole: u64| (part as f64 / whole.max(1) as f64 * 1e5).round() / 1e5;
-        json!({
-            "calls": totals.map(|totals| totals.calls),
-            "calls_per_minute": totals.map(|totals| ratio(totals.calls, minutes.into())),
-            "errors": totals.map(|totals| totals.errors),
-            "error_share": totals.map(|totals| ratio(totals.errors.into(), totals.calls)),
-            "average_ms": totals.map(|totals| ratio(totals.elapsed_ms, totals.calls)),
-            "slowest_ms": totals.map(|totals| totals.slowest_ms),
-            "most_concurrent": totals.map(|totals| totals.most_concurrent),
-        })
+        CallStatistics {
+            calls: Some(self.calls),
+            calls_per_minute: Some(ratio(self.calls, minutes.into())),
+            errors: Some(self.errors),
+            error_share: Some(ratio(self.errors.into(), self.calls)),
+            average_ms: Some(ratio(self.elapsed_ms, self.calls)),
+            slowest_ms: Some(self.slowest_ms),
+            most_concurrent: Some(self.most_concurrent),
+        }
     }
 }

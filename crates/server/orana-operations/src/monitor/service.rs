@@ -12,7 +12,7 @@ use orana_rpc::{MethodDefinition, Service, ServiceDefinition, decode_arguments};
 use orana_state::{AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, WriteOp};
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage};
 
-use crate::{AdminApi, ApiError};
+use crate::{OperationError, Operations};
 
 const INTERFACES: [(JavaPackage, &str); 2] = [
     (JavaPackage::Apache, "org.apache.dubbo.monitor.MonitorService"),
@@ -23,7 +23,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct MonitorService {
     definition: ServiceDefinition,
-    api: Arc<AdminApi>,
+    operations: Arc<Operations>,
 }
 
 impl Service for MonitorService {
@@ -34,7 +34,7 @@ impl Service for MonitorService {
     fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(async move {
             let DecodedUrl { url, .. } = decode_arguments(arguments, self.definition.methods.first()).next()?;
-            self.api.statistics.collect(&url, unix_ms());
+            self.operations.statistics.collect(&url, unix_ms());
             Ok(RpcReply::null())
         })
     }
@@ -45,8 +45,8 @@ fn providers_path(interface: &str) -> String {
 }
 
 /// Whether a member receives reports.
-pub(super) fn is_offered(api: &AdminApi) -> bool {
-    api.member.read(|state| {
+pub(super) fn is_offered(operations: &Operations) -> bool {
+    operations.member.read(|state| {
         state
             .node(&providers_path(INTERFACES[0].1))
             .is_some_and(|providers| providers.child_count() > 0)
@@ -58,11 +58,12 @@ pub(super) fn is_offered(api: &AdminApi) -> bool {
 /// # Errors
 /// If the server cannot export the services.
 pub fn serve_monitor(
-    api: Arc<AdminApi>,
+    operations: Arc<Operations>,
     server: RpcServer,
     host: &str,
 ) -> io::Result<impl Future<Output = ()> + use<>> {
-    let (mut exported, mut urls) = (Vec::new(), Vec::new());
+    let mut exported = Vec::new();
+    let mut urls = Vec::new();
     for (package, interface) in INTERFACES {
         let parameters = [
             ("application", "orana"),
@@ -87,7 +88,7 @@ pub fn serve_monitor(
                     url.clone(),
                     Arc::new(MonitorService {
                         definition,
-                        api: api.clone(),
+                        operations: operations.clone(),
                     }),
                 )
                 .map_err(io::Error::other)?,
@@ -98,21 +99,23 @@ pub fn serve_monitor(
         let mut lease = None;
         let registered = async {
             loop {
-                if let Err(error) = keep_registered(&api, &urls, &mut lease).await {
-                    tracing::warn!(reason = error.detail, "cannot register the monitor; retrying");
+                if let Err(error) = keep_registered(&operations, &urls, &mut lease).await {
+                    tracing::warn!(%error, "cannot register the monitor; retrying");
                 }
                 tokio::time::sleep(LEASE_PERIOD / 3).await;
             }
         };
         tokio::select! {
             () = registered => {}
-            () = api.stopped() => {}
+            () = operations.stopped() => {}
         }
         if let Some(lease) = lease {
             // Otherwise the lease expires.
             let _ = tokio::time::timeout(
                 STOP_TIMEOUT,
-                api.member.propose(Command::of_server(CommandAction::Revoke(lease))),
+                operations
+                    .member
+                    .propose(Command::of_server(CommandAction::Revoke(lease))),
             )
             .await;
         }
@@ -121,20 +124,24 @@ pub fn serve_monitor(
     })
 }
 
-async fn keep_registered(api: &AdminApi, paths: &[String], lease: &mut Option<LeaseId>) -> Result<(), ApiError> {
-    if !lease.is_some_and(|lease| api.member.renew_lease(lease, Instant::now())) {
+async fn keep_registered(
+    operations: &Operations,
+    paths: &[String],
+    lease: &mut Option<LeaseId>,
+) -> Result<(), OperationError> {
+    if !lease.is_some_and(|lease| operations.member.renew_lease(lease, Instant::now())) {
         let mut secret = [0; 16];
-        getrandom::fill(&mut secret).map_err(ApiError::internal)?;
+        getrandom::fill(&mut secret).map_err(OperationError::internal)?;
         let grant = CommandAction::Grant {
             period_ms: LEASE_PERIOD.as_millis() as u32,
             secret,
         };
-        if let CommandEffect::Granted(id) = api.member.propose(Command::of_server(grant)).await?.result? {
+        if let CommandEffect::Granted(id) = operations.member.propose(Command::of_server(grant)).await?.result? {
             *lease = Some(id);
         }
     }
     for path in paths {
-        if api.member.read(|state| state.node(path).is_none()) {
+        if operations.member.read(|state| state.node(path).is_none()) {
             let create = WriteOp::CreateWithParents {
                 path: path.as_str().into(),
                 data: None,
@@ -142,7 +149,8 @@ async fn keep_registered(api: &AdminApi, paths: &[String], lease: &mut Option<Le
                 lifetime: NodeLifetime::Ephemeral,
                 siblings: Vec::new(),
             };
-            api.member
+            operations
+                .member
                 .propose(Command {
                     issuer: *lease,
                     ..Command::of_server(CommandAction::Write(create))

@@ -4,122 +4,119 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use axum::extract::Path;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
-use axum::{Json, Router, middleware, routing};
+use orana_access::{Caller, Role};
+use orana_api::cluster::{
+    AddMember, Cluster, ClusterMember, GetCluster, JoinCommand, MemberAddition, MemberDisk, PromoteMember,
+    RemoveMember, ReplaceMember, TransferLeadership,
+};
 use orana_member::membership::{ChangeRequest, MemberRole};
 use orana_member::peer::MemberId;
-use orana_member::{ClusterReport, MemberSummary};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use orana_member::{ClusterReport, MemberHandle, MemberSummary};
+use orana_operations::describe_member_role;
 
-use crate::app::RunningServer;
-use crate::http::{ApiError, HttpState, RequestGuard};
+use super::routing::{AnswerHead, ApiRouter, RouteAccess, RouteContext, route};
+use crate::http::ApiError;
 
 /// Maximum time for which `add` waits until a learner has received the data.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(20);
 const VOTE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The body of a change. `replacement` belongs to `replace` only.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ChangeBody {
-    member: String,
-    replacement: Option<String>,
+/// A removed member still answers, so that the operator learns of its removal.
+impl RouteContext for MemberHandle {}
+
+pub(super) fn add_routes(router: ApiRouter, member: &MemberHandle, administrators: &RouteAccess) -> ApiRouter {
+    let add = route(administrators.clone(), add_member)
+        .or_status(StatusCode::ACCEPTED)
+        .head(|addition| AnswerHead {
+            has_other_status: matches!(addition, MemberAddition::NotRunning(_)),
+            ..AnswerHead::default()
+        });
+    router
+        .add(member, route(Role::Viewer, get_cluster))
+        .add(member, add)
+        .add(member, route(administrators.clone(), remove_member))
+        .add(member, route(administrators.clone(), replace_member))
+        .add(member, route(administrators.clone(), transfer_leadership))
+        .add(member, route(administrators.clone(), promote_member))
 }
 
-/// The body of `add`.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct AdditionBody {
-    /// The address under which the others reach the new member.
-    address: String,
+fn conflict(reason: impl Into<String>) -> ApiError {
+    ApiError::new(StatusCode::CONFLICT, reason)
 }
 
-/// The routes below `/v1/cluster`.
-pub(super) fn routes(guard: RequestGuard) -> Router<HttpState> {
-    Router::new()
-        .route("/v1/cluster/add", routing::post(add))
-        .route("/v1/cluster/{change}", routing::post(change))
-        .route_layer(middleware::from_fn_with_state(guard, RequestGuard::filter_changes))
-        .route("/v1/cluster", routing::get(list))
-}
-
-/// The document. Ids are hexadecimal text. New versions add fields but never remove or rename them.
-async fn list(server: RunningServer) -> Json<Value> {
-    let report = server.member.cluster_report().await;
-    let members = report.members.iter().map(|member| {
-        json!({
-            "id": member.member.to_string(),
-            "role": member.role,
-            "address": member.addresses.peer,
-            // `null` if its operator has declared none.
-            "client_address": member.addresses.client,
-            // `null` if the leader did not answer.
-            "reachable": member.is_reachable,
-            "lag": member.lag,
-            "version": member.version,
-            // `null` if the member did not answer.
-            "connections": member.load.map(|load| load.connections),
-            "disk": member.load.map(|load| json!({
-                "free": load.free_bytes,
-                "writes_refused": load.refuses_writes,
-                "failed": load.has_disk_failed,
-            })),
-        })
+fn describe(report: ClusterReport) -> Cluster {
+    let members = report.members.into_iter().map(|member| ClusterMember {
+        id: member.member.to_string(),
+        role: describe_member_role(member.role),
+        address: member.addresses.peer,
+        client_address: member.addresses.client,
+        reachable: member.is_reachable,
+        lag: member.lag,
+        version: member.version,
+        connections: member.load.map(|load| load.connections),
+        disk: member.load.map(|load| MemberDisk {
+            free: load.free_bytes,
+            writes_refused: load.refuses_writes,
+            failed: load.has_disk_failed,
+        }),
     });
-    Json(json!({
-        // `null` for a server that was never a member of a cluster.
-        "cluster": report.cluster.map(|cluster| cluster.to_string()),
-        "member": report.member.to_string(),
-        "leader": report.leader.map(|leader| leader.to_string()),
-        "members": members.collect::<Vec<_>>(),
-        // The reason, if this member was removed from the cluster. The other fields are then out of date.
-        "removal": report.removal,
-    }))
-}
-
-/// Gives the member at an address its vote. A server joins by itself, so if none runs there, the answer is
-/// 202 with the command line that starts it.
-async fn add(server: RunningServer, Json(AdditionBody { address }): Json<AdditionBody>) -> Response {
-    let Some(parts) = split_address(&address) else {
-        let problem = "expected HOST:PORT, for example `orana-4.example.com:7711`";
-        return ApiError::field("address", problem).into_response();
-    };
-    let report = server.member.cluster_report().await;
-    let at_address = report.members.iter().filter(|one| one.addresses.peer == address);
-    // A member with a wiped disk shares the address with its lost predecessor for a moment.
-    let added = match at_address.max_by_key(|one| one.role == MemberRole::Learner) {
-        Some(one) if one.role == MemberRole::Learner => wait_for_vote(&server, one.member).await,
-        Some(one) if one.is_reachable == Some(false) => Err(format!(
-            "member {} at {address} is not reachable; start it, or remove it before you add another one",
-            one.member
-        )),
-        Some(_) => Ok(()),
-        None => match joining_command(&report, &address, parts) {
-            Some(command) => return (StatusCode::ACCEPTED, Json(json!({"command": command}))).into_response(),
-            None => Err("this server has no address for other members; restart it with `--peer` and `--peers`".into()),
-        },
-    };
-    match added {
-        Ok(()) => list(server).await.into_response(),
-        Err(reason) => (StatusCode::CONFLICT, format!("{reason}\n")).into_response(),
+    Cluster {
+        cluster: report.cluster.map(|cluster| cluster.to_string()),
+        member: report.member.to_string(),
+        leader: report.leader.map(|leader| leader.to_string()),
+        members: members.collect(),
+        removal: report.removal,
     }
 }
 
+async fn get_cluster(member: &MemberHandle, _: &Caller, _: GetCluster) -> Result<Cluster, ApiError> {
+    Ok(describe(member.cluster_report().await))
+}
+
+/// Gives the member at an address its vote. A server joins by itself, so if none runs there, the answer is
+/// the command line that starts it.
+async fn add_member(member: &MemberHandle, _: &Caller, request: AddMember) -> Result<MemberAddition, ApiError> {
+    let address = request.address;
+    let Some(parts) = split_address(&address) else {
+        return Err(ApiError::field(
+            "address",
+            "expected HOST:PORT, for example `orana-4.example.com:7711`",
+        ));
+    };
+    let report = member.cluster_report().await;
+    let at_address = report.members.iter().filter(|one| one.addresses.peer == address);
+    // A member with a wiped disk shares the address with its lost predecessor for a moment.
+    match at_address.max_by_key(|one| one.role == MemberRole::Learner) {
+        Some(one) if one.role == MemberRole::Learner => wait_for_vote(member, one.member).await?,
+        Some(one) if one.is_reachable == Some(false) => {
+            return Err(conflict(format!(
+                "member {} at {address} is not reachable; start it, or remove it before you add another one",
+                one.member
+            )));
+        }
+        Some(_) => {}
+        None => {
+            let reason = "this server has no address for other members; restart it with `--peer` and `--peers`";
+            let command = joining_command(&report, &address, parts).ok_or_else(|| conflict(reason))?;
+            return Ok(MemberAddition::NotRunning(JoinCommand { command }));
+        }
+    }
+    Ok(MemberAddition::Added(describe(member.cluster_report().await)))
+}
+
 /// The leader promotes each learner that has the data, and knows whether it replaces a lost member.
-async fn wait_for_vote(server: &RunningServer, learner: MemberId) -> Result<(), String> {
+async fn wait_for_vote(member: &MemberHandle, learner: MemberId) -> Result<(), ApiError> {
     let votes = |one: &MemberSummary| one.member == learner && one.role != MemberRole::Learner;
     let waiting = async {
-        while !server.member.cluster_report().await.members.iter().any(votes) {
+        while !member.cluster_report().await.members.iter().any(votes) {
             tokio::time::sleep(VOTE_CHECK_INTERVAL).await;
         }
     };
     tokio::time::timeout(VOTE_TIMEOUT, waiting).await.map_err(|_| {
-        format!(
+        conflict(format!(
             "member {learner} has no vote after {VOTE_TIMEOUT:?}; `orana cluster` shows whether it receives the log"
-        )
+        ))
     })
 }
 
@@ -150,47 +147,49 @@ fn joining_command(report: &ClusterReport, address: &str, (host, port): (&str, u
     ))
 }
 
-/// Makes a change and answers with the members after it.
-async fn change(server: RunningServer, Path(name): Path<String>, Json(body): Json<ChangeBody>) -> Response {
-    let change = match parse_change(&name, &body) {
-        Ok(Some(change)) => change,
-        Ok(None) => return StatusCode::NOT_FOUND.into_response(),
-        Err(problem) => return (StatusCode::BAD_REQUEST, format!("{problem}\n")).into_response(),
-    };
-    match server.member.change_members(change).await {
-        Ok(()) => list(server).await.into_response(),
-        Err(reason) => (StatusCode::CONFLICT, format!("{reason}\n")).into_response(),
-    }
+async fn remove_member(member: &MemberHandle, _: &Caller, request: RemoveMember) -> Result<Cluster, ApiError> {
+    change(member, ChangeRequest::Remove(parse_id(&request.member)?)).await
 }
 
-/// Returns `None` if there is no change with this name.
-fn parse_change(name: &str, body: &ChangeBody) -> Result<Option<ChangeRequest>, String> {
-    let id = |text: &str| {
-        let digits = Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_hexdigit()));
-        let id = digits.and_then(|text| u64::from_str_radix(text, 16).ok());
-        id.map(MemberId)
-            .ok_or(format!("`{}` is no id of a member", text.escape_debug()))
-    };
-    let member = id(&body.member)?;
-    let replacement = body.replacement.as_deref().map(id).transpose()?;
-    Ok(Some(match (name, replacement) {
-        ("replace", Some(replacement)) => ChangeRequest::Replace(member, replacement),
-        ("replace", None) => return Err("`replacement` is missing".to_owned()),
-        ("remove", None) => ChangeRequest::Remove(member),
-        ("transfer", None) => ChangeRequest::Transfer(member),
-        ("promote", None) => ChangeRequest::Promote(member),
-        ("remove" | "transfer" | "promote", Some(_)) => return Err("`replacement` belongs to `replace`".to_owned()),
-        _ => return Ok(None),
-    }))
+async fn replace_member(member: &MemberHandle, _: &Caller, request: ReplaceMember) -> Result<Cluster, ApiError> {
+    let replacement = parse_id(&request.replacement)?;
+    change(member, ChangeRequest::Replace(parse_id(&request.member)?, replacement)).await
+}
+
+async fn transfer_leadership(
+    member: &MemberHandle,
+    _: &Caller,
+    request: TransferLeadership,
+) -> Result<Cluster, ApiError> {
+    change(member, ChangeRequest::Transfer(parse_id(&request.member)?)).await
+}
+
+async fn promote_member(member: &MemberHandle, _: &Caller, request: PromoteMember) -> Result<Cluster, ApiError> {
+    change(member, ChangeRequest::Promote(parse_id(&request.member)?)).await
+}
+
+/// Makes a change and answers with the members after it.
+async fn change(member: &MemberHandle, change: ChangeRequest) -> Result<Cluster, ApiError> {
+    member
+        .change_members(change)
+        .await
+        .map_err(|reason| conflict(reason.to_string()))?;
+    Ok(describe(member.cluster_report().await))
+}
+
+fn parse_id(text: &str) -> Result<MemberId, ApiError> {
+    match u64::from_str_radix(text, 16) {
+        Ok(id) if text.bytes().all(|byte| byte.is_ascii_hexdigit()) => Ok(MemberId(id)),
+        _ => Err(ApiError::new(
+            StatusCode::BAD_REQUEST,
+            format!("`{}` is no id of a member", text.escape_debug()),
+        )),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn parse(name: &str, body: &str) -> Result<Option<ChangeRequest>, String> {
-        parse_change(name, &serde_json::from_str(body).expect("a body"))
-    }
 
     #[test]
     fn the_command_line_of_a_new_member_fits_its_address() {
@@ -233,24 +232,17 @@ mod tests {
 
     #[test]
     fn members_are_named_by_hexadecimal_ids() {
-        let (one, two) = (MemberId(0xa1), MemberId(u64::MAX));
-        assert_eq!(
-            parse("remove", r#"{"member":"a1"}"#),
-            Ok(Some(ChangeRequest::Remove(one)))
-        );
-        assert_eq!(
-            parse("replace", r#"{"member":"A1","replacement":"ffffffffffffffff"}"#),
-            Ok(Some(ChangeRequest::Replace(one, two)))
-        );
-        assert_eq!(parse("rename", r#"{"member":"a1"}"#), Ok(None));
+        for (text, id) in [("a1", 0xa1), ("A1", 0xa1), ("ffffffffffffffff", u64::MAX)] {
+            assert_eq!(parse_id(text).ok(), Some(MemberId(id)));
+        }
         for id in ["", "+1", "0x1", "g", "10000000000000000"] {
-            assert!(parse("remove", &format!(r#"{{"member":"{id}"}}"#)).is_err(), "{id}");
+            assert!(parse_id(id).is_err(), "{id}");
         }
-        for (name, body) in [
-            ("replace", r#"{"member":"1"}"#),
-            ("remove", r#"{"member":"1","replacement":"2"}"#),
-        ] {
-            assert!(parse(name, body).is_err(), "{name}");
-        }
+    }
+
+    #[test]
+    fn only_a_replacement_names_two_members() {
+        assert!(serde_json::from_str::<ReplaceMember>(r#"{"member":"1"}"#).is_err());
+        assert!(serde_json::from_str::<RemoveMember>(r#"{"member":"1","replacement":"2"}"#).is_err());
     }
 }

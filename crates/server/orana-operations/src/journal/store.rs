@@ -1,4 +1,4 @@
-//! The journal: when and why instances came, changed and went.
+//! The files of the journal.
 //!
 //! Each member writes the changes that it applies into numbered files, and deletes the oldest file at the
 //! limit. The files are not flushed, because the other members have the same entries.
@@ -7,20 +7,15 @@ use std::cmp::Reverse;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Instant;
 
+use orana_catalog::ServiceId;
+use orana_core::registry::tree;
 use orana_core::{LogThrottle, percent};
 use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
-use orana_state::{InstanceAddress, InstanceChange, InstanceEvent};
+use orana_state::{InstanceAddress, InstanceChange, InstanceEvent, InstanceObserver};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-
-use crate::inventory::name_of_directory;
-use crate::members::MemberQuery;
-use crate::paging::MAX_PAGE_SIZE;
-use crate::{AdminApi, ApiRequest, ApiResult};
 
 const FILES: usize = 32;
 const FLUSH_BYTES: usize = 256 << 10;
@@ -30,7 +25,7 @@ const MAX_PENDING_BYTES: usize = 16 << 20;
 
 /// One entry. Stored by position. `T` is `&str` in files and `String` between members.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct JournalEntry<T> {
+pub(crate) struct StoredEvent<T> {
     pub(crate) revision: i64,
     pub(crate) at: i64,
     pub(crate) event: InstanceEvent,
@@ -39,7 +34,7 @@ pub(crate) struct JournalEntry<T> {
     pub(crate) host: T,
     pub(crate) port: u16,
     /// User, front-end and address.
-    client: [T; 3],
+    pub(super) client: [T; 3],
 }
 
 /// Selects the newest entries.
@@ -47,6 +42,8 @@ pub(crate) struct JournalEntry<T> {
 pub(crate) struct JournalQuery {
     /// Addresses, hosts, or names of services. Empty for all.
     pub(crate) subjects: Vec<String>,
+    /// `None` for all.
+    pub(crate) namespace: Option<String>,
     /// Empty for all.
     pub(crate) events: Vec<InstanceEvent>,
     pub(crate) from: Option<i64>,
@@ -59,9 +56,16 @@ pub(crate) struct JournalQuery {
 pub(crate) struct InstanceJournal {
     directory: PathBuf,
     max_bytes: usize,
-    /// Encoded entries, and the time of the first one.
-    pending: Mutex<(Vec<u8>, i64)>,
+    pending: Mutex<PendingEntries>,
     writer: Mutex<JournalWriter>,
+}
+
+/// The entries that are not written yet.
+#[derive(Default)]
+struct PendingEntries {
+    encoded: Vec<u8>,
+    /// The time of the first one, in milliseconds since 1970.
+    since: i64,
 }
 
 #[derive(Default)]
@@ -69,6 +73,29 @@ struct JournalWriter {
     /// The file and its size. Each start and each failure begins a new one, so nothing follows a torn entry.
     file: Option<(PathBuf, usize)>,
     warnings: LogThrottle,
+}
+
+impl InstanceObserver for InstanceJournal {
+    fn instance_changed(&self, change: &InstanceChange<'_>) {
+        let entry = StoredEvent {
+            revision: change.zxid.0,
+            at: change.at,
+            event: change.event,
+            namespace: change.namespace,
+            directory: change.directory,
+            host: &*change.address.host,
+            port: change.address.port,
+            client: describe_client(change.identities),
+        };
+        let mut pending = self.pending.lock();
+        if pending.encoded.is_empty() {
+            pending.since = change.at;
+        }
+        if pending.encoded.len() < MAX_PENDING_BYTES.min(self.max_bytes) {
+            // Writing to memory cannot fail.
+            let _ = postcard::to_io(&entry, &mut pending.encoded);
+        }
+    }
 }
 
 impl InstanceJournal {
@@ -81,35 +108,15 @@ impl InstanceJournal {
         }
     }
 
-    pub(crate) fn append(&self, change: &InstanceChange<'_>) {
-        let entry = JournalEntry {
-            revision: change.zxid.0,
-            at: change.at,
-            event: change.event,
-            namespace: change.namespace,
-            directory: change.directory,
-            host: &*change.address.host,
-            port: change.address.port,
-            client: describe_client(change.identities),
-        };
-        let (bytes, since) = &mut *self.pending.lock();
-        if bytes.is_empty() {
-            *since = change.at;
-        }
-        if bytes.len() < MAX_PENDING_BYTES.min(self.max_bytes) {
-            // Writing to memory cannot fail.
-            let _ = postcard::to_io(&entry, bytes);
-        }
-    }
-
     pub(crate) fn is_due(&self, now: i64) -> bool {
-        let (bytes, since) = &*self.pending.lock();
-        bytes.len() > FLUSH_BYTES || (!bytes.is_empty() && (now - since).abs() > FLUSH_INTERVAL_MS)
+        let pending = self.pending.lock();
+        let is_old = (now - pending.since).abs() > FLUSH_INTERVAL_MS;
+        pending.encoded.len() > FLUSH_BYTES || (!pending.encoded.is_empty() && is_old)
     }
 
     pub(crate) fn flush(&self) {
         let mut writer = self.writer.lock();
-        let bytes = std::mem::take(&mut self.pending.lock().0);
+        let bytes = std::mem::take(&mut self.pending.lock().encoded);
         if !bytes.is_empty()
             && let Err(error) = self.write(&mut writer, &bytes)
             && writer.warnings.admit((), Instant::now()).is_some()
@@ -140,7 +147,8 @@ impl InstanceJournal {
         if !self.directory.exists() {
             fs::create_dir(&self.directory)?;
         }
-        let (files, mut total) = (numbered_files(&self.directory), self.max_bytes / FILES);
+        let files = numbered_files(&self.directory);
+        let mut total = self.max_bytes / FILES;
         for (_, path) in &files {
             total += fs::metadata(path)?.len() as usize;
             if total > self.max_bytes {
@@ -152,22 +160,27 @@ impl InstanceJournal {
             .join(files.first().map_or(1, |(newest, _)| newest + 1).to_string()))
     }
 
-    pub(crate) fn search(&self, query: &JournalQuery) -> Vec<JournalEntry<String>> {
+    pub(crate) fn search(&self, query: &JournalQuery) -> Vec<StoredEvent<String>> {
         self.flush();
         let subjects: Vec<_> = query
             .subjects
             .iter()
             .map(|text| (InstanceAddress::parse(text), [text.into(), percent::encode(text)]))
             .collect();
-        let matches = |entry: &JournalEntry<&str>| {
+        let matches = |entry: &StoredEvent<&str>| {
             let has_subject = || {
-                let (address, name) = (entry.address(), name_of_directory(entry.directory));
+                let address = entry.address();
+                let name = entry.service_name();
                 subjects
                     .iter()
                     .any(|(wanted, names)| wanted.covers(&address) || names.iter().any(|wanted| wanted == name))
             };
             query.from <= Some(entry.at)
                 && query.to.is_none_or(|to| entry.at <= to)
+                && query
+                    .namespace
+                    .as_ref()
+                    .is_none_or(|namespace| namespace == entry.client_namespace())
                 && (query.events.is_empty() || query.events.contains(&entry.event))
                 && (subjects.is_empty() || has_subject())
         };
@@ -179,7 +192,7 @@ impl InstanceJournal {
             // The writer may have deleted the file in the meantime.
             let bytes = fs::read(path).unwrap_or_default();
             let mut entries = std::iter::successors(postcard::take_from_bytes(&bytes).ok(), |(_, rest)| {
-                postcard::take_from_bytes::<JournalEntry<&str>>(rest).ok()
+                postcard::take_from_bytes::<StoredEvent<&str>>(rest).ok()
             })
             .map(|(entry, _)| entry)
             .peekable();
@@ -190,7 +203,7 @@ impl InstanceJournal {
                     .iter()
                     .rev()
                     .take(query.limit - found.len())
-                    .map(JournalEntry::to_owned),
+                    .map(StoredEvent::to_owned),
             );
             if is_last || found.len() == query.limit {
                 break;
@@ -210,24 +223,24 @@ pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)>
     files
 }
 
-impl<T: AsRef<str>> JournalEntry<T> {
-    fn address(&self) -> InstanceAddress<'_> {
+impl<T: AsRef<str>> StoredEvent<T> {
+    pub(super) fn address(&self) -> InstanceAddress<'_> {
         InstanceAddress {
             host: self.host.as_ref().into(),
             port: self.port,
         }
     }
 
-    fn to_owned(&self) -> JournalEntry<String> {
+    fn to_owned(&self) -> StoredEvent<String> {
         let own = |text: &T| text.as_ref().to_owned();
-        let JournalEntry {
+        let StoredEvent {
             revision,
             at,
             event,
             port,
             ..
         } = *self;
-        JournalEntry {
+        StoredEvent {
             revision,
             at,
             event,
@@ -239,68 +252,21 @@ impl<T: AsRef<str>> JournalEntry<T> {
         }
     }
 
+    /// The namespace in the words of clients.
+    pub(super) fn client_namespace(&self) -> &str {
+        ServiceId::client_namespace(self.namespace.as_ref())
+    }
+
+    /// The encoded interface, or the application.
+    pub(super) fn service_name(&self) -> &str {
+        let directory = self.directory.as_ref();
+        let has_category = tree::category_of_directory(directory).is_some();
+        directory.rsplit('/').nth(usize::from(has_category)).unwrap_or_default()
+    }
+
     pub(crate) fn is_consumer(&self) -> bool {
         !orana_state::drain::applies_to(self.directory.as_ref())
     }
-
-    pub(crate) fn to_json(&self) -> Value {
-        let name = name_of_directory(self.directory.as_ref());
-        let [user, frontend, client] = self
-            .client
-            .each_ref()
-            .map(|text| Some(text.as_ref()).filter(|text| !text.is_empty()));
-        json!({
-            "revision": self.revision,
-            "at": self.at,
-            "event": self.event,
-            "address": self.address().to_string(),
-            "service": percent::decode(name).unwrap_or(name.into()),
-            "side": if self.is_consumer() { "consumer" } else { "provider" },
-            "user": user,
-            "frontend": frontend,
-            "client": client,
-        })
-    }
-}
-
-impl AdminApi {
-    /// The entries of all members that the client may see, the newest one first.
-    pub(crate) async fn journal(&self, request: &ApiRequest, query: JournalQuery) -> Vec<JournalEntry<String>> {
-        let limit = query.limit;
-        let (mut entries, _) = self
-            .ask_members::<JournalEntry<String>>(&MemberQuery::Journal(query))
-            .await;
-        entries.retain(|entry| request.caller.sees(&entry.namespace, &entry.directory));
-        entries.sort_unstable_by(|one, other| other.cmp(one));
-        entries.dedup();
-        entries.truncate(limit);
-        entries
-    }
-}
-
-pub(crate) async fn list(api: &Arc<AdminApi>, request: &ApiRequest) -> ApiResult {
-    let mut subjects = request.list("subject")?;
-    // The journal knows directories, so the id of a Dubbo service stands for its interface.
-    let interfaces = subjects
-        .iter()
-        .filter(|id| id.matches(':').count() == 2)
-        .filter_map(|id| id.split(':').next().map(str::to_owned));
-    subjects.extend(interfaces.collect::<Vec<_>>());
-    let limit = request.number("size", 1..=MAX_PAGE_SIZE)?.unwrap_or(50) as usize;
-    let query = JournalQuery {
-        subjects,
-        from: request.time("from")?,
-        to: request.time("to")?,
-        limit,
-        ..JournalQuery::default()
-    };
-    let entries: Vec<_> = api
-        .journal(request, query)
-        .await
-        .iter()
-        .map(JournalEntry::to_json)
-        .collect();
-    api.page_of(request, "entries", &entries)
 }
 
 #[cfg(test)]
@@ -320,7 +286,7 @@ mod tests {
                 port: number,
             };
             let (zxid, at, event) = (Zxid(number.into()), number.into(), InstanceEvent::Expired);
-            journal.append(&InstanceChange {
+            journal.instance_changed(&InstanceChange {
                 zxid,
                 at,
                 namespace: "public",

@@ -1,0 +1,239 @@
+//! Starts and ends drains, and finds out when it is safe to stop a drained instance.
+//!
+//! ```text
+//!  StartDrain ─▶ plan.rs ─▶ record.rs in the state ─▶ progress.rs:
+//!  telling ── every subscriber has read the new list ─▶ applying ── the apply time has passed ─▶ safe
+//! ```
+
+mod plan;
+mod progress;
+mod record;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_access::{AccessDenied, Caller};
+use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, ListDrains, StartDrain};
+use orana_api::{Problem, ProblemCode, TimeSpan};
+use orana_catalog::{Service, Snapshot};
+use orana_member::unix_ms;
+use orana_state::audit::AuditedChange;
+use orana_state::drain::DrainScope;
+use orana_state::{InstanceAddress, RecordWrite, RefusalReason, State, Zxid};
+
+use crate::governance::dry_run::{self, DRY_RUN_TIME};
+use crate::inventory::parse_address;
+use crate::operations::{audit_note, record_change};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations};
+use plan::{DrainPlan, DrainRefusal, DrainSituation, plan_drain};
+
+pub(crate) use progress::DrainObservations;
+pub(crate) use record::DrainRecord;
+
+const MAX_WAIT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Each new drain changes this record, so that two of them cannot take the last two instances together.
+const SEQUENCE: [&str; 1] = ["drain-sequence"];
+
+/// The change with the records that start or end the drain of `address`.
+pub(crate) fn drain_change(snapshot: &Snapshot, address: &str, records: Vec<RecordWrite>) -> AuditedChange {
+    let address = InstanceAddress::parse(address);
+    let directories = snapshot
+        .instances_at(&address)
+        .map(|(service, _)| service.id.directory().clone());
+    AuditedChange {
+        drain_scope: DrainScope {
+            directories: directories.collect(),
+            searched: Some(Zxid(snapshot.revision)),
+        },
+        ..record_change(records)
+    }
+}
+
+fn not_drained(address: &str) -> OperationError {
+    OperationError::not_found(format!("`{address}` is not drained"))
+}
+
+/// Audits a refusal, except that of an unknown address, and returns it.
+fn refuse(caller: &Caller, address: &str, refusal: DrainRefusal) -> OperationError {
+    let detail = refusal.explain(address);
+    let audit = || caller.refuse("drain", address, AccessDenied::Forbidden(detail.clone()));
+    match refusal {
+        DrainRefusal::NoInstance => OperationError::not_found(detail),
+        DrainRefusal::BeyondPatterns => audit().into(),
+        DrainRefusal::LastInstance(services) => {
+            audit();
+            Problem {
+                services,
+                ..Problem::new(ProblemCode::LastInstance, detail)
+            }
+            .into()
+        }
+    }
+}
+
+impl Operations {
+    /// Lists the drained addresses.
+    pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> OperationResult<DrainList> {
+        let words = SearchWords::new(request.q.as_deref());
+        let mut drains = self.member.read(DrainRecord::all).drains;
+        drains.retain(|drain| {
+            drain.is_visible(caller) && drain.concerns(request.namespace.as_deref()) && words.occur_in(&drain.address)
+        });
+        let selected = self.pages(&request).describing(&drains, DrainRecord::describe)?;
+        Ok(DrainList {
+            page: selected.page,
+            drains: selected.rows,
+        })
+    }
+
+    /// Takes an address out of all lists.
+    pub async fn start_drain(self: &Arc<Self>, caller: &Caller, request: StartDrain) -> OperationResult<DrainStatus> {
+        let target = parse_address("address", &request.address)?;
+        let address = target.to_string();
+        // Each round is lost only to another drain that has succeeded.
+        loop {
+            // Before the snapshot, whose services then include all drains up to this one.
+            let sequence = self
+                .member
+                .read(|state| state.record(&SEQUENCE).map_or(Zxid(0), |record| record.changed));
+            let snapshot = self.catalog.snapshot().await?;
+            let record = self.decide_drain(&snapshot, caller, &target, &request).await?;
+            let next = RecordWrite::new(&SEQUENCE, Some(Vec::new())).expecting(sequence);
+            let change = drain_change(&snapshot, &address, vec![record.save()?, next]);
+            drop(snapshot);
+            match self
+                .commit(caller, audit_note("drain", &address, request.reason.as_deref()), change)
+                .await?
+            {
+                Ok(_) => break,
+                Err(RefusalReason::BadVersion) => {}
+                Err(refusal) => return Err(refusal.into()),
+            }
+        }
+        // Most subscribers read the new list within this time.
+        tokio::time::sleep(POLL_INTERVAL).await;
+        self.get_drain(
+            caller,
+            GetDrain {
+                address,
+                wait: request.wait,
+            },
+        )
+        .await
+    }
+
+    /// Shows whether it is safe to stop a drained instance, and can wait until it is.
+    pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> OperationResult<DrainStatus> {
+        let address = parse_address("address", &request.address)?.to_string();
+        let TimeSpan(wait) = request.wait.unwrap_or_default();
+        let deadline = Instant::now() + wait.min(MAX_WAIT);
+        loop {
+            let drain = self.member.read(|state| DrainRecord::read(state, &address))?;
+            let drain = drain
+                .filter(|drain| drain.is_visible(caller))
+                .ok_or_else(|| not_drained(&address))?;
+            let progress = self.observe_drain(&drain).await;
+            if progress.is_safe(unix_ms()) || Instant::now() >= deadline || *self.stopping.borrow() {
+                return self.describe_progress(&drain, progress).await;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Lists a drained address again.
+    pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> OperationResult<EndedDrain> {
+        let address = parse_address("address", &request.address)?.to_string();
+        let snapshot = self.catalog.snapshot().await?;
+        let may_end = match DrainRecord::read(&snapshot.state, &address) {
+            Ok(drain) => drain.is_some_and(|drain| drain.is_visible(caller)),
+            // A damaged record still hides its instances.
+            Err(_) => caller.patterns().is_none(),
+        };
+        if !may_end {
+            return Err(not_drained(&address));
+        }
+        let change = drain_change(&snapshot, &address, vec![DrainRecord::removal(&address)]);
+        drop(snapshot);
+        let note = audit_note("end drain", &address, request.reason.as_deref());
+        let Zxid(revision) = self.commit(caller, note, change).await??;
+        Ok(EndedDrain { address, revision })
+    }
+
+    /// The drains of an address, of its host, or of the addresses of a host.
+    pub(crate) async fn drains_at(
+        &self,
+        caller: &Caller,
+        state: &State,
+        address: &InstanceAddress<'_>,
+    ) -> OperationResult<Vec<DrainStatus>> {
+        let mut found = Vec::new();
+        for drain in DrainRecord::all(state).drains {
+            let drained = InstanceAddress::parse(&drain.address);
+            if drain.is_visible(caller) && (drained.covers(address) || address.covers(&drained)) {
+                let progress = self.observe_drain(&drain).await;
+                found.push(self.describe_progress(&drain, progress).await?);
+            }
+        }
+        Ok(found)
+    }
+
+    async fn decide_drain(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        caller: &Caller,
+        target: &InstanceAddress<'static>,
+        request: &StartDrain,
+    ) -> OperationResult<DrainRecord> {
+        for (service, _) in snapshot.instances_at(target) {
+            service.check_access(caller)?;
+        }
+        let address = target.to_string();
+        let existing = DrainRecord::read(&snapshot.state, &address)?;
+        let situation = DrainSituation {
+            author: caller.name(),
+            is_limited: caller.patterns().is_some(),
+            is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_visible(caller)),
+            existing,
+            dubbo_apply_time: self.config.dubbo_apply_time,
+            plain_apply_time: self.config.plain_apply_time,
+            now: unix_ms(),
+        };
+        let DrainPlan { record, services } =
+            plan_drain(snapshot, target, request, situation).map_err(|refusal| refuse(caller, &address, refusal))?;
+        if !request.force {
+            let stranded = self.stranded_by_rules(snapshot, &services, target).await?;
+            if !stranded.is_empty() {
+                return Err(refuse(caller, &address, DrainRefusal::last_instance(stranded)));
+            }
+        }
+        Ok(record)
+    }
+
+    /// The services of which a consumer would have no provider, because rules exclude all others.
+    async fn stranded_by_rules(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        services: &[Arc<Service>],
+        target: &InstanceAddress<'_>,
+    ) -> OperationResult<Vec<String>> {
+        let book = self.rule_book(snapshot).await?;
+        let with_rules: Vec<_> = services
+            .iter()
+            .filter(|service| book.revisions_for(service).is_some())
+            .collect();
+        let mut stranded = Vec::new();
+        for service in &with_rules {
+            // Each service gets its share of the time.
+            let deadline = Instant::now() + DRY_RUN_TIME / with_rules.len() as u32;
+            let rules = book.texts(&service.id.namespace);
+            if let Some(routed) = book.routed(service, unix_ms())
+                && dry_run::strands_consumers(&routed, &rules, target, deadline).await?
+            {
+                stranded.push(service.id.to_string());
+            }
+        }
+        Ok(stranded)
+    }
+}

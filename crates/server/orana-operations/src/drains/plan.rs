@@ -1,0 +1,196 @@
+//! Decides whether an address may be drained, and what its record says. Rules are left to the dry run.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_api::drains::StartDrain;
+use orana_catalog::{Instance, Service, ServiceKind, Snapshot};
+use orana_state::InstanceAddress;
+
+use super::DrainRecord;
+use crate::governance::dry_run::MAX_LISTED;
+use crate::shorten;
+
+/// What a decision depends on, besides the services and the request.
+#[derive(Default)]
+pub(super) struct DrainSituation<'a> {
+    /// The user, or the address of an anonymous client.
+    pub(super) author: &'a str,
+    /// Whether the account of the author has patterns.
+    pub(super) is_limited: bool,
+    /// The drain that the address has already.
+    pub(super) existing: Option<DrainRecord>,
+    /// Whether `existing` is outside the patterns of the author.
+    pub(super) is_foreign: bool,
+    pub(super) dubbo_apply_time: Duration,
+    pub(super) plain_apply_time: Duration,
+    /// Milliseconds since 1970.
+    pub(super) now: i64,
+}
+
+pub(super) struct DrainPlan {
+    pub(super) record: DrainRecord,
+    /// The services with an instance at the address.
+    pub(super) services: Vec<Arc<Service>>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum DrainRefusal {
+    NoInstance,
+    /// A drain also hides the instances that register later, whichever service they have.
+    BeyondPatterns,
+    /// The ids of the first services that would have no provider.
+    LastInstance(Vec<String>),
+}
+
+impl DrainRefusal {
+    pub(super) fn last_instance(mut services: Vec<String>) -> DrainRefusal {
+        services.truncate(MAX_LISTED);
+        DrainRefusal::LastInstance(services)
+    }
+
+    pub(super) fn explain(&self, address: &str) -> String {
+        match self {
+            DrainRefusal::NoInstance => format!(
+                "no instance is registered at `{address}`; check the address, or use `force` to drain it in advance"
+            ),
+            DrainRefusal::BeyondPatterns => {
+                "an account with patterns can drain only its own instances, as `HOST:PORT`".to_owned()
+            }
+            DrainRefusal::LastInstance(services) => format!(
+                "`{address}` is the last instance of {} that consumers can call; start or enable another one, or use \
+                 `--force`",
+                services.join(", ")
+            ),
+        }
+    }
+}
+
+/// Whether no other provider is known to take calls. A mapping outlives the providers of an interface, so it is
+/// no proof of another instance.
+fn loses_last_provider(service: &Service, target: &InstanceAddress<'_>) -> bool {
+    let is_lost = |instance: &&Instance| target.covers(&instance.address) && instance.takes_calls();
+    let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
+    let known = service
+        .instances
+        .iter()
+        .chain(confirmed.map(|mapped| mapped.instance()));
+    let lost = known.filter(is_lost).count();
+    lost > 0 && lost + service.unconfirmed >= service.taking_calls
+}
+
+pub(super) fn plan_drain(
+    snapshot: &Snapshot,
+    target: &InstanceAddress<'_>,
+    request: &StartDrain,
+    situation: DrainSituation<'_>,
+) -> Result<DrainPlan, DrainRefusal> {
+    let instances: Vec<(&Arc<Service>, &Instance)> = snapshot.instances_at(target).collect();
+    let may_drain_in_advance = request.force && !request.until_exit && !situation.is_limited;
+    if instances.is_empty() && !may_drain_in_advance {
+        return Err(DrainRefusal::NoInstance);
+    }
+    if situation.is_limited && (target.port == 0 || situation.is_foreign) {
+        return Err(DrainRefusal::BeyondPatterns);
+    }
+    let mut services: Vec<Arc<Service>> = instances.iter().map(|(service, _)| Arc::clone(service)).collect();
+    services.dedup_by(|one, other| one.id == other.id);
+    let emptied = services.iter().filter(|service| loses_last_provider(service, target));
+    let emptied: Vec<String> = emptied.map(|service| service.id.to_string()).collect();
+    if !emptied.is_empty() && !request.force {
+        return Err(DrainRefusal::last_instance(emptied));
+    }
+
+    // The subscribers of an earlier drain of the address may still have to learn of it.
+    let existing = situation.existing.unwrap_or_default();
+    let mut directories = BTreeSet::from_iter(existing.directories);
+    let mut record = DrainRecord {
+        address: target.to_string(),
+        by: situation.author.to_owned(),
+        reason: shorten(&request.reason.as_deref().unwrap_or_default()),
+        until: request.duration.map(|duration| situation.now + duration.millis()),
+        applications: existing.applications,
+        apply_ms: existing.apply_ms,
+        ..DrainRecord::default()
+    };
+    for (service, instance) in instances {
+        let is_dubbo = service.kind == ServiceKind::Interface || instance.is_dubbo_application();
+        let apply_time = if is_dubbo {
+            situation.dubbo_apply_time
+        } else {
+            situation.plain_apply_time
+        };
+        record.apply_ms = record.apply_ms.max(apply_time.as_millis() as i64);
+        record.applications.insert(instance.application().to_string());
+        if request.until_exit {
+            record.processes.extend(
+                instance
+                    .registrations
+                    .iter()
+                    .map(|registration| registration.started_at),
+            );
+        }
+        directories.insert(service.id.directory().clone());
+    }
+    record.directories = Vec::from_iter(directories);
+    Ok(DrainPlan { record, services })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::snapshot_of;
+
+    fn plan(address: &str, flags: &str) -> Result<DrainRecord, DrainRefusal> {
+        let snapshot = snapshot_of(&[
+            "dubbo://one:1/a.B?application=shop&timestamp=7",
+            "dubbo://one:2/a.B?application=shop",
+            "dubbo://two:1/a.C?application=cart",
+            "dubbo://off:1/a.C?application=cart&enabled=false",
+        ]);
+        let request = StartDrain {
+            force: flags.contains("force"),
+            until_exit: flags.contains("exit"),
+            duration: "1s".parse().ok(),
+            ..StartDrain::default()
+        };
+        let situation = DrainSituation {
+            is_limited: flags.contains("limited"),
+            is_foreign: flags.contains("foreign"),
+            dubbo_apply_time: Duration::from_secs(5),
+            now: 100,
+            ..DrainSituation::default()
+        };
+        plan_drain(&snapshot, &InstanceAddress::parse(address), &request, situation).map(|plan| plan.record)
+    }
+
+    #[test]
+    fn a_drain_must_leave_a_provider_and_stay_within_the_patterns() {
+        let last = |id: &str| Some(DrainRefusal::LastInstance(vec![id.to_owned()]));
+        for (address, flags, expected) in [
+            ("one:1", "", None),
+            ("one", "", last("a.B::")),
+            ("one", "force", None),
+            ("two:1", "", last("a.C::")),
+            ("off:1", "", None),
+            ("new:1", "", Some(DrainRefusal::NoInstance)),
+            ("new:1", "force", None),
+            ("new:1", "force exit", Some(DrainRefusal::NoInstance)),
+            ("new:1", "force limited", Some(DrainRefusal::NoInstance)),
+            ("one:1", "limited", None),
+            ("one", "force limited", Some(DrainRefusal::BeyondPatterns)),
+            ("one:1", "limited foreign", Some(DrainRefusal::BeyondPatterns)),
+        ] {
+            assert_eq!(plan(address, flags).err(), expected, "{address} {flags}");
+        }
+    }
+
+    #[test]
+    fn the_record_has_what_its_progress_and_its_end_depend_on() {
+        let record = plan("one:1", "exit").unwrap();
+        assert_eq!((record.until, record.apply_ms), (Some(1_100), 5_000));
+        assert_eq!(record.processes, BTreeSet::from([7]));
+        assert_eq!(record.describe().namespaces, ["public"]);
+    }
+}

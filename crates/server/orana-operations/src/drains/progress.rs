@@ -1,0 +1,273 @@
+//! Finds out when all subscribers have the list without a drained instance, and when a drain is over.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
+use orana_catalog::{Snapshot, Subscriber, SubscriberReport};
+use orana_member::panic_policy::Mutex;
+use orana_member::unix_ms;
+use orana_state::{InstanceAddress, Zxid};
+
+use super::DrainRecord;
+use crate::governance::dry_run::MAX_LISTED;
+use crate::inventory::describe_frontend;
+use crate::{OperationResult, Operations};
+
+/// After this time, the clients of a member that does not answer have moved to another one, and a process
+/// without registrations does not reconnect any more.
+const RECONNECT_MS: i64 = 60_000;
+
+/// What this member has seen of each drain, by the command that has created it.
+#[derive(Default)]
+pub(crate) struct DrainObservations(Mutex<HashMap<Zxid, DrainTimes>>);
+
+/// Milliseconds since 1970.
+#[derive(Default)]
+struct DrainTimes {
+    /// Since when all subscribers have the new list.
+    told_at: Option<i64>,
+    /// When the drained process was last registered.
+    process_seen_at: Option<i64>,
+}
+
+pub(super) struct DrainProgress {
+    subscribers: usize,
+    /// The subscribers with an old list.
+    behind: Vec<Arc<Subscriber>>,
+    silent_members: usize,
+    /// The time from which a stop is safe, in milliseconds since 1970.
+    safe_at: Option<i64>,
+}
+
+impl DrainProgress {
+    pub(super) fn is_safe(&self, now: i64) -> bool {
+        self.state(now) == DrainState::Safe
+    }
+
+    fn state(&self, now: i64) -> DrainState {
+        match self.safe_at {
+            None => DrainState::Telling,
+            Some(safe_at) if now < safe_at => DrainState::Applying,
+            Some(_) => DrainState::Safe,
+        }
+    }
+}
+
+impl DrainTimes {
+    fn progress(&mut self, drain: &DrainRecord, report: SubscriberReport, now: i64) -> DrainProgress {
+        // A client that follows several services is told once it has all of their lists.
+        let mut by_client: BTreeMap<_, Arc<Subscriber>> = BTreeMap::new();
+        for subscriber in report.by_directory.into_iter().flatten() {
+            let oldest = by_client
+                .entry(subscriber.client())
+                .or_insert_with(|| subscriber.clone());
+            if subscriber.revision < oldest.revision {
+                *oldest = subscriber;
+            }
+        }
+        let subscribers = by_client.len();
+        let behind: Vec<_> = by_client
+            .into_values()
+            .filter(|subscriber| subscriber.revision < drain.created.0)
+            .collect();
+        let may_have_others = report.silent_members > 0 && now - drain.at < RECONNECT_MS;
+        self.told_at = if behind.is_empty() && !may_have_others {
+            self.told_at.or(Some(now))
+        } else {
+            None
+        };
+        DrainProgress {
+            subscribers,
+            behind,
+            silent_members: report.silent_members,
+            safe_at: self.told_at.map(|told_at| told_at + drain.apply_ms),
+        }
+    }
+
+    /// `running` has the start times of the processes that are registered at the address.
+    fn has_process_ended(&mut self, drain: &DrainRecord, running: &[i64], now: i64) -> bool {
+        if running.iter().any(|started_at| drain.processes.contains(started_at)) {
+            self.process_seen_at = Some(now);
+            return false;
+        }
+        let seen_at = *self.process_seen_at.get_or_insert(now);
+        !running.is_empty() || now - seen_at > RECONNECT_MS
+    }
+}
+
+/// The application of a subscriber: what it has said itself, or that of the consumer with its lease.
+fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscriber) -> Option<String> {
+    let services = snapshot
+        .services
+        .iter()
+        .filter(|service| drain.directories.contains(service.id.directory()));
+    let mut consumers = services.flat_map(|service| service.registered_consumers.iter());
+    let registered = subscriber.lease.and_then(|lease| {
+        consumers.find(|consumer| {
+            consumer
+                .registrations
+                .iter()
+                .any(|registration| registration.lease == Some(lease))
+        })
+    });
+    let name = registered.map(|consumer| consumer.application().to_string());
+    name.or_else(|| subscriber.label.application.clone())
+}
+
+impl Operations {
+    /// Asks all members for the subscribers of the drained services.
+    pub(super) async fn observe_drain(&self, drain: &DrainRecord) -> DrainProgress {
+        let report = self.catalog.subscribers(&drain.directories, drain.created.0).await;
+        let mut observations = self.drains.0.lock();
+        observations
+            .entry(drain.created)
+            .or_default()
+            .progress(drain, report, unix_ms())
+    }
+
+    pub(super) async fn describe_progress(
+        &self,
+        drain: &DrainRecord,
+        progress: DrainProgress,
+    ) -> OperationResult<DrainStatus> {
+        let mut missing = Vec::new();
+        if !progress.behind.is_empty() {
+            let snapshot = self.catalog.snapshot().await?;
+            missing.extend(
+                progress
+                    .behind
+                    .iter()
+                    .take(MAX_LISTED)
+                    .map(|subscriber| MissingConsumer {
+                        client: subscriber.address.ip().to_canonical().to_string(),
+                        frontend: describe_frontend(subscriber.frontend),
+                        application: application_of(&snapshot, drain, subscriber),
+                    }),
+            );
+        }
+        let state = progress.state(unix_ms());
+        Ok(DrainStatus {
+            drain: drain.describe(),
+            state,
+            safe: state == DrainState::Safe,
+            safe_at: progress.safe_at,
+            consumers: DrainConsumers {
+                total: progress.subscribers,
+                told: progress.subscribers - progress.behind.len(),
+                missing,
+            },
+            silent_members: progress.silent_members,
+            calls_last_minute: self.calls_at(&drain.address).await,
+        })
+    }
+
+    /// Observes the drains that no client asks about, and forgets those that have ended.
+    pub(crate) async fn observe_drains(&self, drains: &[DrainRecord]) {
+        let is_running = |created: &Zxid| drains.iter().any(|drain| drain.created == *created);
+        self.drains.0.lock().retain(|created, _| is_running(created));
+        for drain in drains {
+            let is_told = self
+                .drains
+                .0
+                .lock()
+                .get(&drain.created)
+                .is_some_and(|times| times.told_at.is_some());
+            if !is_told {
+                self.observe_drain(drain).await;
+            }
+        }
+    }
+
+    /// The reason why a drain is over at the time `now`.
+    pub(crate) async fn drain_end_reason(
+        &self,
+        drain: &DrainRecord,
+        now: i64,
+    ) -> OperationResult<Option<&'static str>> {
+        if drain.until.is_some_and(|until| until <= now) {
+            return Ok(Some("its time is over"));
+        }
+        if drain.processes.is_empty() {
+            return Ok(None);
+        }
+        let snapshot = self.catalog.snapshot().await?;
+        let address = InstanceAddress::parse(&drain.address);
+        let registrations = snapshot
+            .instances_at(&address)
+            .flat_map(|(_, instance)| &instance.registrations);
+        let running: Vec<i64> = registrations.map(|registration| registration.started_at).collect();
+        let mut observations = self.drains.0.lock();
+        let has_ended = observations
+            .entry(drain.created)
+            .or_default()
+            .has_process_ended(drain, &running, now);
+        Ok(has_ended.then_some("the process has ended"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_access::Frontend;
+
+    use super::*;
+
+    fn drain() -> DrainRecord {
+        DrainRecord {
+            created: Zxid(10),
+            apply_ms: 500,
+            processes: [7].into(),
+            ..DrainRecord::default()
+        }
+    }
+
+    /// One client that has these revisions of the drained services.
+    fn report(revisions: &[i64], silent_members: usize) -> SubscriberReport {
+        let subscriber = |revision: &i64| Subscriber {
+            frontend: Frontend::Nacos,
+            address: ([10, 0, 0, 1], 1).into(),
+            label: Default::default(),
+            revision: *revision,
+            lease: None,
+            service: None,
+        };
+        SubscriberReport {
+            by_directory: revisions
+                .iter()
+                .map(|revision| vec![subscriber(revision).into()])
+                .collect(),
+            silent_members,
+        }
+    }
+
+    #[test]
+    fn a_drain_is_safe_some_time_after_all_subscribers_have_all_lists() {
+        let mut times = DrainTimes::default();
+        for (now, revisions, silent_members, expected) in [
+            (0, [10, 9], 0, DrainState::Telling),
+            (100, [10, 10], 0, DrainState::Applying),
+            (599, [10, 11], 0, DrainState::Applying),
+            (600, [10, 11], 0, DrainState::Safe),
+            (700, [10, 11], 1, DrainState::Telling),
+            (60_000, [10, 11], 1, DrainState::Applying),
+            (60_500, [10, 11], 1, DrainState::Safe),
+        ] {
+            let progress = times.progress(&drain(), report(&revisions, silent_members), now);
+            assert_eq!((progress.state(now), progress.subscribers), (expected, 1), "at {now}");
+        }
+    }
+
+    #[test]
+    fn a_process_has_ended_when_another_one_registers_or_it_stays_away() {
+        let mut times = DrainTimes::default();
+        for (now, running, expected) in [
+            (0, &[7][..], false),
+            (1, &[7, 8], false),
+            (60_001, &[], false),
+            (60_002, &[], true),
+            (2, &[8], true),
+        ] {
+            assert_eq!(times.has_process_ended(&drain(), running, now), expected, "at {now}");
+        }
+    }
+}

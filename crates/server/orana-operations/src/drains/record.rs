@@ -1,0 +1,118 @@
+//! A drain as the state stores it.
+
+use std::collections::BTreeSet;
+
+use orana_access::Caller;
+use orana_api::drains::Drain;
+use orana_catalog::{DamagedRecord, ServiceId, application_directory};
+use orana_state::system::RecordRef;
+use orana_state::{RecordWrite, ServiceDirectory, State, Zxid, drain};
+use serde::{Deserialize, Serialize};
+
+use crate::{OperationError, OperationResult};
+
+/// Stored as JSON. Times are milliseconds since 1970.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct DrainRecord {
+    pub(crate) address: String,
+    pub(super) by: String,
+    pub(super) reason: String,
+    pub(super) until: Option<i64>,
+    /// The start times of the processes with whose end the drain ends.
+    pub(super) processes: BTreeSet<i64>,
+    pub(super) directories: Vec<ServiceDirectory>,
+    pub(super) applications: BTreeSet<String>,
+    /// The time that its slowest consumer needs to use a new list.
+    pub(super) apply_ms: i64,
+    #[serde(skip)]
+    pub(super) created: Zxid,
+    #[serde(skip)]
+    pub(crate) changed: Zxid,
+    #[serde(skip)]
+    pub(super) at: i64,
+}
+
+/// All records in the area of drains.
+#[derive(Default)]
+pub(crate) struct StoredDrains {
+    pub(crate) drains: Vec<DrainRecord>,
+    pub(crate) damaged: Vec<DamagedRecord>,
+}
+
+impl DrainRecord {
+    fn decode(record: RecordRef<'_>) -> Result<DrainRecord, DamagedRecord> {
+        let stored = serde_json::from_slice(record.data).map_err(|error| DamagedRecord {
+            name: format!("{}/{}", drain::AREA, record.name),
+            reason: error.to_string(),
+        })?;
+        Ok(DrainRecord {
+            address: record.name.to_owned(),
+            created: record.created,
+            changed: record.changed,
+            at: record.changed_at,
+            ..stored
+        })
+    }
+
+    pub(super) fn read(state: &State, address: &str) -> Result<Option<DrainRecord>, DamagedRecord> {
+        state
+            .record(&[drain::AREA, address])
+            .map(DrainRecord::decode)
+            .transpose()
+    }
+
+    pub(crate) fn all(state: &State) -> StoredDrains {
+        let mut stored = StoredDrains::default();
+        for record in state.records(&[drain::AREA]) {
+            match DrainRecord::decode(record) {
+                Ok(drain) => stored.drains.push(drain),
+                Err(damaged) => stored.damaged.push(damaged),
+            }
+        }
+        stored
+    }
+
+    pub(super) fn save(&self) -> OperationResult<RecordWrite> {
+        let data = serde_json::to_vec(self).map_err(OperationError::internal)?;
+        Ok(RecordWrite::new(&[drain::AREA, &self.address], Some(data)))
+    }
+
+    pub(crate) fn removal(address: &str) -> RecordWrite {
+        RecordWrite::new(&[drain::AREA, address], None)
+    }
+
+    /// An account with patterns sees a drain if it sees each of its services, or all of its applications.
+    pub(crate) fn is_visible(&self, caller: &Caller) -> bool {
+        let sees = |directory: &ServiceDirectory| {
+            let sees_application = |name: &String| caller.sees(&directory.namespace, &application_directory(name).path);
+            caller.sees(&directory.namespace, &directory.path)
+                || (!self.applications.is_empty() && self.applications.iter().all(sees_application))
+        };
+        caller.patterns().is_none() || (!self.directories.is_empty() && self.directories.iter().all(sees))
+    }
+
+    /// A drain in advance concerns every namespace.
+    pub(crate) fn concerns(&self, namespace: Option<&str>) -> bool {
+        self.directories.is_empty() || namespace.is_none_or(|name| self.namespaces().contains(name))
+    }
+
+    fn namespaces(&self) -> BTreeSet<&str> {
+        self.directories.iter().map(ServiceId::namespace_of).collect()
+    }
+
+    pub(crate) fn describe(&self) -> Drain {
+        Drain {
+            id: self.address.clone(),
+            address: self.address.clone(),
+            namespaces: self.namespaces().into_iter().map(str::to_owned).collect(),
+            revision: self.created.0,
+            at: self.at,
+            until: self.until,
+            until_exit: !self.processes.is_empty(),
+            by: self.by.clone(),
+            reason: self.reason.clone(),
+            services: self.directories.len(),
+        }
+    }
+}

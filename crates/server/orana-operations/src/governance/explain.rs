@@ -1,0 +1,98 @@
+//! Explains where the call of one consumer goes.
+
+use std::sync::Arc;
+
+use orana::Explanation;
+use orana_access::Caller;
+use orana_api::explain::{CallCandidate, CallExplanation, ExplainCall, NumberSetting, RoutingStage, TextSetting};
+use orana_member::unix_ms;
+
+use super::dry_run;
+use super::routed_service::{RoutedConsumer, RoutedService};
+use crate::inventory::{ServiceRef, find_service};
+use crate::{OperationError, OperationResult, Operations};
+
+/// The registered consumer with this name or application, or else one that stands in.
+fn find_consumer(service: &RoutedService, wanted: Option<&str>) -> RoutedConsumer {
+    let is_wanted = |consumer: &&RoutedConsumer| {
+        wanted.is_none_or(|wanted| consumer.name == wanted || consumer.name.split('@').next() == Some(wanted))
+    };
+    let registered = service.consumers.iter().find(is_wanted).cloned();
+    registered.unwrap_or_else(|| service.assumed_consumer(wanted.unwrap_or("any")))
+}
+
+fn describe(explanation: Explanation, consumer: String, providers: usize, revision: i64) -> CallExplanation {
+    let stages = explanation.stages.into_iter().map(|stage| RoutingStage {
+        name: stage.name,
+        rule: stage.rule,
+        before: stage.before,
+        after: stage.after,
+        removed: stage.removed.iter().map(ToString::to_string).collect(),
+    });
+    let candidates = explanation.candidates.iter().map(|candidate| CallCandidate {
+        address: candidate.address.to_string(),
+        weight: candidate.weight,
+        probability: candidate.probability,
+    });
+    let [loadbalance, cluster] = [explanation.loadbalance, explanation.cluster].map(|setting| TextSetting {
+        value: setting.value,
+        origin: setting.origin,
+    });
+    let [retries, timeout] = [explanation.retries, explanation.timeout].map(|setting| NumberSetting {
+        value: setting.value,
+        origin: setting.origin,
+    });
+    CallExplanation {
+        consumer,
+        revision,
+        registered: explanation.registered,
+        not_listed: providers.saturating_sub(explanation.registered),
+        stages: stages.collect(),
+        candidates: candidates.collect(),
+        loadbalance,
+        cluster,
+        retries,
+        timeout,
+        mock: explanation.mock.map(|mock| TextSetting {
+            value: mock.value,
+            origin: mock.origin,
+        }),
+        notes: explanation.notes,
+        no_provider_reason: explanation.no_provider_reason.or(explanation.unknown_method),
+    }
+}
+
+impl Operations {
+    /// Shows the providers that a consumer reaches, and why.
+    pub async fn explain_call(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ExplainCall,
+    ) -> OperationResult<CallExplanation> {
+        let snapshot = self.catalog.snapshot().await?;
+        let service = find_service(
+            &snapshot,
+            caller,
+            ServiceRef::new(&request.id, &request.namespace, &request.group),
+        )?;
+        let book = self.rule_book(&snapshot).await?;
+        let Some(routed) = book.routed(&service, unix_ms()) else {
+            return Err(OperationError::field("id", "rules apply to Dubbo interfaces only"));
+        };
+        let consumer = find_consumer(&routed, request.consumer.as_deref());
+        let rules = book.texts(&service.id.namespace);
+        let registry = routed.registry(&rules);
+        let first_method = registry
+            .providers
+            .first()
+            .and_then(|provider| provider.list("methods").next());
+        let method = request.method.as_deref().or(first_method).unwrap_or("any");
+        let explanation = dry_run::explain(&registry, &consumer, method).await?;
+        Ok(describe(
+            explanation,
+            consumer.name,
+            routed.providers.len(),
+            snapshot.revision,
+        ))
+    }
+}

@@ -1,0 +1,268 @@
+//! The one way of an operator's change of configurations: syntax, rights, the dry run, and one audited command.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use orana_access::{Caller, random_text};
+use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWrite};
+use orana_api::{ProblemCode, TimeSpan};
+use orana_catalog::{
+    Access, Author, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Snapshot, Version,
+    check_rights,
+};
+use orana_member::unix_ms;
+use orana_state::{RecordWrite, State, Zxid};
+
+use super::dry_run::{DRY_RUN_TIME, RuleComparison};
+use super::versions::{etag, text_of, unified_diff};
+use super::{describe_config_id, governs, legacy_rules, validation};
+use crate::expiry::{REVERTS, Timer};
+use crate::inventory::visible_services;
+use crate::masking::sees_secrets;
+use crate::operations::audit_note;
+use crate::{OperationError, OperationResult, Operations};
+
+/// The change of one configuration. `None` stands for one that does not exist.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct PlannedWrite {
+    pub(super) id: ConfigId,
+    pub(super) before: Option<Version>,
+    pub(super) after: Option<Version>,
+    /// The command that has written `before`.
+    pub(super) changed: Zxid,
+}
+
+/// Writes that are applied together, with their entry in the audit log.
+#[derive(Default)]
+pub(crate) struct PlannedChange {
+    action: String,
+    pub(crate) subject: String,
+    pub(super) writes: Vec<PlannedWrite>,
+    pub(super) gray_writes: Vec<ConfigWrite>,
+    /// Timers that start or end with the change.
+    pub(super) records: Vec<RecordWrite>,
+    pub(super) warnings: Vec<String>,
+}
+
+#[derive(Default)]
+pub(super) struct ChangeOptions {
+    pub(super) dry_run: bool,
+    pub(super) revert_after: Option<TimeSpan>,
+    pub(super) reason: Option<String>,
+    /// The only method that the dry run tries.
+    pub(super) method: Option<String>,
+    pub(super) sets_weights: bool,
+}
+
+impl ChangeOptions {
+    pub(super) fn new(dry_run: bool, revert_after: Option<TimeSpan>, reason: Option<String>) -> ChangeOptions {
+        ChangeOptions {
+            dry_run,
+            revert_after,
+            reason,
+            ..ChangeOptions::default()
+        }
+    }
+}
+
+impl PlannedWrite {
+    pub(super) fn new(present: &Config, after: Option<Version>) -> PlannedWrite {
+        PlannedWrite {
+            id: present.id.clone(),
+            before: present.version().cloned(),
+            after,
+            changed: present.changed,
+        }
+    }
+
+    fn changes_anything(&self) -> bool {
+        match (&self.before, &self.after) {
+            (Some(before), Some(after)) => !before.has_same_content(after),
+            (before, after) => before.is_some() || after.is_some(),
+        }
+    }
+
+    /// `written` is the command that has applied it.
+    pub(super) fn describe(&self, written: Option<Zxid>, caller: &Caller) -> DescribedWrite {
+        DescribedWrite {
+            name: describe_config_id(&self.id),
+            etag: etag(written.unwrap_or(self.changed)),
+            diff: unified_diff(
+                text_of(self.before.as_ref()),
+                text_of(self.after.as_ref()),
+                sees_secrets(caller),
+            ),
+        }
+    }
+}
+
+impl PlannedChange {
+    pub(super) fn new(action: &str, subject: &str, writes: Vec<PlannedWrite>) -> PlannedChange {
+        PlannedChange {
+            action: action.to_owned(),
+            subject: subject.to_owned(),
+            writes,
+            ..PlannedChange::default()
+        }
+    }
+
+    /// Adds the writes, their copies for Dubbo 2.6 and the timers. The plan is refused if another client
+    /// writes one of the configurations in the meantime.
+    pub(crate) fn add_to(
+        &self,
+        plan: &mut ConfigPlan,
+        state: &State,
+        services: &[Arc<Service>],
+        author: Author<'_>,
+    ) -> OperationResult<()> {
+        for write in &self.writes {
+            let config_write = ConfigWrite {
+                id: write.id.clone(),
+                audience: None,
+                version: write.after.clone(),
+                expected: Some(write.changed),
+            };
+            plan.add(state, services, author, &config_write)?;
+            plan.change.writes.extend(legacy_rules::update_copies(
+                state,
+                &write.id,
+                text_of(write.after.as_ref()),
+            ));
+        }
+        for write in &self.gray_writes {
+            plan.add(state, services, author, write)?;
+        }
+        plan.change.records.extend(self.records.iter().cloned());
+        Ok(())
+    }
+
+    /// Checks size and syntax, and collects the warnings.
+    fn validate(&mut self) -> OperationResult<()> {
+        let bytes: usize = self
+            .writes
+            .iter()
+            .map(|write| text_of(write.after.as_ref()).len())
+            .sum();
+        if self.writes.len() > 1 && bytes > MAX_CONFIG_BYTES {
+            return Err(OperationError::new(
+                ProblemCode::PayloadTooLarge,
+                "the change has too many texts; make it in parts",
+            ));
+        }
+        for write in &self.writes {
+            let Some(version) = &write.after else { continue };
+            match validation::check_version(&write.id, version) {
+                Ok(warnings) => self.warnings.extend(warnings),
+                // Client protocols store any text, and an undo brings back what they have stored.
+                Err(error) if self.action == "undo" => self.warnings.push(error.to_string()),
+                Err(error) => return Err(error),
+            }
+            if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.text) {
+                self.warnings
+                    .push("Dubbo 2.6 does not get this rule, because it names too many addresses".to_owned());
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Operations {
+    /// Checks a change and finds its effect. Then writes it, unless it is a dry run.
+    pub(super) async fn publish(
+        self: &Arc<Self>,
+        snapshot: Snapshot,
+        caller: &Caller,
+        mut change: PlannedChange,
+        options: &ChangeOptions,
+    ) -> OperationResult<ChangeResult> {
+        // A viewer could otherwise guess a masked value, by trying texts until nothing changes.
+        if sees_secrets(caller) {
+            change.writes.retain(PlannedWrite::changes_anything);
+        }
+        for write in &change.writes {
+            check_rights(&snapshot.state, &snapshot.services, caller, &write.id, Access::Write)?;
+        }
+        change.validate()?;
+        let mut plan = ConfigPlan::default();
+        change.add_to(&mut plan, &snapshot.state, &snapshot.services, Author::Client(caller))?;
+        let effect = self.find_effect(&snapshot, caller, &mut change, options).await?;
+        let revision = snapshot.state.zxid();
+        drop(snapshot);
+
+        let revert_at = options.revert_after.map(|duration| unix_ms() + duration.millis());
+        let mut written = None;
+        if !options.dry_run && !plan.is_empty() {
+            if let Some(due_at) = revert_at {
+                let name = random_text().map_err(OperationError::internal)?;
+                plan.change.records.push(Timer::start(REVERTS, &name, due_at));
+            }
+            let note = audit_note(&change.action, &change.subject, options.reason.as_deref());
+            written = Some(self.catalog.commit(Author::Client(caller), note, plan).await?);
+        }
+        change.warnings.sort();
+        change.warnings.dedup();
+        Ok(ChangeResult {
+            id: written.map(|zxid| zxid.0.to_string()),
+            revision: written.unwrap_or(revision).0,
+            dry_run: options.dry_run,
+            revert_at,
+            writes: change
+                .writes
+                .iter()
+                .map(|write| write.describe(written, caller))
+                .collect(),
+            effect,
+            warnings: change.warnings,
+        })
+    }
+
+    /// The effect on the registered consumers; `None` if the change has no rule.
+    async fn find_effect(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        caller: &Caller,
+        change: &mut PlannedChange,
+        options: &ChangeOptions,
+    ) -> OperationResult<Option<ChangeEffect>> {
+        let rules: Vec<&PlannedWrite> = change.writes.iter().filter(|write| write.id.is_rule()).collect();
+        if rules.is_empty() {
+            return Ok(None);
+        }
+        let book = self.rule_book(snapshot).await?;
+        let mut comparison = RuleComparison::new(options.method.as_deref(), Instant::now() + DRY_RUN_TIME);
+        for service in visible_services(snapshot, caller, None) {
+            if !rules.iter().any(|rule| governs(&rule.id, &service)) {
+                continue;
+            }
+            if comparison.is_over() {
+                comparison.skip(service.registered_consumers.len());
+                continue;
+            }
+            let present = book.texts(&service.id.namespace);
+            let planned = |key: &str| {
+                let is_written =
+                    |rule: &&&PlannedWrite| rule.id.namespace == service.id.namespace && rule.id.dubbo_key() == key;
+                match rules.iter().find(is_written) {
+                    Some(rule) => rule.after.as_ref().map(|version| version.text.as_str().into()),
+                    None => present(key),
+                }
+            };
+            if let Some(routed) = book.routed(&service, unix_ms()) {
+                comparison.add(&routed, &present, &planned).await?;
+            }
+        }
+        let only_removes = rules
+            .iter()
+            .all(|rule| text_of(rule.after.as_ref()).len() < text_of(rule.before.as_ref()).len());
+        if !comparison.has_effect && !only_removes {
+            let warning = "the providers, weights, time-outs and retries of all registered consumers stay the same";
+            change.warnings.push(warning.to_owned());
+        }
+        if comparison.ignores_weights && options.sets_weights {
+            change
+                .warnings
+                .push("some consumers use `consistenthash`, which ignores weights".to_owned());
+        }
+        Ok(Some(comparison.into_effect()))
+    }
+}

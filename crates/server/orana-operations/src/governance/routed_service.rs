@@ -1,0 +1,135 @@
+//! A Dubbo service as the code of a consumer sees it: URLs of providers, consumers and rules. Intents and dry
+//! runs are functions of this value and of the rule documents.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orana::RegistrySnapshot;
+use orana_core::{ServiceKey, ServiceUrl};
+use orana_state::InstanceAddress;
+
+/// Returns the text of the rule with this key, in the namespace of the service.
+pub(crate) type RuleSource<'a> = dyn Fn(&str) -> Option<Arc<str>> + Sync + 'a;
+
+pub(crate) struct RoutedService {
+    pub(crate) key: ServiceKey,
+    pub(crate) providers: Vec<RoutedProvider>,
+    pub(crate) consumers: Vec<RoutedConsumer>,
+    /// Its `override://` and `route://` entries.
+    pub(crate) rule_urls: Vec<ServiceUrl>,
+}
+
+pub(crate) struct RoutedProvider {
+    pub(crate) address: InstanceAddress<'static>,
+    pub(crate) url: ServiceUrl,
+    /// Whether consumers have it in their lists.
+    pub(crate) is_listed: bool,
+    pub(crate) is_warming_up: bool,
+}
+
+#[derive(Clone)]
+pub(crate) struct RoutedConsumer {
+    /// `APPLICATION@HOST`.
+    pub(crate) name: String,
+    pub(crate) url: ServiceUrl,
+    /// Dubbo 2.6 has no configuration centre, and reads only the rules that are URLs.
+    pub(crate) reads_only_urls: bool,
+}
+
+/// `INTERFACE:VERSION:GROUP`, the beginning of the keys of the rules of a service.
+pub(crate) fn rule_subject(key: &ServiceKey) -> String {
+    [
+        key.interface(),
+        key.version().unwrap_or_default(),
+        key.group().unwrap_or_default(),
+    ]
+    .join(":")
+}
+
+/// The URL with the interface, group and version of a service.
+fn url_of_service(url: &ServiceUrl, key: &ServiceKey) -> ServiceUrl {
+    let parts = [
+        ("interface", Some(key.interface())),
+        ("group", key.group()),
+        ("version", key.version()),
+    ];
+    let present = parts.into_iter().filter_map(|(name, value)| Some((name, value?)));
+    url.edit().path(key.interface()).extend(present).build()
+}
+
+pub(crate) fn is_before_dubbo_27(release: &str) -> bool {
+    ("2.0".."2.7").contains(&release)
+}
+
+impl RoutedProvider {
+    pub(crate) fn application(&self) -> &str {
+        self.url.parameter("application").unwrap_or_default()
+    }
+}
+
+impl RoutedService {
+    /// What the registry tells a consumer, after the providers have applied their overrides.
+    pub(super) fn registry<'a>(&self, rules: &'a RuleSource<'a>) -> RegistrySnapshot<'a> {
+        let listed = self.providers.iter().filter(|provider| provider.is_listed);
+        let mut registry = RegistrySnapshot {
+            service: self.key.clone(),
+            providers: listed.map(|provider| provider.url.clone()).collect(),
+            rule_urls: self.rule_urls.clone(),
+            document: rules,
+        };
+        registry.apply_provider_overrides();
+        registry
+    }
+
+    /// The service itself and the applications on both sides: the subjects whose rules can apply.
+    pub(super) fn rule_subjects(&self) -> BTreeSet<String> {
+        let providers = self.providers.iter().map(|provider| &provider.url);
+        let urls = providers.chain(self.consumers.iter().map(|consumer| &consumer.url));
+        let applications: BTreeSet<&str> = urls.filter_map(|url| url.parameter("application")).collect();
+        applications
+            .into_iter()
+            .map(str::to_owned)
+            .chain([rule_subject(&self.key)])
+            .collect()
+    }
+
+    /// A consumer that is not registered. `name` is `APPLICATION` or `APPLICATION@HOST`.
+    pub(super) fn assumed_consumer(&self, name: &str) -> RoutedConsumer {
+        let (application, host) = name.split_once('@').unwrap_or((name, "127.0.0.1"));
+        let url = ServiceUrl::builder("consumer", host)
+            .set("application", application)
+            .build();
+        RoutedConsumer {
+            name: name.to_owned(),
+            url: url_of_service(&url, &self.key),
+            reads_only_urls: false,
+        }
+    }
+}
+
+#[cfg(test)]
+impl RoutedService {
+    /// `a.B` of the application `shop` at `10.0.0.N:20880` in the regions `rN`, called by `web` at `10.0.1.N`.
+    pub(crate) fn example(providers: u8, consumers: u8) -> RoutedService {
+        let url = |text: String| ServiceUrl::parse(&text).unwrap();
+        let provider = |number| RoutedProvider {
+            address: InstanceAddress::parse(&format!("10.0.0.{number}:20880")).into_owned(),
+            url: url(format!(
+                "dubbo://10.0.0.{number}:20880/a.B?application=shop&interface=a.B&methods=find,reserve&region=r{number}&side=provider"
+            )),
+            is_listed: true,
+            is_warming_up: false,
+        };
+        let consumer = |number| RoutedConsumer {
+            name: format!("web@10.0.1.{number}"),
+            url: url(format!("consumer://10.0.1.{number}/a.B?application=web&interface=a.B")),
+            reads_only_urls: false,
+        };
+        RoutedService {
+            key: ServiceKey::new("a.B", None, None),
+            providers: (1..=providers).map(provider).collect(),
+            consumers: (1..=consumers).map(consumer).collect(),
+            rule_urls: Vec::new(),
+        }
+    }
+}

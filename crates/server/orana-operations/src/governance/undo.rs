@@ -1,0 +1,138 @@
+//! Decides what the undo of a change writes. The id of a change is the revision of its command.
+
+use orana_catalog::{Config, RecordedWrite, Version, recorded_writes};
+use orana_state::audit::AuditEntry;
+use orana_state::{State, Zxid};
+
+use super::configs::next_version;
+use super::planned_change::{PlannedChange, PlannedWrite};
+use super::rule_editor::revert_items;
+use super::versions::text_of;
+use crate::expiry::{REVERTS, Timer};
+use crate::{OperationError, OperationResult};
+
+/// A later change concerns the same part of the configuration.
+#[derive(Debug, PartialEq, Eq)]
+struct ChangedAgain;
+
+pub(super) fn unknown_change(id: impl std::fmt::Display) -> OperationError {
+    OperationError::not_found(format!("there is no change {id}"))
+}
+
+pub(super) fn find_change(state: &State, id: Zxid) -> OperationResult<AuditEntry> {
+    state.audit_entry(id).ok_or_else(|| unknown_change(id.0))
+}
+
+/// The version that undoes `made`: the whole previous one, or else the present rule without the items of `made`.
+fn reverse(made: &RecordedWrite, present: Option<&Version>) -> Result<Option<Version>, ChangedAgain> {
+    let is_unchanged = match (present, &made.after) {
+        (Some(present), Some(after)) => present.has_same_content(after),
+        (present, after) => present.is_none() && after.is_none(),
+    };
+    if is_unchanged {
+        return Ok(made.before.clone());
+    }
+    if !made.id.is_rule() {
+        return Err(ChangedAgain);
+    }
+    let reverted = revert_items(
+        text_of(made.before.as_ref()),
+        text_of(made.after.as_ref()),
+        text_of(present),
+    );
+    let text = reverted.ok_or(ChangedAgain)?;
+    Ok((!text.is_empty()).then(|| next_version(present, text)))
+}
+
+/// The writes that undo a change, and that end its timer.
+pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChange> {
+    let entry = find_change(state, id)?;
+    let recorded = recorded_writes(state, &entry)?;
+    if recorded.is_empty() || recorded.len() < entry.texts.len() {
+        return Err(OperationError::conflict(
+            "this change has written no text, or its versions are no longer kept",
+        ));
+    }
+    let mut writes = Vec::new();
+    for made in &recorded {
+        let present = Config::read(state, &made.id)?;
+        let Ok(after) = reverse(made, present.version()) else {
+            let key = made.id.shown_key();
+            return Err(OperationError::conflict(format!(
+                "`{key}` was changed again; undo the later changes first, or edit the text"
+            )));
+        };
+        writes.push(PlannedWrite::new(&present, after));
+    }
+    let mut change = PlannedChange::new("undo", &entry.note.subject, writes);
+    let timers = Timer::all(state, REVERTS)
+        .into_iter()
+        .filter(|timer| timer.created == id);
+    change.records.extend(timers.map(|timer| timer.removal));
+    Ok(change)
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_catalog::{ConfigAttributes, ConfigId};
+
+    use super::*;
+
+    fn version(text: &str, tags: &str) -> Option<Version> {
+        let attributes = ConfigAttributes {
+            tags: tags.to_owned(),
+            ..ConfigAttributes::default()
+        };
+        Some(Version {
+            text: text.to_owned(),
+            attributes,
+        })
+    }
+
+    fn rule(items: &[&str]) -> Option<Version> {
+        let items = items
+            .iter()
+            .map(|item| format!("  - side: consumer\n    parameters: {{{item}}}\n"));
+        version(&format!("configs:\n{}", String::from_iter(items)), "")
+    }
+
+    #[test]
+    fn an_undo_restores_the_whole_version_unless_it_was_changed_again() {
+        let (old, new) = (version("a: 1", "x"), version("a: 2", "y"));
+        for (key, before, after, present, expected) in [
+            ("a.yaml", old.clone(), new.clone(), new.clone(), Ok(old.clone())),
+            ("a.yaml", old.clone(), None, None, Ok(old.clone())),
+            ("a.yaml", None, new.clone(), new.clone(), Ok(None)),
+            (
+                "a.yaml",
+                old.clone(),
+                new.clone(),
+                version("a: 2", "z"),
+                Err(ChangedAgain),
+            ),
+            ("a.yaml", old.clone(), new.clone(), None, Err(ChangedAgain)),
+            ("a.yaml", old.clone(), None, new.clone(), Err(ChangedAgain)),
+            (
+                "a.configurators",
+                None,
+                rule(&["a: 1"]),
+                rule(&["a: 1", "b: 1"]),
+                Ok(rule(&["b: 1"])),
+            ),
+            (
+                "a.configurators",
+                rule(&["a: 1"]),
+                rule(&["a: 2"]),
+                rule(&["a: 3"]),
+                Err(ChangedAgain),
+            ),
+        ] {
+            let made = RecordedWrite {
+                id: ConfigId::new("public", "dubbo", key).unwrap(),
+                before,
+                after,
+            };
+            assert_eq!(reverse(&made, present.as_ref()), expected, "{made:?}");
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The history of a configuration, and how the API shows names and versions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_access::Caller;
+use orana_api::TextList;
+use orana_api::configs::{
+    ConfigAttributes, ConfigName, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions, GetVersion, ListVersions,
+    VersionDiff, VersionList, VersionSummary,
+};
+use orana_catalog::{Access, Config, ConfigId, DamagedRecord, HistoryEntry, Version, history, latest_change};
+use orana_state::{State, Zxid};
+
+use crate::audit::unless_empty;
+use crate::masking::{mask_text, sees_secrets};
+use crate::{OperationError, OperationResult, Operations};
+
+/// After this time, a difference is correct but may not be the shortest one.
+const DIFF_TIME: Duration = Duration::from_millis(100);
+/// The format of a text whose author has named none, as in Nacos.
+const DEFAULT_FORMAT: &str = "text";
+
+pub(crate) fn describe_config_id(id: &ConfigId) -> ConfigName {
+    ConfigName {
+        namespace: id.namespace.to_string(),
+        group: id.group.to_string(),
+        key: id.shown_key(),
+    }
+}
+
+pub(super) fn etag(changed: Zxid) -> String {
+    format!("\"{}\"", changed.0)
+}
+
+/// Empty for a configuration that does not exist.
+pub(super) fn text_of(version: Option<&Version>) -> &str {
+    version.map_or("", |version| &version.text)
+}
+
+pub(super) fn unified_diff(before: &str, after: &str, sees_secrets: bool) -> String {
+    let [before, after] = [before, after].map(|text| mask_text(text, sees_secrets));
+    let diff = similar::TextDiff::configure()
+        .timeout(DIFF_TIME)
+        .diff_lines(&*before, &*after);
+    diff.unified_diff().missing_newline_hint(false).to_string()
+}
+
+fn describe_attributes(version: &Version) -> ConfigAttributes {
+    let attributes = &version.attributes;
+    ConfigAttributes {
+        format: unless_empty(&attributes.format).unwrap_or_else(|| DEFAULT_FORMAT.to_owned()),
+        description: attributes.description.clone(),
+        tags: TextList::split(&attributes.tags).0,
+        application: attributes.application.clone(),
+    }
+}
+
+fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
+    let audit = entry.audit.as_ref();
+    VersionSummary {
+        version: Some(entry.number),
+        at: Some(entry.at),
+        bytes: Some(text_of(entry.version.as_ref()).len()),
+        attributes: entry.version.as_ref().map(describe_attributes).unwrap_or_default(),
+        id: audit.map(|audit| audit.zxid.0.to_string()),
+        action: audit.map(|audit| audit.note.action.clone()),
+        user: audit.and_then(|audit| unless_empty(&audit.user)),
+        frontend: audit.and_then(|audit| unless_empty(&audit.frontend)),
+        client: audit.and_then(|audit| unless_empty(&audit.address)),
+        reason: audit.and_then(|audit| unless_empty(&audit.note.reason)),
+    }
+}
+
+/// The present version, with its number and author if the history has them.
+pub(super) fn describe_current(state: &State, config: &Config) -> Result<VersionSummary, DamagedRecord> {
+    let mut summary = latest_change(state, &config.id)?
+        .as_ref()
+        .map(describe_entry)
+        .unwrap_or_default();
+    if let Some(current) = &config.current {
+        summary.at = summary.at.or(Some(current.modified_at));
+        summary.bytes = Some(current.version.text.len());
+        summary.attributes = describe_attributes(&current.version);
+    }
+    Ok(summary)
+}
+
+/// A row of a list. A record that cannot be read must not hide the other rows, so its row reports it.
+pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) -> ConfigSummary {
+    let mut current = VersionSummary::default();
+    match Config::read(state, id).and_then(|config| describe_current(state, &config)) {
+        Ok(summary) => current = summary,
+        Err(damaged) => current.attributes.description = damaged.to_string(),
+    }
+    if id.is_protected(state) && !caller.overrides_access_lists() {
+        current.attributes = ConfigAttributes::default();
+    }
+    ConfigSummary {
+        name: describe_config_id(id),
+        current,
+    }
+}
+
+/// Version 0 of a configuration that was new is empty.
+fn find_version<'h>(
+    history: &'h [HistoryEntry],
+    id: &ConfigId,
+    number: u64,
+) -> OperationResult<Option<&'h HistoryEntry>> {
+    match history.iter().find(|entry| entry.number == number) {
+        None if number > 0 => Err(OperationError::not_found(format!(
+            "version {number} of `{}` is not kept",
+            id.shown_key()
+        ))),
+        entry => Ok(entry),
+    }
+}
+
+fn text_of_entry(entry: Option<&HistoryEntry>) -> &str {
+    text_of(entry.and_then(|entry| entry.version.as_ref()))
+}
+
+impl Operations {
+    /// Lists the history of a configuration.
+    pub async fn list_versions(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListVersions,
+    ) -> OperationResult<VersionList> {
+        let (_, history) = self.read_history(caller, &request.config).await?;
+        let selected = self.pages(&request).describing(&history, describe_entry)?;
+        Ok(VersionList {
+            page: selected.page,
+            versions: selected.rows,
+        })
+    }
+
+    /// Shows one version of a configuration.
+    pub async fn get_version(self: &Arc<Self>, caller: &Caller, request: GetVersion) -> OperationResult<ConfigVersion> {
+        let (id, history) = self.read_history(caller, &request.config).await?;
+        let entry = find_version(&history, &id, request.number)?;
+        Ok(ConfigVersion {
+            summary: entry.map(describe_entry).unwrap_or_default(),
+            text: mask_text(text_of_entry(entry), sees_secrets(caller)).into_owned(),
+        })
+    }
+
+    /// Shows the difference between two versions.
+    pub async fn diff_versions(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: DiffVersions,
+    ) -> OperationResult<VersionDiff> {
+        let (id, history) = self.read_history(caller, &request.config).await?;
+        let with = request.with.unwrap_or(request.number.saturating_sub(1));
+        let before = text_of_entry(find_version(&history, &id, with)?);
+        let after = text_of_entry(find_version(&history, &id, request.number)?);
+        Ok(VersionDiff {
+            version: request.number,
+            with,
+            diff: unified_diff(before, after, sees_secrets(caller)),
+        })
+    }
+
+    async fn read_history(&self, caller: &Caller, path: &ConfigPath) -> OperationResult<(ConfigId, Vec<HistoryEntry>)> {
+        let (snapshot, id) = self.open_config(caller, path, Access::Read).await?;
+        let history = history(&snapshot.state, &id)?;
+        Ok((id, history))
+    }
+}

@@ -1,0 +1,285 @@
+//! The providers and consumers of one service, and the settings of a provider.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::processes::{Consumer, ServiceInstance};
+use orana_api::services::{
+    self as api, ChangeInstance, CompareInstances, Comparison, ConsumerList, ListConsumers, ListInstances,
+    ParameterDifference, ServiceInstanceList,
+};
+use orana_api::{Side, TextList};
+use orana_catalog::{Instance, Service, ServiceId, SettingChange};
+use orana_member::unix_ms;
+use orana_state::InstanceAddress;
+use orana_state::setting::{CheckMethod, HealthCheck};
+
+use super::processes::{describe_consumer, describe_process, parameters};
+use super::standing::ServiceStanding;
+use super::{ServiceRef, find_service, parse_address};
+use crate::masking::sees_secrets;
+use crate::monitor::{CallRates, GroupBy};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations, shorten};
+
+const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
+/// These differ between all processes.
+const UNCOMPARED_PARAMETERS: [&str; 2] = ["pid", "timestamp"];
+/// In the unit of the catalog, where 100 is the default.
+const MAX_WEIGHT: f64 = 1_000_000.0;
+const MAX_CHECK_PATH_BYTES: usize = 1_000;
+
+fn describe(
+    standing: &ServiceStanding,
+    provider: &Instance,
+    caller: &Caller,
+    rates: &CallRates,
+    now: i64,
+) -> ServiceInstance {
+    ServiceInstance {
+        process: describe_process(provider, Side::Provider, standing.disabling_rule(provider), now),
+        namespace: standing.service.id.namespace.to_string(),
+        parameters: parameters(&standing.service, provider, sees_secrets(caller)),
+        calls: rates.of(&provider.address.to_string()),
+    }
+}
+
+fn provider_at<'s>(service: &'s Service, address: &InstanceAddress<'_>) -> OperationResult<&'s Instance> {
+    let provider = service.providers().find(|provider| provider.address == *address);
+    provider.ok_or_else(|| OperationError::not_found(format!("`{address}` does not provide `{}`", service.id)))
+}
+
+fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Comparison {
+    let mut keys: BTreeSet<&String> = sides.iter().flat_map(BTreeMap::keys).collect();
+    keys.retain(|key| !UNCOMPARED_PARAMETERS.contains(&key.as_str()));
+    let mut differences = Vec::new();
+    for key in &keys {
+        let values: Vec<Option<String>> = sides.iter().map(|side| side.get(*key).cloned()).collect();
+        if values.iter().any(|value| Some(value) != values.first()) {
+            differences.push(ParameterDifference {
+                key: (*key).clone(),
+                values,
+            });
+        }
+    }
+    Comparison {
+        addresses,
+        equal: keys.len() - differences.len(),
+        differences,
+    }
+}
+
+/// `weight_unit` is the weight in the catalog that the client of the instance calls 1.
+fn setting_change(request: &ChangeInstance, weight_unit: f64) -> OperationResult<SettingChange> {
+    let weight = request.weight.map(|weight| weight * weight_unit);
+    if weight.is_some_and(|weight| !(0.0..=MAX_WEIGHT).contains(&weight)) {
+        return Err(OperationError::field(
+            "weight",
+            format_args!("expected a number from 0 to {}", MAX_WEIGHT / weight_unit),
+        ));
+    }
+    let method = match &request.check {
+        None => None,
+        Some(api::HealthCheck::None) => Some(CheckMethod::Manual),
+        Some(api::HealthCheck::Tcp) => Some(CheckMethod::Tcp),
+        Some(api::HealthCheck::Http { path }) => {
+            if !path.starts_with('/')
+                || path.len() > MAX_CHECK_PATH_BYTES
+                || !path.bytes().all(|byte| byte.is_ascii_graphic())
+            {
+                return Err(OperationError::field("check", "expected a path such as `/health`"));
+            }
+            Some(CheckMethod::Http {
+                path: path.clone(),
+                headers: Vec::new(),
+            })
+        }
+    };
+    Ok(SettingChange {
+        enabled: request.enabled,
+        weight,
+        check: method.map(|method| Some(HealthCheck { method, port: None })),
+        reason: shorten(&request.reason.as_deref().unwrap_or_default()),
+        ..SettingChange::default()
+    })
+}
+
+impl Operations {
+    /// Lists the providers of a service. Those that take no calls come first.
+    pub async fn list_instances(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListInstances,
+    ) -> OperationResult<ServiceInstanceList> {
+        let standing = self
+            .find_standing(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
+            .await?;
+        let rates = CallRates::read(self, GroupBy::Host).await;
+        let caller = caller.clone();
+        self.blocking(move |operations| {
+            let words = SearchWords::new(request.q.as_deref());
+            let mut providers: Vec<&Instance> = standing.service.providers().collect();
+            providers.retain(|provider| words.occur_in(&format!("{} {}", provider.address, provider.application())));
+            providers.sort_by_cached_key(|provider| {
+                let takes_calls = provider.takes_calls() && standing.disabling_rule(provider).is_none();
+                (takes_calls, provider.address.host.len(), provider.address.to_string())
+            });
+            let now = unix_ms();
+            let selected = operations.pages(&request).describing(&providers, |provider| {
+                describe(&standing, provider, &caller, &rates, now)
+            })?;
+            Ok(ServiceInstanceList {
+                page: selected.page,
+                instances: selected.rows,
+            })
+        })
+        .await
+    }
+
+    /// Lists the registered consumers, then the other subscribers, such as gateways and Spring clients.
+    pub async fn list_consumers(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListConsumers,
+    ) -> OperationResult<ConsumerList> {
+        let standing = self
+            .find_standing(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
+            .await?;
+        let service = &standing.service;
+        let words = SearchWords::new(request.q.as_deref());
+        let has_words = |row: &Consumer| {
+            let known =
+                [&row.application, &row.release, &row.client_version].map(|text| text.as_deref().unwrap_or_default());
+            words.occur_in(&format!(
+                "{} {} {}",
+                row.address,
+                row.registered_through,
+                known.join(" ")
+            ))
+        };
+        let consumers = service.consumers(&standing.subscribers).into_iter();
+        let rows = consumers.filter_map(|consumer| describe_consumer(service, consumer));
+        let selected = self.pages(&request).of(&Vec::from_iter(rows.filter(has_words)))?;
+        Ok(ConsumerList {
+            page: selected.page,
+            consumers: selected.rows,
+        })
+    }
+
+    /// Shows the parameters in which instances differ.
+    pub async fn compare_instances(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: CompareInstances,
+    ) -> OperationResult<Comparison> {
+        let snapshot = self.catalog.snapshot().await?;
+        let service = find_service(
+            &snapshot,
+            caller,
+            ServiceRef::new(&request.id, &request.namespace, &request.group),
+        )?;
+        let TextList(addresses) = TextList::split(&request.addresses);
+        if !COMPARED_INSTANCES.contains(&addresses.len()) {
+            return Err(OperationError::field("addresses", "select 2 to 8 instances"));
+        }
+        let mut sides = Vec::new();
+        for address in &addresses {
+            let provider = provider_at(&service, &InstanceAddress::parse(address))?;
+            sides.push(parameters(&service, provider, sees_secrets(caller)));
+        }
+        Ok(compare(addresses, &sides))
+    }
+
+    /// Switches an instance off or on, or sets its weight or its health check.
+    pub async fn change_instance(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ChangeInstance,
+    ) -> OperationResult<ServiceInstance> {
+        let address = parse_address("address", &request.address)?;
+        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
+        let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
+        let provider = provider_at(&service, &address)?;
+        // A provider that Dubbo 3 maps to an interface is an instance of its application.
+        let owner = if service.instances.iter().any(|own| own.address == address) {
+            service.id.clone()
+        } else {
+            ServiceId::new(
+                &service.id.namespace,
+                orana_catalog::DEFAULT_GROUP,
+                provider.application(),
+            )
+        };
+        let change = setting_change(&request, provider.weight_unit())?;
+        self.catalog
+            .change_setting(caller, &owner, &provider.key(), &change)
+            .await?;
+
+        let standing = self.find_standing(caller, wanted).await?;
+        let rates = CallRates::read(self, GroupBy::Host).await;
+        Ok(describe(
+            &standing,
+            provider_at(&standing.service, &address)?,
+            caller,
+            &rates,
+            unix_ms(),
+        ))
+    }
+
+    async fn find_standing(
+        self: &Arc<Self>,
+        caller: &Caller,
+        wanted: ServiceRef<'_>,
+    ) -> OperationResult<ServiceStanding> {
+        let snapshot = self.catalog.snapshot().await?;
+        let service = find_service(&snapshot, caller, wanted)?;
+        self.standing(&snapshot, service).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comparison_leaves_out_what_always_differs() {
+        let side = |pairs: &[(&str, &str)]| {
+            pairs
+                .iter()
+                .map(|(key, value)| (key.to_string(), value.to_string()))
+                .collect()
+        };
+        let sides = [
+            side(&[("pid", "1"), ("same", "x"), ("zone", "a")]),
+            side(&[("pid", "2"), ("same", "x")]),
+        ];
+        let comparison = compare(Vec::new(), &sides);
+        let expected = ParameterDifference {
+            key: "zone".into(),
+            values: vec![Some("a".into()), None],
+        };
+        assert_eq!((comparison.equal, comparison.differences), (1, vec![expected]));
+    }
+
+    #[test]
+    fn a_weight_is_in_the_unit_of_the_client() {
+        for (weight, unit, expected) in [
+            (2.5, 100.0, Some(250.0)),
+            (50.0, 1.0, Some(50.0)),
+            (-1.0, 1.0, None),
+            (10_001.0, 100.0, None),
+        ] {
+            let request = ChangeInstance {
+                weight: Some(weight),
+                ..ChangeInstance::default()
+            };
+            assert_eq!(
+                setting_change(&request, unit).ok().and_then(|change| change.weight),
+                expected,
+                "{weight}"
+            );
+        }
+    }
+}

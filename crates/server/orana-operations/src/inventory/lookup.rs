@@ -1,0 +1,183 @@
+//! Finds the services that a request names, and that its caller may see.
+
+use std::sync::Arc;
+
+use orana_access::{AccessDenied, Caller};
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, Snapshot};
+use orana_core::{ServiceKey, nearest_name};
+
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult};
+
+/// There may be tens of thousands of services.
+const MAX_COMPARED_NAMES: usize = 300;
+
+/// A service as a request names it.
+#[derive(Clone, Copy)]
+pub(crate) struct ServiceRef<'a> {
+    id: &'a str,
+    namespace: Option<&'a str>,
+    group: Option<&'a str>,
+}
+
+impl<'a> ServiceRef<'a> {
+    pub(crate) fn new(id: &'a str, namespace: &'a Option<String>, group: &'a Option<String>) -> ServiceRef<'a> {
+        ServiceRef {
+            id,
+            namespace: namespace.as_deref(),
+            group: group.as_deref(),
+        }
+    }
+
+    /// The services that fit best: by their id, by their name or `GROUP/INTERFACE:VERSION`, or by their
+    /// interface alone. Of equals, those in the default namespace and group win.
+    fn candidates<'s>(&self, services: &'s [Arc<Service>]) -> Vec<&'s Arc<Service>> {
+        let key = ServiceKey::parse(self.id);
+        let rank = |id: &ServiceId| {
+            let is_in_scope = self.namespace.is_none_or(|name| *id.namespace == *name)
+                && self.group.is_none_or(|name| *id.group == *name);
+            // Excludes almost all services without an allocation.
+            if !is_in_scope || !self.id.contains(interface_of(id)) {
+                return None;
+            }
+            let fit = if id.to_string() == self.id {
+                0
+            } else if id.short_name() == self.id || *id.name == *self.id || id.key() == Some(&key) {
+                1
+            } else if interface_of(id) == self.id {
+                2
+            } else {
+                return None;
+            };
+            Some((fit, *id.namespace != *DEFAULT_NAMESPACE, *id.group != *DEFAULT_GROUP))
+        };
+        let ranked: Vec<_> = services
+            .iter()
+            .filter_map(|service| Some((rank(&service.id)?, service)))
+            .collect();
+        let best = ranked.iter().map(|(rank, _)| *rank).min();
+        let fitting = ranked.into_iter().filter(|(rank, _)| Some(*rank) == best);
+        fitting.map(|(_, service)| service).collect()
+    }
+}
+
+/// The Dubbo interface, or else the name.
+pub(super) fn interface_of(id: &ServiceId) -> &str {
+    id.key().map_or(&id.name, ServiceKey::interface)
+}
+
+/// The services within the patterns of the caller, in one namespace or in all.
+pub(crate) fn visible_services(snapshot: &Snapshot, caller: &Caller, namespace: Option<&str>) -> Vec<Arc<Service>> {
+    let is_wanted = |service: &&Arc<Service>| {
+        namespace.is_none_or(|name| *service.id.namespace == *name) && service.is_visible(caller)
+    };
+    snapshot.services.iter().filter(is_wanted).cloned().collect()
+}
+
+/// Whether no ZooKeeper access list hides the instances from the caller.
+pub(crate) fn may_read_details(service: &Service, caller: &Caller) -> bool {
+    !service.is_protected || caller.overrides_access_lists()
+}
+
+/// Whether the words occur in the id of a service or in the names of its applications.
+pub(super) fn has_words(service: &Service, words: &SearchWords) -> bool {
+    if words.is_empty() {
+        return true;
+    }
+    let mut text = service.id.to_string();
+    let mapped = service.mapped_applications.iter().map(String::as_str);
+    for application in service.provided_by.iter().map(|name| &**name).chain(mapped) {
+        text.extend([" ", application]);
+    }
+    words.occur_in(&text)
+}
+
+/// The id of the service whose name, without its package, is most like `wanted`.
+pub(super) fn nearest_service(services: &[Arc<Service>], wanted: &str) -> Option<String> {
+    let last_word = |name: &str| name.rsplit('.').next().unwrap_or_default().to_lowercase();
+    let wanted = last_word(wanted.split([':', '@']).next().unwrap_or_default());
+    let start: String = wanted.chars().take(2).collect();
+    let named = services
+        .iter()
+        .map(|service| (last_word(interface_of(&service.id)), &service.id));
+    let similar: Vec<_> = named
+        .filter(|(name, _)| name.starts_with(&start))
+        .take(MAX_COMPARED_NAMES)
+        .collect();
+    let nearest = nearest_name(&wanted, similar.iter().map(|(name, _)| name.as_str()))?;
+    similar
+        .iter()
+        .find(|(name, _)| name == nearest)
+        .map(|(_, id)| id.to_string())
+}
+
+/// The one service that a request names, if the caller may see its details.
+pub(crate) fn find_service(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    wanted: ServiceRef<'_>,
+) -> OperationResult<Arc<Service>> {
+    let id = wanted.id;
+    let visible = visible_services(snapshot, caller, None);
+    let service = match wanted.candidates(&visible)[..] {
+        [service] => service.clone(),
+        [one, other, ..] => {
+            return Err(OperationError::not_found(format!(
+                "`{id}` names several services, such as `{}` and `{}`; use one of these ids",
+                one.id, other.id
+            )));
+        }
+        [] => {
+            if let Some(foreign) = wanted.candidates(&snapshot.services).first() {
+                foreign.check_access(caller)?;
+            }
+            let nearest = nearest_service(&visible, id);
+            let hint = nearest.map_or(String::new(), |nearest| format!("; did you mean `{nearest}`?"));
+            return Err(OperationError::not_found(format!("there is no service `{id}`{hint}")));
+        }
+    };
+    if !may_read_details(&service, caller) {
+        let reason = format!("a ZooKeeper access list protects `{id}`; only administrators see its details");
+        return Err(AccessDenied::Forbidden(reason).into());
+    }
+    Ok(service)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::snapshot_of;
+
+    #[test]
+    fn a_service_has_several_names() {
+        let snapshot = snapshot_of(&[
+            "dubbo://h:1/a.B?version=1&group=g",
+            "dubbo://h:1/a.B?version=2",
+            "dubbo://h:1/a.Cart?version=1",
+        ]);
+        for (id, namespace, expected) in [
+            ("a.B:1:g", None, "a.B:1:g"),
+            ("g/a.B:1", None, "a.B:1:g"),
+            ("providers:a.B:2:", Some("public"), "a.B:2:"),
+            ("a.Cart", None, "a.Cart:1:"),
+            ("a.B", None, "a.B:2: a.B:1:g"),
+            ("a.B:3:", None, ""),
+            ("a.Cart", Some("dev"), ""),
+        ] {
+            let found = ServiceRef {
+                id,
+                namespace,
+                group: None,
+            }
+            .candidates(&snapshot.services);
+            let mut ids: Vec<String> = found.iter().map(|service| service.id.to_string()).collect();
+            ids.sort_by_key(String::len);
+            assert_eq!(ids.join(" "), expected, "{id}");
+        }
+        assert_eq!(
+            nearest_service(&snapshot.services, "carts").as_deref(),
+            Some("a.Cart:1:")
+        );
+    }
+}

@@ -1,0 +1,268 @@
+//! The state of a service is what its consumers get. This file adds subscribers and the effect of rules to a
+//! service of the catalog. All lists and pages take their numbers from here.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_api::services::{BlockingRule, ServiceState};
+use orana_catalog::{Instance, Service, ServiceId, Snapshot, Subscriber};
+use orana_member::panic_policy::Mutex;
+use orana_member::unix_ms;
+use orana_state::ServiceDirectory;
+
+use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleVerdict};
+use crate::governance::{RuleBook, RuleRevisions};
+use crate::{OperationResult, Operations};
+
+/// The time for the consumers of one service.
+const VERDICT_TIME: Duration = Duration::from_millis(250);
+/// At this size, the cache starts again.
+const MAX_VERDICTS: usize = 50_000;
+
+/// A service with what its consumers get.
+pub(super) struct ServiceStanding {
+    pub(super) service: Arc<Service>,
+    /// Those of its directory, at all members.
+    pub(super) subscribers: Vec<Arc<Subscriber>>,
+    pub(super) consumers: usize,
+    /// The applications of registered consumers and of subscribers.
+    pub(super) called_by: BTreeSet<Arc<str>>,
+    pub(super) rule_keys: Vec<String>,
+    pub(super) taking_calls: usize,
+    pub(super) state: ServiceState,
+    verdict: Arc<RuleVerdict>,
+}
+
+/// The verdicts of the services with rules. One holds until its service or one of the rules changes.
+#[derive(Default)]
+pub(crate) struct VerdictCache(Mutex<HashMap<ServiceId, CachedVerdict>>);
+
+struct CachedVerdict {
+    serial: u64,
+    rules: RuleRevisions,
+    verdict: Arc<RuleVerdict>,
+}
+
+/// What the state of a service depends on.
+#[derive(Clone, Copy, Debug, Default)]
+struct ServiceCounts {
+    providers: usize,
+    /// The providers that take calls as far as the registry knows.
+    healthy: usize,
+    /// The part of `healthy` that no override disables.
+    taking_calls: usize,
+    /// The part of `healthy` for which Dubbo 3's mapping is the only evidence.
+    unconfirmed: usize,
+    consumers: usize,
+    has_blocked_consumers: bool,
+}
+
+impl ServiceCounts {
+    fn state(self) -> ServiceState {
+        if self.providers == 0 && self.consumers == 0 {
+            ServiceState::Unused
+        } else if self.healthy == 0 {
+            ServiceState::NoProvider
+        } else if self.has_blocked_consumers || self.taking_calls == 0 {
+            ServiceState::Blocked
+        } else if self.healthy == self.unconfirmed {
+            ServiceState::Unknown
+        } else if self.taking_calls < self.providers {
+            ServiceState::Degraded
+        } else {
+            ServiceState::Ok
+        }
+    }
+}
+
+impl ServiceStanding {
+    pub(super) fn new(
+        service: Arc<Service>,
+        subscribers: Vec<Arc<Subscriber>>,
+        rule_keys: Vec<String>,
+        verdict: Arc<RuleVerdict>,
+    ) -> ServiceStanding {
+        let consumers = service.consumers(&subscribers);
+        let labels = consumers.iter().filter(|consumer| consumer.registered.is_none());
+        let labels = labels.filter_map(|consumer| consumer.subscriber?.label.application.as_deref());
+        let mut called_by = service.called_by.clone();
+        called_by.extend(labels.map(Arc::from));
+
+        let mut taking_calls = service.taking_calls;
+        if !verdict.disabled.is_empty() {
+            let healthy = service.providers().filter(|provider| provider.takes_calls());
+            taking_calls = healthy
+                .filter(|provider| verdict.disabling_rule(provider).is_none())
+                .count();
+        }
+        let counts = ServiceCounts {
+            providers: service.provider_count(),
+            healthy: service.taking_calls,
+            taking_calls,
+            unconfirmed: service.unconfirmed,
+            consumers: consumers.len(),
+            has_blocked_consumers: !verdict.blocked.is_empty(),
+        };
+        ServiceStanding {
+            consumers: counts.consumers,
+            state: counts.state(),
+            service,
+            subscribers,
+            called_by,
+            rule_keys,
+            taking_calls,
+            verdict,
+        }
+    }
+
+    pub(super) fn is_failing(&self) -> bool {
+        matches!(self.state, ServiceState::Blocked | ServiceState::NoProvider)
+    }
+
+    pub(super) fn involves(&self, application: &str) -> bool {
+        self.service.provided_by.contains(application) || self.called_by.contains(application)
+    }
+
+    pub(super) fn disabling_rule(&self, provider: &Instance) -> Option<&str> {
+        self.verdict.disabling_rule(provider)
+    }
+
+    /// The rule that blocks the most consumers.
+    pub(super) fn blocked_by(&self) -> Option<BlockingRule> {
+        if self.state != ServiceState::Blocked {
+            return None;
+        }
+        match self.verdict.blocked.iter().max_by_key(|(_, consumers)| consumers.len()) {
+            Some((rule, consumers)) => Some(BlockingRule {
+                rule: rule.clone(),
+                consumers: consumers.iter().take(MAX_LISTED).cloned().collect(),
+                count: consumers.len(),
+            }),
+            // Overrides have disabled all providers.
+            None => self.verdict.disabled.values().next().map(|rule| BlockingRule {
+                rule: rule.clone(),
+                consumers: Vec::new(),
+                count: self.consumers,
+            }),
+        }
+    }
+}
+
+impl RuleVerdict {
+    fn disabling_rule(&self, provider: &Instance) -> Option<&str> {
+        self.disabled.get(&provider.address.to_string()).map(String::as_str)
+    }
+}
+
+impl VerdictCache {
+    /// Services without rules cost nothing. After `deadline`, a service keeps its previous verdict, and the next
+    /// request goes on.
+    async fn verdict(
+        &self,
+        book: &RuleBook,
+        service: &Service,
+        deadline: Instant,
+    ) -> OperationResult<Arc<RuleVerdict>> {
+        let Some(rules) = book.revisions_for(service) else {
+            return Ok(Arc::default());
+        };
+        let is_late = Instant::now() > deadline;
+        match self.0.lock().get(&service.id) {
+            Some(cached) if is_late || (cached.serial == service.serial && cached.rules == rules) => {
+                return Ok(cached.verdict.clone());
+            }
+            None if is_late => return Ok(Arc::default()),
+            _ => {}
+        }
+        let Some(routed) = book.routed(service, unix_ms()) else {
+            return Ok(Arc::default());
+        };
+        let texts = book.texts(&service.id.namespace);
+        let verdict = Arc::new(dry_run::judge(&routed, &texts, Instant::now() + VERDICT_TIME).await?);
+        let mut cache = self.0.lock();
+        if cache.len() >= MAX_VERDICTS {
+            cache.clear();
+        }
+        cache.insert(
+            service.id.clone(),
+            CachedVerdict {
+                serial: service.serial,
+                rules,
+                verdict: verdict.clone(),
+            },
+        );
+        Ok(verdict)
+    }
+}
+
+impl Operations {
+    /// Asks all members for the subscribers of these services, and applies the rules.
+    pub(super) async fn standings(
+        self: &Arc<Self>,
+        book: &Arc<RuleBook>,
+        services: Vec<Arc<Service>>,
+    ) -> OperationResult<Vec<ServiceStanding>> {
+        let deadline = Instant::now() + DRY_RUN_TIME;
+        let mut verdicts = Vec::with_capacity(services.len());
+        for service in &services {
+            verdicts.push(self.verdicts.verdict(book, service, deadline).await?);
+        }
+        // The versions of an interface share their directory.
+        let directories: BTreeSet<&ServiceDirectory> = services.iter().map(|service| service.id.directory()).collect();
+        let directories: Vec<ServiceDirectory> = directories.into_iter().cloned().collect();
+        let report = self.catalog.subscribers(&directories, 0).await;
+        let book = book.clone();
+        self.blocking(move |_| {
+            let standing = |(service, verdict): (Arc<Service>, _)| {
+                let position = directories.binary_search(service.id.directory()).ok();
+                let subscribers = position.and_then(|position| report.by_directory.get(position));
+                let rule_keys = book.keys_for(&service);
+                ServiceStanding::new(service, subscribers.cloned().unwrap_or_default(), rule_keys, verdict)
+            };
+            Ok(services.into_iter().zip(verdicts).map(standing).collect())
+        })
+        .await
+    }
+
+    pub(super) async fn standing(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        service: Arc<Service>,
+    ) -> OperationResult<ServiceStanding> {
+        let book = self.rule_book(snapshot).await?;
+        let standing = self.standings(&book, vec![service]).await?.pop();
+        standing.ok_or_else(|| crate::OperationError::internal("a service has no standing"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_state_is_what_consumers_get() {
+        for ([providers, healthy, taking_calls, unconfirmed, consumers], has_blocked_consumers, expected) in [
+            ([0, 0, 0, 0, 0], false, ServiceState::Unused),
+            ([0, 0, 0, 0, 1], false, ServiceState::NoProvider),
+            ([2, 0, 0, 0, 0], false, ServiceState::NoProvider),
+            ([2, 2, 2, 0, 0], false, ServiceState::Ok),
+            ([3, 2, 2, 0, 1], false, ServiceState::Degraded),
+            ([3, 3, 2, 0, 1], false, ServiceState::Degraded),
+            ([3, 3, 0, 0, 0], false, ServiceState::Blocked),
+            ([2, 2, 2, 0, 9], true, ServiceState::Blocked),
+            ([2, 2, 2, 2, 1], false, ServiceState::Unknown),
+            ([2, 2, 2, 1, 1], false, ServiceState::Ok),
+        ] {
+            let counts = ServiceCounts {
+                providers,
+                healthy,
+                taking_calls,
+                unconfirmed,
+                consumers,
+                has_blocked_consumers,
+            };
+            assert_eq!(counts.state(), expected, "{counts:?}");
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! The journal: when and why instances came, changed and went. Each member keeps its own, and a request joins
+//! them.
+
+mod store;
+
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::journal::{Journal, JournalEntry, JournalEvent, ListJournal};
+use orana_api::{Side, TextList};
+use orana_core::percent;
+use orana_member::unix_ms;
+use orana_state::InstanceEvent;
+
+use crate::members::MemberQuery;
+use crate::{OperationResult, Operations};
+
+pub(crate) use store::{InstanceJournal, JournalQuery, StoredEvent, numbered_files};
+
+fn describe_event(event: InstanceEvent) -> JournalEvent {
+    match event {
+        InstanceEvent::Registered => JournalEvent::Registered,
+        InstanceEvent::Changed => JournalEvent::Changed,
+        InstanceEvent::Removed => JournalEvent::Removed,
+        InstanceEvent::Closed => JournalEvent::Closed,
+        InstanceEvent::Expired => JournalEvent::Expired,
+        InstanceEvent::HeldBack => JournalEvent::HeldBack,
+        InstanceEvent::Silent => JournalEvent::Silent,
+        InstanceEvent::Renewed => JournalEvent::Renewed,
+        InstanceEvent::Drained => JournalEvent::Drained,
+        InstanceEvent::Restored => JournalEvent::Restored,
+    }
+}
+
+pub(crate) fn describe(entry: &StoredEvent<String>) -> JournalEntry {
+    let name = entry.service_name();
+    let [user, frontend, client] = entry
+        .client
+        .clone()
+        .map(|text| Some(text).filter(|text| !text.is_empty()));
+    JournalEntry {
+        revision: entry.revision,
+        at: entry.at,
+        event: describe_event(entry.event),
+        address: entry.address().to_string(),
+        namespace: entry.client_namespace().to_owned(),
+        service: percent::decode(name).unwrap_or(name.into()).into_owned(),
+        side: if entry.is_consumer() {
+            Side::Consumer
+        } else {
+            Side::Provider
+        },
+        user,
+        frontend,
+        client,
+    }
+}
+
+/// The journal knows directories, so the id of a service also stands for its name or its interface.
+fn subjects_of(text: &str) -> Vec<String> {
+    let TextList(mut subjects) = TextList::split(text);
+    for subject in subjects.clone() {
+        let name = subject.rsplitn(3, '@').nth(2).unwrap_or(&subject);
+        let parts: Vec<&str> = name.split(':').collect();
+        let directory_name = if let [interface, _, _] = parts[..] {
+            interface
+        } else {
+            name
+        };
+        if directory_name != subject {
+            subjects.push(directory_name.to_owned());
+        }
+    }
+    subjects
+}
+
+impl Operations {
+    /// Lists the newest entries of the journal.
+    pub async fn list_journal(self: &Arc<Self>, caller: &Caller, request: ListJournal) -> OperationResult<Journal> {
+        let pages = self.pages(&request);
+        let now = unix_ms();
+        let query = JournalQuery {
+            subjects: subjects_of(request.subject.as_deref().unwrap_or_default()),
+            namespace: request.namespace,
+            from: request.from.map(|time| time.resolve(now)),
+            to: request.to.map(|time| time.resolve(now)),
+            limit: pages.size()?,
+            ..JournalQuery::default()
+        };
+        let selected = pages.describing(&self.search_journal(caller, query).await, describe)?;
+        Ok(Journal {
+            page: selected.page,
+            entries: selected.rows,
+        })
+    }
+
+    /// The entries of all members that the caller may see, the newest one first.
+    pub(crate) async fn search_journal(&self, caller: &Caller, query: JournalQuery) -> Vec<StoredEvent<String>> {
+        let limit = query.limit;
+        let mut entries: Vec<StoredEvent<String>> = self.ask_members(&MemberQuery::Journal(query)).await;
+        entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
+        entries.sort_unstable_by(|one, other| other.cmp(one));
+        entries.dedup();
+        entries.truncate(limit);
+        entries
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::subjects_of;
+
+    #[test]
+    fn the_id_of_a_service_stands_for_its_directory() {
+        for (text, expected) in [
+            ("", &[][..]),
+            ("10.0.0.1:80,shop", &["10.0.0.1:80", "shop"]),
+            ("a.B:1:", &["a.B:1:", "a.B"]),
+            ("shop@G@dev", &["shop@G@dev", "shop"]),
+        ] {
+            assert_eq!(subjects_of(text), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,267 @@
+//! Charts and top lists of calls.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::Side;
+use orana_api::monitor::{GetSeries, ListTop, Series, SeriesMark, SeriesPoint, StatisticsSource, TopList, TopRow};
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_catalog::{Snapshot, application_directory};
+use orana_member::unix_ms;
+use orana_state::InstanceEvent;
+
+use super::chart_scope::ChartScope;
+use super::query::minute_of;
+use super::{GroupBy, INCOMPLETE_MINUTES, SeriesQuery, store};
+use crate::audit::AuditQuery;
+use crate::inventory::{ServiceRef, find_service, visible_services};
+use crate::journal::JournalQuery;
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations};
+
+const MAX_POINTS: u32 = 300;
+const DEFAULT_SPAN_MINUTES: u32 = 60;
+const MAX_SPAN_MINUTES: u32 = 31 * 1_440;
+const MAX_RELEASE_MARKS: usize = 200;
+const MAX_CHANGE_MARKS: usize = 30;
+
+fn millis(minute: u32) -> i64 {
+    i64::from(minute) * 60_000
+}
+
+/// The query of a request at the time `now`, with steps that the store can give.
+fn to_query(request: &GetSeries, by: GroupBy, now: i64) -> OperationResult<SeriesQuery> {
+    let is_of_hosts = by == GroupBy::Host || request.host.is_some();
+    if is_of_hosts && (request.service.is_some() || request.method.is_some()) {
+        return Err(OperationError::field(
+            "host",
+            "the statistics of hosts are not divided by service or method",
+        ));
+    }
+    let to = minute_of(request.to.map_or(now, |to| to.resolve(now))) + 1;
+    let from = match request.from {
+        Some(from) => minute_of(from.resolve(now)),
+        None => to.saturating_sub(DEFAULT_SPAN_MINUTES),
+    };
+    if from >= to || to - from > MAX_SPAN_MINUTES {
+        return Err(OperationError::field(
+            "from",
+            "expected a time before `to`, by at most 31 days",
+        ));
+    }
+    let resolution = store::resolution(minute_of(now).saturating_sub(from));
+    let wanted_step = request.step.map_or(0, |step| minute_of(step.millis()));
+    Ok(SeriesQuery {
+        by,
+        is_consumer: request.side.map(|side| side == Side::Consumer),
+        service: request.service.clone(),
+        method: request.method.clone(),
+        application: request.application.clone(),
+        host: request.host.clone(),
+        from: from - from % resolution,
+        to,
+        step: wanted_step
+            .max((to - from).div_ceil(MAX_POINTS))
+            .next_multiple_of(resolution),
+    })
+}
+
+/// Checks the patterns of the caller, and names the service as the reports do.
+fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> OperationResult<()> {
+    if let Some(id) = &query.service
+        && let Ok(service) = find_service(snapshot, caller, ServiceRef::new(id, &None, &None))
+    {
+        query.service = Some(service.id.short_name().into_owned());
+        return Ok(());
+    }
+    // Statistics outlive their services.
+    let path = query
+        .application
+        .as_ref()
+        .map_or("/".into(), |name| application_directory(name).path);
+    Ok(caller.check_path(DEFAULT_NAMESPACE, &path)?)
+}
+
+impl Operations {
+    /// Shows calls, errors and times over time.
+    pub async fn series(self: &Arc<Self>, caller: &Caller, request: GetSeries) -> OperationResult<Series> {
+        let now = unix_ms();
+        let mut query = to_query(&request, GroupBy::Nothing, now)?;
+        let snapshot = self.catalog.snapshot().await?;
+        authorize(&mut query, &snapshot, caller)?;
+        let prometheus = self.prometheus_for(request.source);
+        let (_, points) = self
+            .read_points(&query, prometheus)
+            .await?
+            .pop_first()
+            .unwrap_or_default();
+
+        // A step has one mark, and a change wins over a release.
+        let mut marks = Vec::new();
+        if !points.is_empty() {
+            marks.extend(self.release_marks(caller, &query).await);
+        }
+        marks.extend(self.change_marks(snapshot, caller, &query).await?);
+        let marks: BTreeMap<u32, SeriesMark> = marks
+            .into_iter()
+            .map(|mark| (minute_of(mark.at) / query.step, mark))
+            .collect();
+
+        let first_incomplete = minute_of(now) + 1 - INCOMPLETE_MINUTES;
+        let points = points.iter().map(|(minute, totals)| SeriesPoint {
+            at: millis(*minute),
+            complete: minute + query.step <= first_incomplete,
+            calls: totals.describe(query.step),
+        });
+        Ok(Series {
+            source: prometheus.map_or(StatisticsSource::Reports, |_| StatisticsSource::Prometheus),
+            from: millis(query.from),
+            to: millis(query.to),
+            step_ms: millis(query.step),
+            points: points.collect(),
+            marks: marks.into_values().collect(),
+        })
+    }
+
+    /// Lists calls by service, method, application or host, the most calls first.
+    pub async fn list_top(self: &Arc<Self>, caller: &Caller, request: ListTop) -> OperationResult<TopList> {
+        let pages = self.pages(&request);
+        let ListTop {
+            by,
+            side,
+            service,
+            method,
+            application,
+            host,
+            from,
+            to,
+            source,
+            q,
+            ..
+        } = request;
+        let period = GetSeries {
+            side,
+            service,
+            method,
+            application,
+            host,
+            from,
+            to,
+            step: None,
+            source,
+        };
+        let mut query = to_query(&period, by.unwrap_or_default().into(), unix_ms())?;
+        query.step = query.to - query.from;
+        authorize(&mut query, &self.catalog.snapshot().await?, caller)?;
+
+        let words = SearchWords::new(q.as_deref());
+        let mut rows = Vec::new();
+        for (name, points) in self.read_points(&query, self.prometheus_for(source)).await? {
+            if let Some(totals) = points.values().next()
+                && words.occur_in(&name)
+            {
+                rows.push(TopRow {
+                    name,
+                    calls: totals.describe(query.step),
+                });
+            }
+        }
+        rows.sort_by_key(|row| Reverse(row.calls.calls));
+        let selected = pages.of(&rows)?;
+        Ok(TopList {
+            page: selected.page,
+            rows: selected.rows,
+        })
+    }
+
+    /// The Prometheus server that answers a request.
+    fn prometheus_for(&self, source: Option<StatisticsSource>) -> Option<&str> {
+        if source == Some(StatisticsSource::Reports) {
+            return None;
+        }
+        self.config.prometheus.as_deref()
+    }
+
+    /// The registrations of providers of the chart's subject.
+    async fn release_marks(&self, caller: &Caller, query: &SeriesQuery) -> Vec<SeriesMark> {
+        let interface = query.service.as_deref().and_then(|id| id.split(':').next());
+        let Some(subject) = interface.or(query.host.as_deref()).or(query.application.as_deref()) else {
+            return Vec::new();
+        };
+        let starts = JournalQuery {
+            subjects: vec![subject.to_owned()],
+            namespace: None,
+            events: vec![InstanceEvent::Registered],
+            from: Some(millis(query.from)),
+            to: Some(millis(query.to)),
+            limit: MAX_RELEASE_MARKS,
+            max_files: Some(4),
+        };
+        let entries = self.search_journal(caller, starts).await.into_iter();
+        let of_providers = entries.filter(|entry| !entry.is_consumer());
+        of_providers
+            .map(|entry| SeriesMark {
+                at: entry.at,
+                kind: "release".to_owned(),
+                subject: entry.host,
+            })
+            .collect()
+    }
+
+    /// The drains and the changes of configurations that concern the chart's subject.
+    async fn change_marks(
+        self: &Arc<Self>,
+        snapshot: Snapshot,
+        caller: &Caller,
+        query: &SeriesQuery,
+    ) -> OperationResult<Vec<SeriesMark>> {
+        let period = AuditQuery {
+            from: Some(millis(query.from)),
+            to: Some(millis(query.to)),
+            limit: MAX_CHANGE_MARKS,
+            ..AuditQuery::default()
+        };
+        let scope = ChartScope::new(query, visible_services(&snapshot, caller, None));
+        let caller = caller.clone();
+        self.blocking(move |_| {
+            let entries = period
+                .search(&snapshot.state, &caller, |entry| scope.includes(entry))
+                .into_iter();
+            Ok(entries
+                .map(|entry| SeriesMark {
+                    at: entry.at,
+                    kind: entry.note.action,
+                    subject: entry.note.subject,
+                })
+                .collect())
+        })
+        .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_step_fits_the_span_and_the_age() {
+        let now = millis(30_000_000);
+        for (from, step, expected) in [
+            (None, None, Some(1)),
+            (Some("1h"), Some("5m"), Some(5)),
+            (Some("1d"), None, Some(10)),
+            (Some("30d"), None, Some(180)),
+            (Some("32d"), None, None),
+        ] {
+            let request = GetSeries {
+                from: from.map(|from| from.parse().unwrap()),
+                step: step.map(|step| step.parse().unwrap()),
+                ..GetSeries::default()
+            };
+            let query = to_query(&request, GroupBy::Nothing, now);
+            assert_eq!(query.ok().map(|query| query.step), expected, "{from:?}");
+        }
+    }
+}

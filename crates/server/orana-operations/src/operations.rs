@@ -1,0 +1,204 @@
+//! The parts that all operations share, and their background work.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use orana_access::{AccessControl, Caller, Frontend, Role};
+use orana_api::cluster::MemberLoad;
+use orana_api::{ListRequest, ProblemCode};
+use orana_catalog::Catalog;
+use orana_member::panic_policy::spawn_blocking;
+use orana_member::{MemberHandle, MemberQueryHandler, unix_ms};
+use orana_state::audit::{AuditNote, AuditedChange};
+use orana_state::{CommandAction, RecordWrite, RefusalReason, Zxid};
+use tokio::sync::watch;
+
+use crate::drains::DrainObservations;
+use crate::inventory::VerdictCache;
+use crate::journal::InstanceJournal;
+use crate::monitor::SeriesStore;
+use crate::paging::PageSelector;
+use crate::{OperationError, OperationResult, members, shorten};
+
+/// How often the journal is asked whether it has enough to write.
+const JOURNAL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The settings of the operations.
+pub struct OperationsConfig {
+    /// The data directory.
+    pub directory: PathBuf,
+    /// The ports for clients.
+    pub ports: Vec<ClientPort>,
+    /// The time that a Dubbo consumer needs to use a list that it has read.
+    pub dubbo_apply_time: Duration,
+    /// The same for all other consumers.
+    pub plain_apply_time: Duration,
+    /// The maximum size of the journal on disk.
+    pub journal_bytes: usize,
+    /// The address of the monitor service.
+    pub monitor: Option<SocketAddr>,
+    /// The base URL of a Prometheus server with the metrics of Dubbo 3.
+    pub prometheus: Option<String>,
+}
+
+/// A port for clients, for the self-check.
+pub struct ClientPort {
+    /// Its protocol.
+    pub frontend: Frontend,
+    /// Its address.
+    pub address: SocketAddr,
+    /// Whether clients can use TLS.
+    pub has_tls: bool,
+    /// The role of a client without an account.
+    pub anonymous: Option<Role>,
+}
+
+/// Returns the connections, requests and delays of the front-ends of this member.
+pub type FrontendLoad = Box<dyn Fn() -> MemberLoad + Send + Sync>;
+
+/// The operations of one member. Each takes the caller and a request of `orana-api`, and returns its response
+/// or the problem for the client.
+pub struct Operations {
+    pub(crate) member: MemberHandle,
+    pub(crate) catalog: Arc<Catalog>,
+    pub(crate) access: Arc<AccessControl>,
+    pub(crate) config: OperationsConfig,
+    pub(crate) frontend_load: FrontendLoad,
+    pub(crate) journal: Arc<InstanceJournal>,
+    pub(crate) statistics: SeriesStore,
+    pub(crate) drains: DrainObservations,
+    pub(crate) verdicts: VerdictCache,
+    pub(crate) stopping: watch::Receiver<bool>,
+}
+
+impl Operations {
+    /// The caller must run [`Operations::run`].
+    pub fn new(
+        catalog: Arc<Catalog>,
+        access: Arc<AccessControl>,
+        config: OperationsConfig,
+        frontend_load: FrontendLoad,
+        stopping: watch::Receiver<bool>,
+    ) -> Arc<Operations> {
+        let journal = InstanceJournal::new(config.directory.join("instance-journal"), config.journal_bytes);
+        let operations = Arc::new(Operations {
+            member: catalog.member().clone(),
+            journal: Arc::new(journal),
+            statistics: SeriesStore::open(config.directory.join("monitor")),
+            drains: DrainObservations::default(),
+            verdicts: VerdictCache::default(),
+            catalog,
+            access,
+            config,
+            frontend_load,
+            stopping,
+        });
+        let handler = Arc::downgrade(&operations) as Weak<dyn MemberQueryHandler>;
+        operations.member.set_query_handler(members::TOPIC, handler);
+        operations.member.add_instance_observer(operations.journal.clone());
+        operations.offer_setup();
+        operations
+    }
+
+    /// Writes journal and statistics, and ends drains and temporary changes. Runs until the server stops.
+    pub async fn run(self: Arc<Self>) {
+        tokio::select! {
+            () = self.write_journal() => {}
+            () = self.expire() => {}
+            () = self.stopped() => {}
+        }
+        let saved = self.blocking(|operations| {
+            operations.journal.flush();
+            operations.statistics.save();
+            Ok(())
+        });
+        if let Err(error) = saved.await {
+            tracing::warn!(%error, "cannot save the journal and the statistics; their latest entries are lost");
+        }
+    }
+
+    /// Completes when the server stops.
+    pub async fn stopped(&self) {
+        // An error means that the server has stopped, too.
+        let _ = self.stopping.clone().wait_for(|stopping| *stopping).await;
+    }
+
+    /// The number of the latest command that this member has applied.
+    pub fn revision(&self) -> i64 {
+        self.catalog.revision()
+    }
+
+    /// Must precede each operation, so that a change is decided on the latest state, also at a follower.
+    ///
+    /// # Errors
+    /// If this member was removed from its cluster, or cannot catch up.
+    pub async fn prepare_request(&self, is_change: bool) -> OperationResult<()> {
+        if let Some(removal) = self.member.removal() {
+            return Err(OperationError::new(ProblemCode::Unavailable, removal));
+        }
+        if is_change && self.member.has_other_members() && self.member.has_majority() {
+            self.member.catch_up().await?;
+        }
+        Ok(())
+    }
+
+    async fn write_journal(self: &Arc<Self>) {
+        loop {
+            tokio::time::sleep(JOURNAL_INTERVAL).await;
+            if !self.journal.is_due(unix_ms()) {
+                continue;
+            }
+            let journal = self.journal.clone();
+            if let Err(error) = spawn_blocking(move || journal.flush()).await {
+                tracing::warn!(%error, "cannot write the journal");
+            }
+        }
+    }
+
+    pub(crate) fn pages(&self, request: &impl ListRequest) -> PageSelector {
+        PageSelector::new(request.options(), self.revision())
+    }
+
+    /// Runs work that takes longer than a task may block its thread.
+    pub(crate) async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Operations) -> OperationResult<T> + Send + 'static,
+    ) -> OperationResult<T> {
+        let operations = self.clone();
+        spawn_blocking(move || work(&operations))
+            .await
+            .map_err(OperationError::internal)?
+    }
+
+    /// Makes a change in the name of the caller. The inner error is the refusal by the state.
+    pub(crate) async fn commit(
+        &self,
+        caller: &Caller,
+        note: AuditNote,
+        change: AuditedChange,
+    ) -> OperationResult<Result<Zxid, RefusalReason>> {
+        let action = CommandAction::Audited(Box::new(AuditedChange { note, ..change }));
+        self.member.wait_for_capacity().await;
+        let outcome = self.member.propose(caller.command(action)).await?;
+        Ok(outcome.result.map(|_| outcome.zxid))
+    }
+}
+
+pub(crate) fn audit_note(action: &str, subject: &str, reason: Option<&str>) -> AuditNote {
+    AuditNote {
+        action: action.to_owned(),
+        subject: shorten(&subject),
+        reason: shorten(&reason.unwrap_or_default()),
+        is_refusal: false,
+    }
+}
+
+/// A change of records only.
+pub(crate) fn record_change(records: impl Into<Vec<RecordWrite>>) -> AuditedChange {
+    AuditedChange {
+        records: records.into(),
+        ..AuditedChange::default()
+    }
+}

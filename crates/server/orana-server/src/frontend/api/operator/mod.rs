@@ -1,0 +1,172 @@
+//! The routes for operators. Each line names the role and the operation; method and path follow from the type
+//! of the operation's request.
+
+pub(super) mod events;
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use orana_access::Caller;
+use orana_access::Role::{Admin, Operator, Viewer};
+use orana_api::{ExplainProblem, ProblemAdvice};
+use orana_operations::Operations;
+
+use super::routing::RouteAccess::Public;
+use super::routing::{AnswerHead, ApiRouter, RouteContext, route};
+use crate::http::ApiError;
+
+impl RouteContext for Arc<Operations> {
+    async fn prepare(&self, is_change: bool) -> Result<(), ApiError> {
+        Ok(self.prepare_request(is_change).await?)
+    }
+}
+
+pub(super) fn add_routes(mut router: ApiRouter, operations: &Arc<Operations>) -> ApiRouter {
+    for add_topic in [inventory, drains, configs, changes, monitoring, accounts] {
+        router = add_topic(router, operations);
+    }
+    router.add(operations, route(Public, explain_problem))
+}
+
+fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+    router
+        .add(on, route(Viewer, Operations::overview))
+        .add(on, route(Viewer, Operations::search))
+        .add(on, route(Viewer, Operations::list_namespaces))
+        .add(on, route(Viewer, Operations::list_services).rows(|list| list.services))
+        .add(on, route(Viewer, Operations::get_service))
+        .add(on, route(Operator, Operations::remove_service))
+        .add(
+            on,
+            route(Viewer, Operations::list_instances).rows(|list| list.instances),
+        )
+        .add(on, route(Operator, Operations::change_instance))
+        .add(
+            on,
+            route(Viewer, Operations::list_consumers).rows(|list| list.consumers),
+        )
+        .add(on, route(Viewer, Operations::explain_call))
+        .add(on, route(Viewer, Operations::compare_instances))
+        .add(
+            on,
+            route(Viewer, Operations::list_applications).rows(|list| list.applications),
+        )
+        .add(
+            on,
+            route(Viewer, Operations::get_application).rows(|list| list.instances),
+        )
+        .add(on, route(Viewer, Operations::application_graph))
+        .add(
+            on,
+            route(Viewer, Operations::get_address).rows(|list| list.registrations),
+        )
+        .add(on, route(Viewer, Operations::list_journal).rows(|list| list.entries))
+}
+
+fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+    router
+        .add(on, route(Viewer, Operations::list_drains).rows(|list| list.drains))
+        .add(on, route(Operator, Operations::start_drain).creates())
+        .add(on, route(Viewer, Operations::get_drain))
+        .add(on, route(Operator, Operations::end_drain))
+}
+
+fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+    let get = route(Viewer, Operations::get_config).head(|config| AnswerHead {
+        etag: Some(config.etag.clone()),
+        ..AnswerHead::default()
+    });
+    let put = route(Operator, Operations::put_config)
+        .or_status(StatusCode::CREATED)
+        .head(|written| AnswerHead {
+            has_other_status: written.created,
+            etag: Some(written.etag.clone()),
+            ticket: None,
+        });
+    router
+        .add(on, route(Viewer, Operations::list_rules).rows(|list| list.rules))
+        .add(on, route(Viewer, Operations::list_configs).rows(|list| list.configs))
+        .add(on, get)
+        .add(on, put)
+        .add(on, route(Operator, Operations::delete_config))
+        .add(on, route(Operator, Operations::start_gray_release))
+        .add(on, route(Operator, Operations::end_gray_release))
+        .add(on, route(Viewer, Operations::list_versions).rows(|list| list.versions))
+        .add(on, route(Viewer, Operations::get_version))
+        .add(on, route(Viewer, Operations::diff_versions))
+        .add(on, route(Viewer, Operations::get_draft))
+        .add(on, route(Operator, Operations::put_draft))
+        .add(on, route(Operator, Operations::delete_draft))
+}
+
+fn changes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+    router
+        .add(on, route(Viewer, Operations::list_changes).rows(|list| list.changes))
+        .add(on, route(Operator, Operations::apply_intent).creates())
+        .add(on, route(Viewer, Operations::get_change))
+        .add(on, route(Operator, Operations::undo_change))
+        .add(on, route(Operator, Operations::call_method))
+        .add(on, route(Viewer, Operations::list_audit).rows(|list| list.entries))
+}
+
+fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+    router
+        .add(on, route(Viewer, Operations::series))
+        .add(on, route(Viewer, Operations::list_top).rows(|list| list.rows))
+        .add(on, route(Viewer, Operations::prometheus_targets))
+        .add(on, route(Viewer, Operations::centre))
+        .add(on, route(Viewer, Operations::self_check))
+}
+
+fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+    let set_up = route(Public, Operations::set_up).creates();
+    router
+        .add(on, route(Admin, Operations::list_users).rows(|list| list.users))
+        .add(on, route(Admin, Operations::add_user).creates())
+        .add(on, route(Admin, Operations::change_user))
+        .add(on, route(Admin, Operations::remove_user))
+        .add(on, route(Admin, Operations::list_tokens).rows(|list| list.tokens))
+        .add(on, route(Admin, Operations::add_token).creates())
+        .add(on, route(Admin, Operations::remove_token))
+        .add(on, set_up.head(|login| cookie(Some(&login.ticket))))
+        .add(
+            on,
+            route(Public, Operations::log_in).head(|login| cookie(Some(&login.ticket))),
+        )
+        .add(
+            on,
+            route(Public, Operations::session).head(|session| cookie(session.ticket.as_ref())),
+        )
+        .add(
+            on,
+            route(Public, Operations::log_out).head(|ended| cookie(Some(&ended.ticket))),
+        )
+}
+
+fn cookie(ticket: Option<&String>) -> AnswerHead {
+    AnswerHead {
+        ticket: ticket.cloned(),
+        ..AnswerHead::default()
+    }
+}
+
+async fn explain_problem(_: &Arc<Operations>, _: &Caller, request: ExplainProblem) -> Result<ProblemAdvice, ApiError> {
+    let advice = match &*request.kind {
+        "bad-request" | "unprocessable-entity" => "The request is invalid. `field` or `errors` names the place.",
+        "unauthorized" => "Send a user with basic authentication, or a token as `Authorization: Bearer`.",
+        "forbidden" => "The account lacks the role or a pattern, or the credentials came without TLS.",
+        "not-found" | "method-not-allowed" => "The path, its method or its subject does not exist.",
+        "conflict" => "The change is unsafe in the present state. Nothing was written.",
+        "precondition-failed" => "Another client has changed the text. `current` and `diff` show how.",
+        "precondition-required" => "Send the ETag as `If-Match`, or `If-None-Match: *` for a new text.",
+        "payload-too-large" | "request-timeout" => "The body is too large, or it arrived too slowly.",
+        "too-many-requests" => "Too many logins have failed. Wait for a minute.",
+        "bad-gateway" => "A provider or Prometheus did not answer correctly.",
+        "service-unavailable" => "This member is starting, or has no majority. Try another one.",
+        "internal-server-error" => "The server has failed. Its log has the reason.",
+        _ => return Err(ApiError::not_found("unknown kind of problem")),
+    };
+    Ok(ProblemAdvice {
+        advice: advice.to_owned(),
+    })
+}

@@ -1,0 +1,161 @@
+//! Builds the router of `/v1` together with its OpenAPI document. A route is declared once, with its role.
+//! That declaration checks the role of each request and describes it in the document.
+//!
+//! ```text
+//!  request ─▶ axum ─▶ RouteAccess ─▶ fields.rs ─▶ struct of orana-api ─▶ handler ─▶ JSON, or export.rs
+//! ```
+
+mod document;
+mod export;
+mod fields;
+mod typed_route;
+
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::middleware::{self, Next};
+use axum::response::IntoResponse;
+use axum::routing::{MethodRouter, get};
+use axum::{Json, Router};
+use orana_access::{AccessDenied, Caller, Role};
+use orana_api::Endpoint;
+use utoipa::ToSchema;
+use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
+
+use crate::http::{ApiError, RequestGuard};
+
+pub(super) use typed_route::{AnswerHead, RouteContext, TypedRoute, route};
+
+/// The clients that may use a route.
+#[derive(Clone)]
+pub(super) enum RouteAccess {
+    /// All, also those that may do nothing but log in.
+    Public,
+    /// Those with at least this role. A dry run needs only a viewer.
+    Role(Role),
+    /// Those with at least this role and without patterns, because the route concerns all services.
+    RoleEverywhere(Role),
+    /// Administrators, and processes of the server's own user on its machine.
+    AdminOrServerUser(RequestGuard),
+}
+
+/// The routes so far, with their description.
+pub(super) struct ApiRouter(OpenApiRouter);
+
+impl From<Role> for RouteAccess {
+    fn from(role: Role) -> RouteAccess {
+        RouteAccess::Role(role)
+    }
+}
+
+impl RouteAccess {
+    /// The value of `x-role` in the document.
+    fn role(&self) -> Option<Role> {
+        match self {
+            RouteAccess::Public => None,
+            RouteAccess::Role(role) | RouteAccess::RoleEverywhere(role) => Some(*role),
+            RouteAccess::AdminOrServerUser(_) => Some(Role::Admin),
+        }
+    }
+
+    fn check(&self, head: &Parts) -> Result<(), ApiError> {
+        let caller = caller_of(head)?;
+        let require = |role| caller.require(role, head.method.as_str(), head.uri.path());
+        match self {
+            RouteAccess::Public => {}
+            RouteAccess::Role(role) => require(*role)?,
+            RouteAccess::RoleEverywhere(role) => {
+                require(*role)?;
+                caller.check_path("*", "/")?;
+            }
+            RouteAccess::AdminOrServerUser(guard) => {
+                require(Role::Viewer)?;
+                if caller.account().is_some() {
+                    require(Role::Admin)?;
+                } else {
+                    guard.check_server_user(head)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks each request before its body is read.
+    fn protect(self, methods: MethodRouter) -> MethodRouter {
+        methods.layer(middleware::from_fn(move |request: Request, next: Next| {
+            let (head, body) = request.into_parts();
+            let checked = self.check(&head);
+            async move {
+                match checked {
+                    Ok(()) => next.run(Request::from_parts(head, body)).await,
+                    Err(refusal) => refusal.at(head.uri.path()).into_response(),
+                }
+            }
+        }))
+    }
+}
+
+/// A request that has not passed the login has no rights.
+fn caller_of(head: &Parts) -> Result<&Caller, AccessDenied> {
+    head.extensions.get().ok_or(AccessDenied::Anonymous(Role::Viewer))
+}
+
+impl ApiRouter {
+    pub(super) fn new() -> ApiRouter {
+        ApiRouter(OpenApiRouter::with_openapi(document::frame()))
+    }
+
+    /// Adds the route of a request of `orana-api`. Its handler gets `context`.
+    pub(super) fn add<C: RouteContext, E>(mut self, context: &C, route: TypedRoute<C, E>) -> ApiRouter
+    where
+        E: Endpoint<Response: ToSchema> + ToSchema,
+    {
+        let descriptions: Vec<_> = E::PATHS.iter().map(|path| document::describe(&route, path)).collect();
+        let role = route.access.role();
+        let methods = route.into_methods(context.clone());
+        for (schemas, mut paths) in descriptions {
+            document::complete(&mut paths, role);
+            self.0 = self.0.routes((schemas, paths, methods.clone()));
+        }
+        self
+    }
+
+    /// Adds handlers that read their requests themselves, and that `#[utoipa::path]` describes.
+    pub(super) fn add_handlers<S>(
+        self,
+        state: &S,
+        access: impl Into<RouteAccess>,
+        handlers: UtoipaMethodRouter<S>,
+    ) -> ApiRouter
+    where
+        S: Clone + Send + Sync + 'static,
+    {
+        let access = access.into();
+        let (schemas, mut paths, methods) = handlers;
+        document::complete(&mut paths, access.role());
+        let methods = access.protect(methods.with_state(state.clone()));
+        ApiRouter(self.0.routes((schemas, paths, methods)))
+    }
+
+    /// Adds the document itself, and the answers to unknown paths and methods.
+    pub(super) fn finish(self) -> Router {
+        let viewers = RouteAccess::Role(Role::Viewer);
+        let (router, mut description) = self.0.split_for_parts();
+        document::finish(&mut description, viewers.role());
+        let description = std::sync::Arc::new(description);
+        let unknown_path =
+            axum::routing::any(async || ApiError::not_found("unknown path; `/v1/openapi.json` lists the known ones"));
+        router
+            .route(
+                document::PATH,
+                viewers
+                    .clone()
+                    .protect(get(move || std::future::ready(Json(description)))),
+            )
+            .method_not_allowed_fallback(async || {
+                let detail = "this path does not support the method; the header `Allow` lists the supported ones";
+                ApiError::new(StatusCode::METHOD_NOT_ALLOWED, detail)
+            })
+            .fallback_service(viewers.protect(unknown_path))
+    }
+}
