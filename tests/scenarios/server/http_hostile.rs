@@ -5,10 +5,10 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use orana_api::encode_segment;
 use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::http::{self, FORM, JSON};
 use orana_tests::{TestServer, run_scenario, tier};
-use orana_api::encode_segment;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 

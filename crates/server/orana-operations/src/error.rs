@@ -5,9 +5,9 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::AccessDenied;
+use orana_api::instances::InstanceRequestError;
 use orana_member::MemberError;
 use orana_state::RefusalReason;
-use orana_api::instances::InstanceRequestError;
 use serde_json::{Value, json};
 
 /// A request that failed.

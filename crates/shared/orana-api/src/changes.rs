@@ -60,6 +60,17 @@ pub enum CallTimeout {
     Span(TimeSpan),
 }
 
+impl std::str::FromStr for CallTimeout {
+    type Err = crate::InvalidTime;
+
+    fn from_str(text: &str) -> Result<CallTimeout, crate::InvalidTime> {
+        match text.parse() {
+            Ok(millis) => Ok(CallTimeout::Millis(millis)),
+            Err(_) => text.parse().map(CallTimeout::Span),
+        }
+    }
+}
+
 /// Writes the rules for an intent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

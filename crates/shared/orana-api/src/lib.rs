@@ -17,6 +17,8 @@ mod list;
 pub mod accounts;
 pub mod applications;
 pub mod changes;
+#[cfg(feature = "client")]
+pub mod client;
 pub mod cluster;
 pub mod configs;
 pub mod drains;
@@ -35,4 +37,4 @@ pub mod test_calls;
 pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues, RequestInput, encode_segment};
 pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};
 pub use problem::{CurrentText, ExplainProblem, Problem, ProblemAdvice, ProblemCode, TextError};
-pub use values::{InvalidTime, PointInTime, Protocol, Side, TextList, TimeSpan, Written};
+pub use values::{InvalidTime, PointInTime, Protocol, Side, TextList, TimeSpan, Written, parse_term};

@@ -4,6 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
+use serde::de::value::{Error as TermError, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
 /// Shows the variants of an enum with their names in JSON.
@@ -208,6 +210,14 @@ impl From<Vec<String>> for TextList {
     fn from(items: Vec<String>) -> TextList {
         TextList(items)
     }
+}
+
+/// Reads a state, a role or another term of the API from its name in JSON, as a form or a shell gives it.
+///
+/// # Errors
+/// For an unknown name. The message lists the known ones.
+pub fn parse_term<T: DeserializeOwned>(name: &str) -> Result<T, TermError> {
+    T::deserialize(StrDeserializer::new(name))
 }
 
 #[cfg(feature = "schema")]

@@ -5,8 +5,9 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rustls::client::WantsClientCert;
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use rustls::{ClientConfig, ClientConnection, ConfigBuilder, RootCertStore, StreamOwned};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
@@ -52,11 +53,7 @@ impl TlsClient {
             Some(file) => read_authorities(file)?,
             None => read_system_authorities()?,
         };
-        let builder = ClientConfig::builder_with_provider(crypto_provider());
-        let builder = builder
-            .with_safe_default_protocol_versions()
-            .map_err(|error| TlsError::Client(error.to_string()))?;
-        let builder = builder.with_root_certificates(authorities);
+        let builder = trusting(authorities)?;
         let config = match (&files.certificate, &files.key) {
             (Some(certificate), key) => {
                 let key = read_key(key.as_ref().unwrap_or(certificate))?;
@@ -70,6 +67,20 @@ impl TlsClient {
             (None, None) => builder.with_no_client_auth(),
         };
         Ok(TlsClient(Arc::new(config)))
+    }
+
+    /// A client that trusts no server, for a library that needs a configuration even for plain text.
+    ///
+    /// # Errors
+    /// [`TlsError::Client`] if the cryptography supports no version of TLS.
+    pub fn without_authorities() -> Result<TlsClient, TlsError> {
+        let config = trusting(RootCertStore::empty())?.with_no_client_auth();
+        Ok(TlsClient(Arc::new(config)))
+    }
+
+    /// The configuration, for a library that makes the handshakes itself.
+    pub fn to_config(&self) -> ClientConfig {
+        ClientConfig::clone(&self.0)
     }
 
     /// Asks servers for HTTP/2 (ALPN), as gRPC requires.
@@ -104,6 +115,13 @@ impl TlsClient {
         }
         Ok(StreamOwned::new(connection, stream))
     }
+}
+
+fn trusting(authorities: RootCertStore) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
+    let builder = ClientConfig::builder_with_provider(crypto_provider())
+        .with_safe_default_protocol_versions()
+        .map_err(|error| TlsError::Client(error.to_string()))?;
+    Ok(builder.with_root_certificates(authorities))
 }
 
 fn server_name(host: &str) -> io::Result<ServerName<'static>> {

@@ -9,8 +9,6 @@ mod connection_status;
 mod description;
 #[cfg(feature = "eureka")]
 pub(crate) mod eureka;
-#[cfg(feature = "http")]
-pub mod http_client;
 mod memory;
 #[cfg(feature = "multicast")]
 mod multicast;

@@ -1,20 +1,12 @@
-//! TLS towards a registry: the parameters in its URL, and the handshake.
+//! TLS towards a registry: the parameters in its URL.
 
-use std::io;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use orana_tls::{TlsClient, TlsClientFiles, TlsClientStream};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
+use orana_tls::TlsClientFiles;
 
 use super::parameter_reader::ParameterReader;
-use super::server_address::ServerAddress;
 use super::{UrlParameter, parameter};
 use crate::error::RegistryError;
-
-/// Timeout for a connection to a server, and then for the handshake.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The parameters for servers with TLS.
 pub(crate) const TLS_PARAMETERS: [UrlParameter; 4] = [
@@ -54,16 +46,4 @@ pub(super) fn parse_tls(parameters: &ParameterReader<'_>) -> Result<Option<TlsCl
             "invalid value `{other}` of parameter `ssl-enabled`: must be `true` or `false`"
         ))),
     }
-}
-
-/// Connects to `server` and makes the handshake. The files are read each time, so that renewed certificates
-/// are used.
-pub(super) async fn connect(server: &ServerAddress, files: &TlsClientFiles) -> io::Result<TlsClientStream> {
-    let client = TlsClient::load(files).map_err(io::Error::other)?;
-    let no_response = |_| io::Error::new(io::ErrorKind::TimedOut, "no response");
-    let stream = TcpStream::connect((&*server.host, server.port));
-    let stream = timeout(CONNECT_TIMEOUT, stream).await.map_err(no_response)??;
-    stream.set_nodelay(true)?;
-    let handshake = client.connect(&server.host, stream);
-    timeout(CONNECT_TIMEOUT, handshake).await.map_err(no_response)?
 }

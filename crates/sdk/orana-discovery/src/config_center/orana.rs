@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use orana_core::{BoxFuture, ServiceUrl};
 use orana_api::instances::StoredDocument;
+use orana_core::{BoxFuture, ServiceUrl};
 use tokio::sync::watch;
 
 use super::{ConfigBackend, ConfigContent, ConfigKey, ConfigReceiver, ConfigSender, DEFAULT_GROUP};

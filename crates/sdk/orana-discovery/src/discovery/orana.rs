@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use futures_util::stream::BoxStream;
+use orana_api::instances::{self, InstanceRequest, InterfaceList, ListedInstance, StoredDocument};
 use orana_core::{BoxFuture, ServiceUrl};
 use orana_wire::discovery::{ApplicationNames, MetadataInfo, ServiceInstance};
-use orana_api::instances::{self, InstanceRequest, InterfaceList, ListedInstance, StoredDocument};
 use tokio::sync::watch;
 
 use super::DefinitionRecord;
@@ -103,7 +103,7 @@ impl InstanceStore for OranaDiscovery {
     fn remove<'a>(&'a self, instance: &'a ServiceInstance) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(async {
             self.session
-                .unregister(&self.directory(&instance.application), &instance.id())
+                .unregister(&self.directory(&instance.application), &instance.id(), false)
                 .await
         })
     }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use axum::http::{Request, StatusCode};
 use futures_util::future::try_join_all;
+use orana_api::client::{HttpClient, HttpSettings, excerpt};
 use orana_core::percent;
-use orana_discovery::backend::http_client::{HttpClient, excerpt};
 use orana_state::InstanceAddress;
 use serde_json::Value;
 
@@ -80,7 +80,7 @@ fn expression(query: &SeriesQuery, (aggregation, function, metric, _): MetricCol
 }
 
 pub(super) async fn query(server: &str, query: &SeriesQuery) -> Result<Vec<SeriesPoint>, ApiError> {
-    let client = HttpClient::new(TIMEOUT, MAX_RESPONSE_BYTES);
+    let client = HttpClient::new(HttpSettings::new(TIMEOUT, MAX_RESPONSE_BYTES));
     let columns = try_join_all(COLUMNS.map(|column| read_column(&client, server, query, column))).await;
     columns.map(|columns| columns.concat()).map_err(|reason| {
         let mut detail = format!("cannot query Prometheus at {server}: {reason}; check the setting `prometheus`");

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hyper::header::CONTENT_TYPE;
-use hyper::{Method, Response, StatusCode};
+use http::header::CONTENT_TYPE;
+use http::{Method, Response, StatusCode};
 use orana_core::percent;
 use orana_wire::eureka::{
     AppInstanceKey, Applications, InstanceInfo, decode_application, decode_applications, decode_instance,

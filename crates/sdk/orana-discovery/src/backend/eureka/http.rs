@@ -4,18 +4,14 @@ use std::io::Read;
 
 use bytes::Bytes;
 use flate2::read::GzDecoder;
-use http_body_util::Full;
-use hyper::header::{ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, USER_AGENT};
-use hyper::{Method, Request, Response, StatusCode};
+use http::header::{ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
+use http::{Method, Request, Response, StatusCode};
+use orana_api::client::{HttpClient, HttpError, HttpSettings, excerpt};
 
 use super::settings::EurekaSettings;
-use crate::backend::http_client::{HttpClient, HttpError, excerpt};
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
 use crate::error::RegistryErrorKind;
-
-/// The `User-Agent` header.
-const USER_AGENT_VALUE: &str = concat!("orana/", env!("CARGO_PKG_VERSION"));
 
 /// Sends requests with the headers of Eureka.
 pub(super) struct EurekaHttpClient {
@@ -77,6 +73,7 @@ impl From<EurekaFailure> for SessionError {
 impl From<HttpError> for EurekaFailure {
     fn from(error: HttpError) -> EurekaFailure {
         let (kind, hint) = match &error {
+            HttpError::Invalid(_) => (RegistryErrorKind::Invalid, ""),
             HttpError::NotConnected(_) | HttpError::Closed(_) => (RegistryErrorKind::Unreachable, ""),
             HttpError::TimedOut(_) => (RegistryErrorKind::TimedOut, ""),
             HttpError::TooLong(_) => (RegistryErrorKind::Failed, ", the value of `fetch-limit`"),
@@ -88,7 +85,7 @@ impl From<HttpError> for EurekaFailure {
 impl EurekaHttpClient {
     pub(super) fn new(settings: &EurekaSettings) -> EurekaHttpClient {
         EurekaHttpClient {
-            client: HttpClient::new(settings.server_timeout, settings.max_response_bytes),
+            client: HttpClient::new(HttpSettings::new(settings.server_timeout, settings.max_response_bytes)),
             authorization: settings.authorization.clone(),
             max_response_bytes: settings.max_response_bytes,
         }
@@ -107,7 +104,6 @@ impl EurekaHttpClient {
             .uri(format!("http://{server}{path}"))
             .header(ACCEPT, "application/json")
             .header(ACCEPT_ENCODING, "gzip")
-            .header(USER_AGENT, USER_AGENT_VALUE)
             // Eureka's rate limiter exempts clients with this name.
             .header("DiscoveryIdentity-Name", "DefaultClient");
         if let Some(authorization) = &self.authorization {
@@ -116,7 +112,7 @@ impl EurekaHttpClient {
         if body.is_some() {
             builder = builder.header(CONTENT_TYPE, "application/json");
         }
-        let request = builder.body(Full::new(body.unwrap_or_default()));
+        let request = builder.body(body.unwrap_or_default());
         let request = request.map_err(|error| {
             let reason = format!("cannot build the request: {error}");
             EurekaFailure::new(RegistryErrorKind::Invalid, reason)
@@ -147,9 +143,9 @@ impl EurekaHttpClient {
             let reason = format!("cannot decompress the response: {error}");
             EurekaFailure::new(RegistryErrorKind::Failed, reason)
         })?;
-        match body.len() > self.max_response_bytes {
-            true => Err(HttpError::TooLong(self.max_response_bytes).into()),
-            false => Ok(body.into()),
+        if body.len() > self.max_response_bytes {
+            return Err(HttpError::TooLong(self.max_response_bytes).into());
         }
+        Ok(body.into())
     }
 }

@@ -182,7 +182,7 @@ async fn invalid_responses_fail_with_server_and_reason() {
             "no HTTP",
             b"SSH-2.0-x\r\n\r\n".to_vec(),
             RegistryErrorKind::Unreachable,
-            "client error",
+            "invalid HTTP version",
         ),
     ] {
         let server = Server::responding(reply).await;

@@ -5,15 +5,15 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::Method;
+use http::Method;
 use orana_wire::nacos::LoginToken;
 use parking_lot::RwLock;
 
-use super::http;
+use super::form_request;
 use super::settings::NacosSettings;
-use crate::backend::http_client::excerpt;
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
+use orana_api::client::excerpt;
 
 /// The login paths of 1.x and 2.x, of newer 2.x, and of 3.x.
 const LOGIN_PATHS: [&str; 3] = ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"];
@@ -54,7 +54,7 @@ impl AccessToken {
         let fields = [("username", &**user), ("password", &**password)];
         let mut unknown = String::new();
         for path in LOGIN_PATHS {
-            let answer = http::send(server, Method::POST, &settings.http_path(path), &fields)
+            let answer = form_request::send(server, Method::POST, &settings.http_path(path), &fields)
                 .await
                 .map_err(|why| SessionError::Unreachable(format!("login over HTTP failed at {server}: {why}")))?;
             match answer.status().as_u16() {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use hyper::Method;
+use http::Method;
 use orana_core::BoxFuture;
 use orana_wire::nacos::setup::{ConnectionPurpose, ConnectionSetupRequest, HealthCheckRequest, ServerCheckRequest};
 use orana_wire::nacos::{Payload, PushRequest, ServerPush, acknowledge, server_version};
@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::access_token::{self, AccessToken};
 use super::error::NacosRequestError;
+use super::form_request;
 use super::grpc_call::GrpcCall;
 use super::grpc_client::NacosGrpcClient;
-use super::http;
 use super::settings::NacosSettings;
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
@@ -269,7 +269,7 @@ async fn wait_registered(client: NacosGrpcClient) -> Result<(), NacosRequestErro
 /// Asks the server over HTTP why gRPC does not work.
 async fn diagnose(settings: &NacosSettings, server: &ServerAddress, why: String) -> SessionError {
     let path = settings.http_path("v1/console/server/state");
-    let Ok(answer) = http::send(server, Method::GET, &path, &[]).await else {
+    let Ok(answer) = form_request::send(server, Method::GET, &path, &[]).await else {
         return SessionError::Unreachable(why);
     };
     match server_version(answer.body()) {

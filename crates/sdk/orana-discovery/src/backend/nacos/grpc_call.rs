@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use h2::client::ResponseFuture;
 use h2::{RecvStream, SendStream};
-use hyper::{HeaderMap, StatusCode};
+use http::{HeaderMap, StatusCode};
 use orana_core::GrpcStatus;
 use orana_wire::nacos::{MAX_MESSAGE_BYTES, Payload, ResponseError};
 use orana_wire::triple::{MessageDecoder, PREFIX_BYTES, decode_status_message, status_of_http, write_message};

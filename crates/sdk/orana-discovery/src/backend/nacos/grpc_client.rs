@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use h2::client::SendRequest;
-use hyper::header::{CONTENT_TYPE, HeaderValue, TE};
-use hyper::{Request, Uri};
+use http::header::{CONTENT_TYPE, HeaderValue, TE};
+use http::{Request, Uri};
 use orana_wire::nacos::{NacosRequest, ResponseError, decode_response, encode_request};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -85,7 +85,7 @@ impl Http2Connection {
 
     async fn start_call(&self, method: &Uri) -> Result<GrpcCall, NacosRequestError> {
         let mut request = Request::new(());
-        (*request.method_mut(), *request.uri_mut()) = (hyper::Method::POST, method.clone());
+        (*request.method_mut(), *request.uri_mut()) = (http::Method::POST, method.clone());
         let headers = [(CONTENT_TYPE, "application/grpc"), (TE, "trailers")];
         request
             .headers_mut()

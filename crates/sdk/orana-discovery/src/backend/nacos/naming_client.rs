@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use hyper::Method;
+use http::Method;
 use orana_core::{ServiceUrl, UrlPool};
 use orana_wire::nacos::naming::{
     BatchInstanceRequest, InstanceRequest, NacosServiceKey, PersistentInstanceRequest, RegisterOp, ServiceInfo,
@@ -13,16 +13,16 @@ use orana_wire::nacos::naming::{
 use orana_wire::nacos::{Instance, ResponseError, ResultStatus, ServiceName};
 
 use super::error::NacosRequestError;
+use super::form_request;
 use super::grpc_client::NacosGrpcClient;
-use super::http;
 use super::instance_list::InstanceList;
 use super::registrations::RegistrationBatch;
 use super::service_selection::{ServiceSelection, matches_query, select_services};
 use super::settings::NacosSettings;
-use crate::backend::http_client::excerpt;
 use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
+use orana_api::client::excerpt;
 
 /// The number of service names per request.
 const PAGE_SIZE: u32 = 500;
@@ -234,7 +234,7 @@ pub(super) async fn change_persistent(
     if !token.is_empty() {
         fields.push(("accessToken", &token));
     }
-    let answer = http::send(&client.server, method, &settings.http_path("v1/ns/instance"), &fields)
+    let answer = form_request::send(&client.server, method, &settings.http_path("v1/ns/instance"), &fields)
         .await
         .map_err(|why| NacosRequestError::Fault(ResponseError::Malformed(format!("over HTTP: {why}"))))?;
     let code = match answer.status().as_u16() {

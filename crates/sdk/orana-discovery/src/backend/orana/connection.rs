@@ -1,35 +1,27 @@
-//! One HTTP/2 connection to one server. All requests of a session and its stream of events share it.
+//! The HTTP/2 connection to one server. All requests of a session and its stream of events share it.
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Incoming;
-use hyper::client::conn::http2;
-use hyper::{Method, Request, Response, StatusCode, header};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use orana_api::Problem;
-use serde::de::DeserializeOwned;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
+use http::{StatusCode, header};
+use orana_api::client::{ApiClient, ClientError, ClientFailure, ConnectionMode, HttpError, HttpSettings};
+use orana_tls::TlsClient;
 
 use super::settings::OranaSettings;
-use crate::backend::http_client::{error_chain, excerpt};
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls;
 use crate::error::RegistryErrorKind;
 
+/// Time in which a server must accept a connection and answer the first request.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum size of a response.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// A silent server is given up after twice this time at the latest.
 const MAX_PING_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A connection. It closes with its last clone and its last response.
+/// A connection. It opens with the first request, and closes with its last clone and its last response.
 #[derive(Clone)]
 pub(super) struct ApiConnection {
     pub(super) server: ServerAddress,
-    sender: http2::SendRequest<Full<Bytes>>,
-    authorization: Option<header::HeaderValue>,
+    pub(super) api: ApiClient,
 }
 
 /// Why a request failed.
@@ -43,10 +35,32 @@ pub(super) struct RequestFailure {
     pub(super) retry_after: Option<Duration>,
 }
 
-/// A socket with or without TLS.
-trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for S {}
+impl ApiConnection {
+    /// Reads the files for TLS, so that each new connection uses renewed certificates.
+    pub(super) fn new(server: &ServerAddress, settings: &OranaSettings) -> Result<ApiConnection, RequestFailure> {
+        let tls = settings.tls.as_ref().map(TlsClient::load).transpose();
+        let tls = tls.map_err(|error| RequestFailure::new(RegistryErrorKind::Unreachable, error.to_string()))?;
+        let scheme = if tls.is_some() { "https" } else { "http" };
+        // A short session needs no pings, because its renewals come sooner.
+        let ping_interval = MAX_PING_INTERVAL.min(settings.session_timeout / 2);
+        let http = HttpSettings {
+            // The session limits the time of each request, together with the wait for a connection.
+            timeout: Duration::MAX,
+            connect_timeout: CONNECT_TIMEOUT,
+            max_response_bytes: MAX_RESPONSE_BYTES,
+            tls,
+            connections: ConnectionMode::Multiplexed { ping_interval },
+        };
+        let mut api = ApiClient::new(format!("{scheme}://{server}"), http);
+        if let Some(authorization) = &settings.authorization {
+            api = api.with_header(header::AUTHORIZATION, authorization.clone());
+        }
+        Ok(ApiConnection {
+            server: server.clone(),
+            api,
+        })
+    }
+}
 
 impl RequestFailure {
     pub(super) fn new(kind: RegistryErrorKind, reason: impl Into<String>) -> RequestFailure {
@@ -58,130 +72,37 @@ impl RequestFailure {
         }
     }
 
-    fn unreachable(error: impl std::error::Error + 'static) -> RequestFailure {
-        RequestFailure::new(RegistryErrorKind::Unreachable, error_chain(&error))
-    }
-
-    fn from_response(status: StatusCode, body: &[u8]) -> RequestFailure {
-        let detail = serde_json::from_slice::<Problem>(body).map_or_else(|_| excerpt(body), |problem| problem.detail);
-        RequestFailure {
-            kind: match status {
-                StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE | StatusCode::UNPROCESSABLE_ENTITY => {
-                    RegistryErrorKind::Invalid
-                }
-                StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::MISDIRECTED_REQUEST => {
-                    RegistryErrorKind::Refused
-                }
-                StatusCode::SERVICE_UNAVAILABLE => RegistryErrorKind::Unreachable,
-                _ => RegistryErrorKind::Failed,
-            },
-            reason: format!("status {status}: {detail}"),
-            status: Some(status),
-            retry_after: None,
-        }
-    }
-
     pub(super) fn is_not_found(&self) -> bool {
         self.status == Some(StatusCode::NOT_FOUND)
     }
 }
 
-impl ApiConnection {
-    pub(super) async fn connect(
-        server: &ServerAddress,
-        settings: &OranaSettings,
-    ) -> Result<ApiConnection, RequestFailure> {
-        let stream: Box<dyn ByteStream> = match &settings.tls {
-            Some(files) => Box::new(tls::connect(server, files).await.map_err(RequestFailure::unreachable)?),
-            None => {
-                let stream = TcpStream::connect((&*server.host, server.port)).await;
-                Box::new(
-                    stream
-                        .and_then(|stream| stream.set_nodelay(true).map(|()| stream))
-                        .map_err(RequestFailure::unreachable)?,
-                )
-            }
-        };
-        // A short session needs no pings, because its renewals come sooner.
-        let ping_interval = MAX_PING_INTERVAL.min(settings.session_timeout / 2);
-        let mut builder = http2::Builder::new(TokioExecutor::new());
-        builder
-            .timer(TokioTimer::new())
-            .keep_alive_interval(ping_interval)
-            .keep_alive_timeout(ping_interval);
-        let (sender, connection) = builder
-            .handshake(TokioIo::new(stream))
-            .await
-            .map_err(RequestFailure::unreachable)?;
-        // The requests report its errors.
-        tokio::spawn(connection);
-        Ok(ApiConnection {
-            server: server.clone(),
-            authorization: settings.authorization.clone(),
-            sender,
-        })
-    }
-
-    /// Sends a request and returns the body of the response. Any status except success is a failure.
-    pub(super) async fn send(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Incoming, RequestFailure> {
-        self.exchange(method, path, body).await.map(Response::into_body)
-    }
-
-    /// Like [`ApiConnection::send`], with the head of the response.
-    pub(super) async fn exchange(
-        &self,
-        method: Method,
-        path: &str,
-        body: Vec<u8>,
-    ) -> Result<Response<Incoming>, RequestFailure> {
-        let request = Request::builder()
-            .method(method)
-            .uri(format!("http://{}{path}", self.server));
-        let request = self
-            .authorization
-            .iter()
-            .fold(request, |request, value| request.header(header::AUTHORIZATION, value));
-        let request = request.body(Full::from(body));
-        let request = request.map_err(|error| RequestFailure::new(RegistryErrorKind::Invalid, error.to_string()))?;
-        let response = self.sender.clone().send_request(request).await;
-        let response = response.map_err(RequestFailure::unreachable)?;
-        if response.status().is_success() {
-            return Ok(response);
+impl From<ClientError> for RequestFailure {
+    /// The reason leaves out the URL, because a `RegistryError` names server and subject itself.
+    fn from(error: ClientError) -> RequestFailure {
+        RequestFailure {
+            kind: match &error.failure {
+                ClientFailure::Http(HttpError::Invalid(_)) => RegistryErrorKind::Invalid,
+                ClientFailure::Http(_) => RegistryErrorKind::Unreachable,
+                ClientFailure::Refused(refusal) => kind_of_status(refusal.status),
+                ClientFailure::Undecodable(_) => RegistryErrorKind::Failed,
+            },
+            reason: error.failure.to_string(),
+            status: error.status(),
+            retry_after: error.refusal().and_then(|refusal| refusal.retry_after),
         }
-        let (head, body) = response.into_parts();
-        let seconds = head
-            .headers
-            .get(header::RETRY_AFTER)
-            .and_then(|hint| hint.to_str().ok()?.parse::<u8>().ok());
-        Err(RequestFailure {
-            retry_after: seconds.map(|seconds| Duration::from_secs(seconds.max(1).into())),
-            ..RequestFailure::from_response(head.status, &collect(body).await?)
-        })
-    }
-
-    /// Sends a request and decodes the JSON of the response.
-    pub(super) async fn call<T: DeserializeOwned>(
-        &self,
-        method: Method,
-        path: &str,
-        body: Vec<u8>,
-    ) -> Result<T, RequestFailure> {
-        let body = collect(self.send(method, path, body).await?).await?;
-        serde_json::from_slice(&body)
-            .map_err(|error| RequestFailure::new(RegistryErrorKind::Failed, format!("unexpected response: {error}")))
-    }
-
-    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, RequestFailure> {
-        self.call(Method::GET, path, Vec::new()).await
     }
 }
 
-async fn collect(body: Incoming) -> Result<Bytes, RequestFailure> {
-    match Limited::new(body, MAX_RESPONSE_BYTES).collect().await {
-        Ok(body) => Ok(body.to_bytes()),
-        Err(error) => Err(RequestFailure::new(
-            RegistryErrorKind::Unreachable,
-            error_chain(&*error),
-        )),
+fn kind_of_status(status: StatusCode) -> RegistryErrorKind {
+    match status {
+        StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE | StatusCode::UNPROCESSABLE_ENTITY => {
+            RegistryErrorKind::Invalid
+        }
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::MISDIRECTED_REQUEST => {
+            RegistryErrorKind::Refused
+        }
+        StatusCode::SERVICE_UNAVAILABLE => RegistryErrorKind::Unreachable,
+        _ => RegistryErrorKind::Failed,
     }
 }

@@ -5,13 +5,13 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::Method;
-use orana_api::instances::{GrantedLease, HttpMemberList, MEMBERS_HEADER};
+use http::Method;
+use orana_api::instances::HttpMemberList;
 use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
 use tokio::time::{interval, sleep, timeout};
 
-use super::connection::{ApiConnection, RequestFailure};
+use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure};
 use super::event_stream::EventStream;
 use super::settings::OranaSettings;
 use super::subscriptions::{SessionSubscriptions, SubscribeRequest};
@@ -25,8 +25,6 @@ use crate::error::RegistryErrorKind;
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between attempts to continue a session.
 const RESUME_DELAY: Duration = Duration::from_millis(200);
-/// Time in which a server must accept a connection and answer the first request.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time to end the session when the registry is closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of subscribers that are added together.
@@ -61,13 +59,10 @@ impl OranaClient {
     pub(super) async fn get_or_grant_lease(&self, settings: &OranaSettings) -> Result<String, RequestFailure> {
         let is_new = !self.lease.path.initialized();
         let grant = || async {
-            let body = json!({ "ttl": format!("{}ms", settings.session_timeout.as_millis()) });
             // The time-out of the registration ends the attempts.
             loop {
-                let granted = self
-                    .connection
-                    .call::<GrantedLease>(Method::POST, "/v1/leases", body.to_string().into());
-                match granted.await {
+                let granted = self.connection.api.grant_lease(settings.session_timeout).await;
+                match granted.map_err(RequestFailure::from) {
                     Err(RequestFailure {
                         kind: RegistryErrorKind::Unreachable,
                         retry_after: Some(delay),
@@ -84,56 +79,48 @@ impl OranaClient {
         Ok(path.clone())
     }
 
+    /// The path of the lease, if the session has one.
+    pub(super) fn lease(&self) -> Option<&str> {
+        self.lease.path.get().map(String::as_str)
+    }
+
     /// Renews the lease, if there is one, and reads the members with the same request.
     async fn renew(&self) -> Result<HttpMemberList, RequestFailure> {
-        if let Some(path) = self.lease.path.get() {
-            let response = self.connection.exchange(Method::PUT, path, Vec::new()).await?;
-            // A proxy may have removed the header.
-            if let Some(list) = response
-                .headers()
-                .get(MEMBERS_HEADER)
-                .and_then(|list| list.to_str().ok())
-            {
-                return Ok(HttpMemberList {
-                    members: list.split_terminator(',').map(str::to_owned).collect(),
-                });
-            }
+        let api = &self.connection.api;
+        if let Some(lease) = self.lease()
+            && let Some(members) = api.renew_lease(lease).await?
+        {
+            return Ok(members);
         }
-        self.connection.get("/v1/members").await
+        Ok(api.members().await?)
     }
 
     /// Opens a stream for all topics. The server refuses it if a new topic is invalid; that topic is dropped.
     async fn follow(&self, subscriptions: &mut SessionSubscriptions) -> Result<EventStream, RequestFailure> {
-        let lease = self
-            .lease
-            .path
-            .get()
-            .map_or(String::new(), |path| format!("&lease={path}"));
-        let path = format!("/v1/events?deltas=true{lease}");
+        let target = match self.lease() {
+            Some(lease) => format!("/v1/events?deltas=true&lease={lease}"),
+            None => "/v1/events?deltas=true".to_owned(),
+        };
         let is_invalid = |failure: &RequestFailure| failure.kind == RegistryErrorKind::Invalid;
-        let mut stream = self
-            .connection
-            .send(Method::POST, &path, subscriptions.start_stream())
-            .await;
-        if stream.as_ref().is_err_and(is_invalid) {
-            for topic in subscriptions.unread_topics() {
-                let alone = json!({ &topic: null }).to_string().into();
-                if let Some(failure) = self
-                    .connection
-                    .send(Method::POST, "/v1/events", alone)
-                    .await
-                    .err()
-                    .filter(is_invalid)
-                {
-                    subscriptions.refuse(&topic, &failure);
-                }
-            }
-            stream = self
-                .connection
-                .send(Method::POST, &path, subscriptions.start_stream())
-                .await;
+        let stream = self.open_events(&target, subscriptions.start_stream()).await;
+        if !stream.as_ref().is_err_and(is_invalid) {
+            return stream;
         }
-        stream.map(EventStream::new)
+        for topic in subscriptions.unread_topics() {
+            let alone = json!({ &topic: null }).to_string().into();
+            if let Err(failure) = self.open_events("/v1/events", alone).await
+                && is_invalid(&failure)
+            {
+                subscriptions.refuse(&topic, &failure);
+            }
+        }
+        self.open_events(&target, subscriptions.start_stream()).await
+    }
+
+    /// `topics` is a JSON object with the known revision of each topic.
+    async fn open_events(&self, target: &str, topics: Vec<u8>) -> Result<EventStream, RequestFailure> {
+        let body = self.connection.api.stream(Method::POST, target, topics.into()).await?;
+        Ok(EventStream::new(body))
     }
 }
 
@@ -211,8 +198,8 @@ impl SessionProtocol for OranaProtocol {
         let settings = &*self.settings;
         let open = |server| async move {
             let opened = within(CONNECT_TIMEOUT.min(settings.request_timeout), async {
-                let connection = ApiConnection::connect(server, settings).await?;
-                Ok((connection.get("/v1/members").await?, connection))
+                let connection = ApiConnection::new(server, settings)?;
+                Ok((connection.api.members().await?, connection))
             });
             opened.await.map_err(|failure| match failure.kind {
                 RegistryErrorKind::Refused => SessionError::Refused(failure.reason),
@@ -251,8 +238,8 @@ impl SessionProtocol for OranaProtocol {
         };
         publisher.set_disconnected(reason);
         // If this fails, the registrations remain until the lease expires.
-        if let Some(path) = client.lease.path.get() {
-            let _ = timeout(CLOSE_TIMEOUT, client.connection.send(Method::DELETE, path, Vec::new())).await;
+        if let Some(lease) = client.lease() {
+            let _ = timeout(CLOSE_TIMEOUT, client.connection.api.end_lease(lease)).await;
         }
         SessionError::Unreachable(reason.to_owned())
     }

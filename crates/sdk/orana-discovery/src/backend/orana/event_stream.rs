@@ -1,14 +1,13 @@
 //! Server-sent events: the changes of all lists that a session follows, in one response.
 
-use http_body_util::BodyExt;
-use hyper::body::Incoming;
+use orana_api::client::ResponseBody;
 
 /// Maximum size of an event: a list of 100,000 providers.
 const MAX_EVENT_BYTES: usize = 64 << 20;
 
 /// A response whose body never ends.
 pub(super) struct EventStream {
-    body: Incoming,
+    body: ResponseBody,
     decoder: EventDecoder,
 }
 
@@ -23,7 +22,7 @@ pub(super) struct ServerEvent {
 }
 
 impl EventStream {
-    pub(super) fn new(body: Incoming) -> EventStream {
+    pub(super) fn new(body: ResponseBody) -> EventStream {
         EventStream {
             body,
             decoder: EventDecoder::default(),
@@ -36,10 +35,9 @@ impl EventStream {
             if let Some(event) = self.decoder.next_event() {
                 return Ok(event);
             }
-            let frame = self.body.frame().await.ok_or("the server has closed the connection")?;
-            if let Ok(part) = frame.map_err(|error| error.to_string())?.into_data() {
-                self.decoder.push(&part)?;
-            }
+            let part = self.body.next_part().await.map_err(|error| error.to_string())?;
+            self.decoder
+                .push(&part.ok_or("the server has closed the connection")?)?;
         }
     }
 }
@@ -55,10 +53,10 @@ struct EventDecoder {
 impl EventDecoder {
     fn push(&mut self, part: &[u8]) -> Result<(), String> {
         self.buffer.extend_from_slice(part);
-        match self.buffer.len() > MAX_EVENT_BYTES {
-            true => Err(format!("an event exceeds {MAX_EVENT_BYTES} bytes")),
-            false => Ok(()),
+        if self.buffer.len() > MAX_EVENT_BYTES {
+            return Err(format!("an event exceeds {MAX_EVENT_BYTES} bytes"));
         }
+        Ok(())
     }
 
     /// Skips blocks without data, such as comments.

@@ -18,9 +18,9 @@ mod subscriptions;
 
 use std::sync::Arc;
 
+use orana_api::instances::InstanceRequest;
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl};
-use orana_api::instances::InstanceRequest;
 use tokio::sync::watch;
 
 pub(crate) use self::session::OranaSession;
@@ -95,8 +95,10 @@ impl RegistryBackend for OranaBackend {
 
     fn unregister<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(async {
+            let directory = self.directory(url)?;
+            let is_persistent = !url.flag_or("dynamic", true);
             self.session
-                .unregister(&self.directory(url)?, &url.to_node_name())
+                .unregister(&directory, &url.to_node_name(), is_persistent)
                 .await
         })
     }

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use hyper::{Method, StatusCode};
+use orana_api::client::{ClientError, Deregistration};
+use orana_api::instances::{InstanceRequest, StoredDocument};
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
-use orana_api::encode_segment;
-use orana_api::instances::{InstanceList, InstanceRequest, InterfaceList, RegisteredInstance, StoredDocument};
 use tokio::sync::watch;
 
 use super::connection::RequestFailure;
@@ -48,12 +47,12 @@ impl OranaSession {
             if !request.persistent {
                 request.lease = Some(client.get_or_grant_lease(&self.settings).await?);
             }
-            // Texts and numbers can always be encoded.
-            let body = serde_json::to_vec(&request).unwrap_or_default();
             match client
                 .connection
-                .call::<RegisteredInstance>(Method::POST, "/v1/instances", body)
+                .api
+                .register(&request)
                 .await
+                .map_err(RequestFailure::from)
             {
                 // The lease has expired, and the loop is about to start a new session.
                 Err(failure) if failure.is_not_found() => {
@@ -65,17 +64,28 @@ impl OranaSession {
         self.request("cannot register", &request.service, register).await
     }
 
-    pub(crate) async fn unregister(&self, service: &str, id: &str) -> Result<(), RegistryError> {
-        let path = format!(
-            "/v1/instances/{}/{}?keep-lease=true",
-            encode_segment(service),
-            encode_segment(id)
-        );
-        self.delete("cannot unregister", service, &path).await
+    /// Removes the registration of this session. Those of other clients for the same instance stay.
+    pub(crate) async fn unregister(&self, service: &str, id: &str, is_persistent: bool) -> Result<(), RegistryError> {
+        let unregister = async |client: OranaClient| {
+            let lease = match client.lease() {
+                _ if is_persistent => None,
+                Some(lease) => Some(lease),
+                // This session has registered nothing, and the registrations of earlier ones have expired.
+                None => return Ok(()),
+            };
+            let request = Deregistration {
+                service,
+                id,
+                lease,
+                keeps_lease: true,
+            };
+            ignore_not_found(client.connection.api.deregister(request).await)
+        };
+        self.request("cannot unregister", service, unregister).await
     }
 
     pub(crate) async fn document(&self, path: &str) -> Result<StoredDocument, RegistryError> {
-        let read = async |client: OranaClient| client.connection.get(&document_url(path)).await;
+        let read = async |client: OranaClient| client.connection.api.document(path).await;
         self.request("cannot read", path, read).await
     }
 
@@ -86,16 +96,13 @@ impl OranaSession {
         text: &str,
         version: Option<i32>,
     ) -> Result<bool, RegistryError> {
-        let url = document_url(path) + &version.map_or(String::new(), |version| format!("?version={version}"));
-        let write = async |client: OranaClient| match client.connection.send(Method::PUT, &url, text.into()).await {
-            Err(failure) if version.is_some() && failure.status == Some(StatusCode::PRECONDITION_FAILED) => Ok(false),
-            written => written.map(|_| true),
-        };
+        let write = async |client: OranaClient| client.connection.api.put_document(path, text, version).await;
         self.request("cannot publish", path, write).await
     }
 
     pub(crate) async fn remove_document(&self, path: &str) -> Result<(), RegistryError> {
-        self.delete("cannot remove", path, &document_url(path)).await
+        let remove = async |client: OranaClient| ignore_not_found(client.connection.api.remove_document(path).await);
+        self.request("cannot remove", path, remove).await
     }
 
     /// Follows the lists of a query. Returns when the first ones are known.
@@ -110,8 +117,7 @@ impl OranaSession {
     pub(super) async fn look_up(&self, query: &ServiceQuery) -> Result<Vec<ServiceSnapshot>, RegistryError> {
         let mut interfaces = vec![query.interface().to_string()];
         if query.any_interface() {
-            let url = format!("/v1/interfaces?root={}", encode_segment(&self.settings.root));
-            let read = async |client: OranaClient| client.connection.get::<InterfaceList>(&url).await;
+            let read = async |client: OranaClient| client.connection.api.interfaces(&self.settings.root).await;
             interfaces = self.request("cannot look up", "*", read).await?.interfaces;
         }
         let pool = Arc::new(UrlPool::new());
@@ -130,8 +136,7 @@ impl OranaSession {
         let (mut snapshot, mut exists) = (ServiceSnapshot::new(interface.as_str()), !query.any_interface());
         for category in query.categories() {
             let directory = tree::category_path(&self.settings.root, &interface, category.name());
-            let url = format!("/v1/instances/{}", encode_segment(&directory));
-            let read = async |client: OranaClient| client.connection.get::<InstanceList>(&url).await;
+            let read = async |client: OranaClient| client.connection.api.instances(&directory).await;
             let list = self.request("cannot look up", &directory, read).await?;
             exists |= list.known;
             let mut urls = ChildList::new(Arc::clone(pool));
@@ -157,15 +162,7 @@ impl OranaSession {
         Box::pin(self.handle.close())
     }
 
-    async fn delete(&self, action: &str, subject: &str, url: &str) -> Result<(), RegistryError> {
-        let delete = async |client: OranaClient| match client.connection.send(Method::DELETE, url, Vec::new()).await {
-            Err(failure) if !failure.is_not_found() => Err(failure),
-            _ => Ok(()),
-        };
-        self.request(action, subject, delete).await
-    }
-
-    async fn request<T, F: Future<Output = Result<T, RequestFailure>>>(
+    async fn request<T, E: Into<RequestFailure>, F: Future<Output = Result<T, E>>>(
         &self,
         action: &str,
         subject: &str,
@@ -175,10 +172,13 @@ impl OranaSession {
             .handle
             .with_client(action, |client| async { Ok(request(client).await) })
             .await?;
-        result.map_err(|failure| self.settings.request_error(action, subject, &failure))
+        result.map_err(|failure| self.settings.request_error(action, subject, &failure.into()))
     }
 }
 
-fn document_url(path: &str) -> String {
-    format!("/v1/documents/{}", encode_segment(path))
+fn ignore_not_found(removed: Result<(), ClientError>) -> Result<(), ClientError> {
+    match removed {
+        Err(error) if error.is_not_found() => Ok(()),
+        removed => removed,
+    }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hyper::header::HeaderValue;
+use http::header::HeaderValue;
 use orana_core::ServiceUrl;
 use orana_core::registry::tree;
 use orana_tls::TlsClientFiles;

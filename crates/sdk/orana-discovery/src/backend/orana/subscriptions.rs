@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use orana_api::instances::{InstanceList, InterfaceList};
 use orana_core::registry::tree;
 use orana_core::{ServiceUrl, UrlPool};
-use orana_api::instances::{InstanceList, InterfaceList};
 
 use super::connection::RequestFailure;
 use super::event_stream::ServerEvent;

@@ -8,7 +8,7 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use orana_tls::{TlsClientFiles, is_trusted_process};
+use orana_tls::{TlsClient, TlsClientFiles, TlsClientStream, is_trusted_process};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -16,7 +16,9 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls::connect;
+
+/// Timeout for a connection to a server, and then for the handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Timeout for the end of a connection.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -127,4 +129,16 @@ async fn relay(mut client: TcpStream, server: &ServerAddress, files: &TlsClientF
         }
         received = copy(&mut from_server, &mut to_client) => received.map(drop),
     }
+}
+
+/// Connects to `server` and makes the handshake. The files are read each time, so that renewed certificates
+/// are used.
+async fn connect(server: &ServerAddress, files: &TlsClientFiles) -> io::Result<TlsClientStream> {
+    let client = TlsClient::load(files).map_err(io::Error::other)?;
+    let no_response = |_| io::Error::new(io::ErrorKind::TimedOut, "no response");
+    let stream = TcpStream::connect((&*server.host, server.port));
+    let stream = timeout(CONNECT_TIMEOUT, stream).await.map_err(no_response)??;
+    stream.set_nodelay(true)?;
+    let handshake = client.connect(&server.host, stream);
+    timeout(CONNECT_TIMEOUT, handshake).await.map_err(no_response)?
 }

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::Full;
-use hyper::header::CONTENT_TYPE;
-use hyper::{Method, Request, Response};
+use http::header::CONTENT_TYPE;
+use http::{Method, Request, Response};
+use orana_api::client::{HttpClient, HttpSettings};
 use orana_core::percent;
 
-use crate::backend::http_client::HttpClient;
 use crate::backend::server_address::ServerAddress;
 
 /// The maximum size of a response.
@@ -37,10 +36,10 @@ pub(super) async fn send(
         .method(method)
         .uri(format!("http://{server}{target}"))
         .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-        .body(Full::new(Bytes::from(body)))
+        .body(Bytes::from(body))
         .map_err(|error| error.to_string())?;
     // Requests are rare, so no connection is kept.
-    let client = HttpClient::new(REQUEST_TIMEOUT, MAX_RESPONSE_BYTES);
+    let client = HttpClient::new(HttpSettings::new(REQUEST_TIMEOUT, MAX_RESPONSE_BYTES));
     client.send(request).await.map_err(|error| error.to_string())
 }
 

@@ -1,0 +1,21 @@
+//! The client of the API, and the HTTP client below it, which also serves for other products.
+//!
+//! ```text
+//!  ApiClient ─▶ Transport ─┬─▶ HttpClient (reqwest, rustls) ─▶ a server      the CLI and the SDK
+//!                          └─▶ the router in the same process                the console
+//! ```
+//!
+//! A client talks to one server. The caller decides about retries and about other members.
+
+mod api_client;
+mod applications;
+mod body;
+mod error;
+mod http_client;
+mod transport;
+
+pub use api_client::ApiClient;
+pub use applications::Deregistration;
+pub use body::ResponseBody;
+pub use error::{ClientError, ClientFailure, HttpError, Refusal, excerpt};
+pub use http_client::{ConnectionMode, HttpClient, HttpSettings, USER_AGENT};

@@ -1,0 +1,244 @@
+//! Sends one request to one server, with a time-out and a limit of size. It does not interpret the content.
+//!
+//! Redirections are not followed and proxies of the environment are not used, so that credentials reach only
+//! the server that the user has named.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Request, Response};
+use orana_tls::TlsClient;
+
+use super::body::ResponseBody;
+use super::error::HttpError;
+
+/// The `User-Agent` of all requests.
+pub const USER_AGENT: &str = concat!("orana/", env!("CARGO_PKG_VERSION"));
+
+/// Time-out for opening a connection, unless the settings have another. The response may take longer.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a pool keeps an idle connection. Servers keep theirs longer.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The limits of a client, and how it connects.
+#[derive(Clone, Debug)]
+pub struct HttpSettings {
+    /// Time for a request with its whole response.
+    pub timeout: Duration,
+    /// Time for opening a connection, with the TLS handshake.
+    pub connect_timeout: Duration,
+    /// Maximum size of the body of a response that is read at once.
+    pub max_response_bytes: usize,
+    /// The certificates for `https://`. Without them no server is trusted.
+    pub tls: Option<TlsClient>,
+    /// How requests share connections.
+    pub connections: ConnectionMode,
+}
+
+/// How requests share connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConnectionMode {
+    /// HTTP/1.1 with a new connection for each request. No request is sent twice.
+    OnePerRequest,
+    /// HTTP/1.1 with idle connections. A server may close one at the moment when it is used, and the request
+    /// is then sent again. So all requests must be idempotent.
+    Pooled,
+    /// One HTTP/2 connection for all requests and streams.
+    Multiplexed {
+        /// Time between pings while a response is open. A silent server is given up after twice this time.
+        ping_interval: Duration,
+    },
+}
+
+/// A client with its connections. They close with its last clone and its last response.
+#[derive(Clone, Debug)]
+pub struct HttpClient {
+    /// If the client could not be built, each request reports the reason.
+    client: Result<reqwest::Client, HttpError>,
+    settings: HttpSettings,
+}
+
+impl HttpSettings {
+    /// Settings for plain HTTP/1.1 with a pool of connections.
+    pub fn new(timeout: Duration, max_response_bytes: usize) -> HttpSettings {
+        HttpSettings {
+            timeout,
+            connect_timeout: CONNECT_TIMEOUT.min(timeout),
+            max_response_bytes,
+            tls: None,
+            connections: ConnectionMode::Pooled,
+        }
+    }
+}
+
+impl HttpClient {
+    /// Creates a client. The first request opens a connection.
+    pub fn new(settings: HttpSettings) -> HttpClient {
+        HttpClient {
+            client: build(&settings),
+            settings,
+        }
+    }
+
+    /// The settings with which the client was created.
+    pub fn settings(&self) -> &HttpSettings {
+        &self.settings
+    }
+
+    /// Sends a request to the server in its URI, and reads the whole response.
+    ///
+    /// # Errors
+    /// [`HttpError`] if there is no complete response. Its status is never an error.
+    pub async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let may_repeat = self.settings.connections == ConnectionMode::Pooled;
+        let exchange = async {
+            match self.exchange(request.clone()).await {
+                Err(HttpError::Closed(_)) if may_repeat => self.exchange(request).await,
+                response => response,
+            }
+        };
+        within(self.settings.timeout, Box::pin(exchange)).await
+    }
+
+    async fn exchange(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let (head, body) = self.open(request).await?.into_parts();
+        let body = body.collect(self.settings.max_response_bytes).await?;
+        Ok(Response::from_parts(head, body))
+    }
+
+    /// Returns as soon as the head of the response has arrived. The caller limits time and size.
+    pub(super) async fn open(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, HttpError> {
+        let client = self.client.as_ref().map_err(HttpError::clone)?;
+        check_path(request.uri().path())?;
+        let request = reqwest::Request::try_from(request)?;
+        let response = client.execute(request).await?;
+        Ok(Response::<reqwest::Body>::from(response).map(ResponseBody::new))
+    }
+}
+
+fn build(settings: &HttpSettings) -> Result<reqwest::Client, HttpError> {
+    let tls = match &settings.tls {
+        Some(tls) => tls.clone(),
+        None => TlsClient::without_authorities().map_err(|error| HttpError::Invalid(error.to_string()))?,
+    };
+    let builder = reqwest::Client::builder()
+        .tls_backend_preconfigured(tls.to_config())
+        .user_agent(USER_AGENT)
+        .redirect(reqwest::redirect::Policy::none())
+        .no_proxy()
+        .connect_timeout(settings.connect_timeout);
+    let builder = match settings.connections {
+        ConnectionMode::OnePerRequest => builder.http1_only().pool_max_idle_per_host(0),
+        ConnectionMode::Pooled => builder.http1_only().pool_idle_timeout(IDLE_TIMEOUT),
+        ConnectionMode::Multiplexed { ping_interval } => builder
+            .http2_prior_knowledge()
+            .pool_idle_timeout(None)
+            .http2_keep_alive_interval(ping_interval)
+            .http2_keep_alive_timeout(ping_interval),
+    };
+    Ok(builder.build()?)
+}
+
+/// A URL resolves the segments `.` and `..`, also if they are escaped. The request would then change another
+/// thing than the one that it names.
+fn check_path(path: &str) -> Result<(), HttpError> {
+    let is_relative = |segment: &str| matches!(&*segment.to_ascii_lowercase().replace("%2e", "."), "." | "..");
+    if path.split('/').any(is_relative) {
+        return Err(HttpError::Invalid("`.` and `..` cannot be names in a path".to_owned()));
+    }
+    Ok(())
+}
+
+pub(super) async fn within<T>(
+    limit: Duration,
+    work: impl Future<Output = Result<T, HttpError>>,
+) -> Result<T, HttpError> {
+    let finished = tokio::time::timeout(limit, work).await;
+    finished.unwrap_or(Err(HttpError::TimedOut(limit)))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello";
+    const PATIENCE: Duration = Duration::from_secs(60);
+
+    /// Answers one request on each connection with the next text, and closes the connection.
+    async fn scripted_server(responses: &'static [&'static str]) -> Request<Bytes> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/a", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            for response in responses {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut head = Vec::new();
+                while !head.ends_with(b"\r\n\r\n") {
+                    head.push(stream.read_u8().await.unwrap());
+                }
+                stream.write_all(response.as_bytes()).await.unwrap();
+            }
+        });
+        Request::get(url).body(Bytes::new()).unwrap()
+    }
+
+    fn client(max_response_bytes: usize, connections: ConnectionMode) -> HttpClient {
+        HttpClient::new(HttpSettings {
+            connections,
+            ..HttpSettings::new(PATIENCE, max_response_bytes)
+        })
+    }
+
+    #[tokio::test]
+    async fn a_response_above_the_limit_is_an_error() {
+        let request = scripted_server(&[OK, OK]).await;
+        let fitting = client(5, ConnectionMode::Pooled).send(request.clone()).await;
+        assert_eq!(fitting.unwrap().body(), "hello");
+        let too_long = client(4, ConnectionMode::Pooled).send(request).await;
+        assert_eq!(too_long.unwrap_err(), HttpError::TooLong(4));
+    }
+
+    #[tokio::test]
+    async fn only_a_pool_sends_a_request_again() {
+        let request = scripted_server(&["", OK, "", OK]).await;
+        assert!(client(5, ConnectionMode::Pooled).send(request.clone()).await.is_ok());
+        let closed = client(5, ConnectionMode::OnePerRequest).send(request).await;
+        assert!(matches!(closed, Err(HttpError::Closed(_))), "{closed:?}");
+    }
+
+    #[tokio::test]
+    async fn a_redirection_is_not_followed() {
+        let request = scripted_server(&["HTTP/1.1 302 Found\r\nLocation: /b\r\nContent-Length: 0\r\n\r\n", OK]).await;
+        let response = client(5, ConnectionMode::Pooled).send(request).await;
+        assert_eq!(response.unwrap().status(), 302);
+    }
+
+    #[tokio::test]
+    async fn a_silent_server_is_given_up() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let request = Request::get(format!("http://{}/", listener.local_addr().unwrap()));
+        let limit = Duration::from_millis(50);
+        let client = HttpClient::new(HttpSettings {
+            connect_timeout: PATIENCE,
+            ..HttpSettings::new(limit, 5)
+        });
+        let response = client.send(request.body(Bytes::new()).unwrap()).await;
+        assert_eq!(response.unwrap_err(), HttpError::TimedOut(limit));
+    }
+
+    #[test]
+    fn a_name_cannot_lead_to_another_path() {
+        for (path, is_valid) in [
+            ("/v1/users/..", false),
+            ("/v1/users/%2E%2e/tokens", false),
+            ("/v1/users/.", false),
+            ("/v1/users/...", true),
+            ("/v1/documents/%2Fa%2F..%2Fb", true),
+        ] {
+            assert_eq!(check_path(path).is_ok(), is_valid, "{path}");
+        }
+    }
+}
