@@ -1,6 +1,7 @@
 //! The commands. Each has its own file and one variant here.
 
 mod accounts;
+mod api;
 mod backup;
 mod call;
 mod capacity;
@@ -50,7 +51,7 @@ pub(crate) enum CliCommand {
     Clean(clean::CleanCommand),
     /// Create certificates for TLS: for the members of a cluster, and for clients
     Certificates(certificates::CertificatesCommand),
-    /// List the services of a server or registry
+    /// List the services of a server or registry, or remove an empty one
     Services(services::ServicesCommand),
     /// List the providers of a service
     Providers(providers::ProvidersCommand),
@@ -76,6 +77,8 @@ pub(crate) enum CliCommand {
     Undo(change::UndoCommand),
     #[command(flatten)]
     Operations(operations::OperationsCommand),
+    /// Send any request of the HTTP API, and print its answer
+    Api(api::ApiCommand),
     /// List and change the users of a server
     Users(accounts::UsersCommand),
     /// List, create and revoke the tokens of a server
@@ -113,6 +116,7 @@ impl CliCommand {
             CliCommand::Change(command) => command.run(),
             CliCommand::Undo(command) => command.run(),
             CliCommand::Operations(command) => command.run(),
+            CliCommand::Api(command) => command.run(),
             CliCommand::Users(command) => command.run(),
             CliCommand::Tokens(command) => command.run(),
             CliCommand::Ls(command) => command.run(),

@@ -5,19 +5,22 @@
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 
-mod admin_client;
-mod api_client;
+mod client_failure;
 mod command;
 mod consumer;
 mod disabled_providers;
 mod failure;
 mod instance;
 mod logging;
+mod operator_args;
 mod password;
 mod print;
 mod query_results;
 mod registry;
+mod server_args;
+mod server_service;
 mod suggestion;
+mod table_cell;
 mod tls_args;
 mod zookeeper_client;
 

@@ -30,8 +30,8 @@ const REGISTRY_VARIABLE: &str = "ORANA_REGISTRY";
 pub(crate) struct RegistryArgs {
     /// Registry URL, for example zookeeper://127.0.0.1:2181?backup=127.0.0.1:2182. HOST:PORT without a
     /// scheme means ZooKeeper. Repeat the option for several registries. `orana registries` lists the
-    /// supported schemes
-    #[arg(long, value_name = "URL", env = REGISTRY_VARIABLE, default_value = DEFAULT_REGISTRY)]
+    /// supported schemes [default: zookeeper://127.0.0.1:2181]
+    #[arg(long, value_name = "URL", env = REGISTRY_VARIABLE)]
     registry: Vec<String>,
 }
 
@@ -40,15 +40,20 @@ pub(crate) struct RegistryArgs {
 pub(crate) struct ServiceArgs {
     /// Service as [GROUP/]INTERFACE[:VERSION]; without group or version, all groups or versions match
     #[arg(value_name = "SERVICE", value_parser = parse_service)]
-    service: ServiceKey,
+    pub(crate) service: ServiceKey,
     #[command(flatten)]
     source: RegistryArgs,
     /// Print JSON
     #[arg(long)]
-    json: bool,
+    pub(crate) json: bool,
 }
 
 impl ServiceArgs {
+    /// Whether the command line or the environment names a registry.
+    pub(crate) fn names_registry(&self) -> bool {
+        !self.source.registry.is_empty()
+    }
+
     /// Prints the instances in `category` as a table or as JSON. An empty list is an error.
     pub(crate) fn list<const N: usize>(
         &self,
@@ -208,7 +213,7 @@ const DEFAULT_TIMEOUT_MS: u32 = 5_000;
 impl RegistryArgs {
     /// The registry of the environment variable, or the default.
     pub(crate) fn from_environment() -> RegistryArgs {
-        RegistryArgs::new(&[std::env::var(REGISTRY_VARIABLE).unwrap_or_else(|_| DEFAULT_REGISTRY.to_owned())])
+        RegistryArgs::new(std::env::var(REGISTRY_VARIABLE).ok().as_slice())
     }
 
     /// Registries from another command-line argument.
@@ -218,10 +223,16 @@ impl RegistryArgs {
         }
     }
 
+    /// The given registries, or the default.
+    fn texts(&self) -> impl Iterator<Item = &str> {
+        let default = self.registry.is_empty().then_some(DEFAULT_REGISTRY);
+        self.registry.iter().map(String::as_str).chain(default)
+    }
+
     /// The URLs for the SDK, with a short time-out and without a cache file. Contains at least one URL.
     pub(crate) fn to_urls(&self) -> Result<Vec<ServiceUrl>, CommandError> {
         let mut urls = Vec::new();
-        for text in &self.registry {
+        for text in self.texts() {
             let url = parse_registry(text).map_err(|error| {
                 CommandError::new(
                     FailureKind::Usage,
@@ -237,7 +248,7 @@ impl RegistryArgs {
 
     /// The addresses for messages.
     pub(crate) fn display_address(&self) -> String {
-        let display = |text: &String| match ServiceUrl::parse(text) {
+        let display = |text: &str| match ServiceUrl::parse(text) {
             // Without credentials.
             Ok(url) => match url.protocol() {
                 Some(scheme) => format!("{scheme}://{}", url.address()),
@@ -245,7 +256,7 @@ impl RegistryArgs {
             },
             Err(_) => without_credentials(text),
         };
-        self.registry.iter().map(display).collect::<Vec<_>>().join(", ")
+        self.texts().map(display).collect::<Vec<_>>().join(", ")
     }
 
     /// Suggests a similar service for one without providers.

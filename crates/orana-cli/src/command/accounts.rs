@@ -3,13 +3,16 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use hyper::Method;
+use orana_api::accounts::{
+    AddToken, AddUser, ChangeUser, ListTokens, ListUsers, RemoveToken, RemoveUser, Role, SetUp, User,
+};
+use orana_api::{MAX_PAGE_SIZE, TextList, TimeSpan};
 use orana_server::SetupSecret;
-use orana_api::encode_segment;
-use serde_json::json;
 
-use crate::api_client::{ApiClient, field, plain};
+use super::operations::one_of;
 use crate::failure::{CommandError, FailureKind};
+use crate::operator_args::OperatorArgs;
+use crate::table_cell::{Time, row};
 use crate::{password, print};
 
 #[derive(Args)]
@@ -18,7 +21,7 @@ pub(crate) struct UsersCommand {
     #[command(subcommand)]
     action: Option<UserAction>,
     #[command(flatten)]
-    client: ApiClient,
+    client: OperatorArgs,
 }
 
 #[derive(Subcommand)]
@@ -72,8 +75,8 @@ struct AccountArgs {
     /// The name of the account
     name: String,
     /// Its rights; client is for applications [default for a new account: viewer]
-    #[arg(long, value_parser = ["viewer", "client", "operator", "admin"])]
-    role: Option<String>,
+    #[arg(long, value_parser = one_of::<Role>(&["viewer", "client", "operator", "admin"]))]
+    role: Option<Role>,
     /// Limit the rights to service:NAME, group:NAME, namespace:NAME or path:/PATH, with * and ?
     #[arg(long, value_delimiter = ',')]
     pattern: Option<Vec<String>>,
@@ -84,7 +87,7 @@ pub(crate) struct TokensCommand {
     #[command(subcommand)]
     action: Option<TokenAction>,
     #[command(flatten)]
-    client: ApiClient,
+    client: OperatorArgs,
 }
 
 #[derive(Subcommand)]
@@ -97,7 +100,7 @@ enum TokenAction {
         account: AccountArgs,
         /// Let it expire after this time, such as 90d
         #[arg(long = "for", value_name = "TIME")]
-        duration: Option<String>,
+        duration: Option<TimeSpan>,
     },
     /// Revoke a token
     Remove {
@@ -124,84 +127,53 @@ impl DataDirectory {
 
 impl UsersCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        let (client, new_password) = (&self.client, |name: &str| {
-            password::ask(&format!("New password of {name}"))
-        });
-        let (method, path, fields, verb) = match self.action.unwrap_or(UserAction::List) {
-            UserAction::List => {
-                return client.print_rows(
-                    &client.get("/v1/users", &json!({"size": 1000}))?,
-                    "/users",
-                    "name role patterns digest_md5",
-                );
-            }
+        let client = &self.client;
+        match self.action.unwrap_or(UserAction::List) {
+            UserAction::List => list_users(client),
             UserAction::Reset(directory) => {
                 print::text(&directory.with_secret(|secret| secret.draw(true))?)?;
                 print::note("`orana users setup NAME` now sets the password of an administrator, once");
-                return Ok(());
+                Ok(())
             }
             UserAction::Setup {
                 name,
                 secret,
                 directory,
             } => {
-                let secret = secret.map_or_else(
-                    || directory.with_secret(|secret| std::fs::read_to_string(&secret.path)),
-                    Ok,
-                )?;
-                (
-                    Method::POST,
-                    "setup".to_owned(),
-                    json!({"secret": secret, "name": name, "password": new_password(&name)?}),
-                    "created",
-                )
-            }
-            UserAction::Add {
-                account: AccountArgs { name, role, pattern },
-                digest_md5,
-            } => {
+                let secret = match secret {
+                    Some(secret) => secret,
+                    None => directory.with_secret(|secret| std::fs::read_to_string(&secret.path))?,
+                };
                 let password = new_password(&name)?;
-                (
-                    Method::POST,
-                    "users".to_owned(),
-                    json!({
-                        "name": name,
-                        "role": role,
-                        "patterns": pattern,
-                        "digest_md5": digest_md5,
-                        "password": password,
-                    }),
-                    "created",
-                )
+                let login = client.send(&SetUp { secret, name, password })?;
+                client.report(&login, &describe("created", &login.user))
             }
-            UserAction::Change {
-                account: AccountArgs { name, role, pattern },
-                password,
-            } => {
-                let password = password.then(|| new_password(&name)).transpose()?;
-                (
-                    Method::PUT,
-                    format!("users/{}", encode_segment(&name)),
-                    json!({"role": role, "patterns": pattern, "password": password}),
-                    "changed",
-                )
+            UserAction::Add { account, digest_md5 } => {
+                let user = client.send(&AddUser {
+                    password: new_password(&account.name)?,
+                    name: account.name,
+                    role: account.role,
+                    patterns: account.pattern.map(TextList),
+                    digest_md5: Some(digest_md5),
+                    reason: None,
+                })?;
+                client.report(&user, &describe("created", &user))
             }
-            UserAction::Remove { name } => (
-                Method::DELETE,
-                format!("users/{}", encode_segment(&name)),
-                json!({}),
-                "removed",
-            ),
-        };
-        let user = client.send(method, &format!("/v1/{path}"), fields.to_string())?;
-        client.report(
-            &user,
-            &format!(
-                "{verb} {} ({})",
-                plain(field(&user, "/name")),
-                plain(field(&user, "/role"))
-            ),
-        )
+            UserAction::Change { account, password } => {
+                let user = client.send(&ChangeUser {
+                    password: password.then(|| new_password(&account.name)).transpose()?,
+                    name: account.name,
+                    role: account.role,
+                    patterns: account.pattern.map(TextList),
+                    ..ChangeUser::default()
+                })?;
+                client.report(&user, &describe("changed", &user))
+            }
+            UserAction::Remove { name } => {
+                let user = client.send(&RemoveUser { name, reason: None })?;
+                client.report(&user, &describe("removed", &user))
+            }
+        }
     }
 }
 
@@ -209,21 +181,64 @@ impl TokensCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
         match self.action.unwrap_or(TokenAction::List) {
-            TokenAction::List => client.print_rows(
-                &client.get("/v1/tokens", &json!({"size": 1000}))?,
-                "/tokens",
-                "name role patterns expires_at used_at",
-            ),
+            TokenAction::List => list_tokens(client),
             TokenAction::Add { account, duration } => {
-                let fields =
-                    json!({"name": account.name, "role": account.role, "patterns": account.pattern, "for": duration});
-                let token = client.send(Method::POST, "/v1/tokens", fields.to_string())?;
-                client.report(&token, &plain(field(&token, "/token")))
+                let created = client.send(&AddToken {
+                    name: account.name,
+                    role: account.role,
+                    patterns: account.pattern.map(TextList),
+                    duration,
+                    reason: None,
+                })?;
+                client.report(&created, &created.token)
             }
-            TokenAction::Remove { name } => client.report(
-                &client.send(Method::DELETE, &format!("/v1/tokens/{}", encode_segment(&name)), "")?,
-                &format!("revoked {name}"),
-            ),
+            TokenAction::Remove { name } => {
+                let token = client.send(&RemoveToken { name, reason: None })?;
+                client.report(&token, &format!("revoked {}", token.name))
+            }
         }
     }
+}
+
+fn new_password(user: &str) -> Result<String, CommandError> {
+    password::ask(&format!("New password of {user}"))
+}
+
+fn describe(verb: &str, user: &User) -> String {
+    format!("{verb} {} ({})", user.name, user.role)
+}
+
+fn list_users(client: &OperatorArgs) -> Result<(), CommandError> {
+    let list = client.send(&ListUsers {
+        size: Some(MAX_PAGE_SIZE),
+        ..ListUsers::default()
+    })?;
+    let rows = list
+        .users
+        .iter()
+        .map(|user| row([&user.name, &user.role.to_string(), &user.patterns, &user.digest_md5]));
+    client.print_rows(
+        &list,
+        ["NAME", "ROLE", "PATTERNS", "DIGEST_MD5"],
+        rows,
+        Some(list.page.total),
+    )
+}
+
+fn list_tokens(client: &OperatorArgs) -> Result<(), CommandError> {
+    let list = client.send(&ListTokens {
+        size: Some(MAX_PAGE_SIZE),
+        ..ListTokens::default()
+    })?;
+    let rows = list.tokens.iter().map(|token| {
+        row([
+            &token.name,
+            &token.role.to_string(),
+            &token.patterns,
+            &token.expires_at.map(Time),
+            &token.used_at.map(Time),
+        ])
+    });
+    let headings = ["NAME", "ROLE", "PATTERNS", "EXPIRES_AT", "USED_AT"];
+    client.print_rows(&list, headings, rows, Some(list.page.total))
 }

@@ -8,9 +8,9 @@ use clap::Args;
 use orana_server::{BackupChecker, BackupHeader};
 use tempfile::NamedTempFile;
 
-use crate::admin_client::AdminClient;
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
+use crate::server_args::ServerArgs;
 
 /// The arguments of `orana backup`.
 #[derive(Args)]
@@ -18,7 +18,7 @@ pub(crate) struct BackupCommand {
     /// The file, or `-` for standard output. An existing file is replaced once the backup is complete
     file: PathBuf,
     #[command(flatten)]
-    server: AdminClient,
+    server: ServerArgs,
 }
 
 impl BackupCommand {

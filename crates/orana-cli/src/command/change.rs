@@ -1,13 +1,19 @@
 //! `orana change` and `orana undo`.
 
-use clap::Args;
-use hyper::Method;
-use orana_api::encode_segment;
-use serde_json::{Value, json};
+use std::fmt::Display;
 
-use crate::api_client::{ApiClient, field, items, plain};
-use crate::failure::CommandError;
+use clap::Args;
+use orana_api::changes::{ApplyIntent, ChangeResult, IntentKind, UndoChange};
+use orana_api::{TextList, TimeSpan, parse_term};
+
+use super::operations::one_of;
+use crate::failure::{CommandError, FailureKind};
+use crate::operator_args::OperatorArgs;
 use crate::print;
+
+const INTENTS: &[&str] = &[
+    "timeout", "retries", "balance", "weight", "share", "disable", "access", "tag", "route",
+];
 
 #[derive(Args)]
 #[command(after_help = "\
@@ -18,17 +24,17 @@ Examples:
   orana change route region=east --when application=web --service org.example.Greeter --dry-run")]
 pub(crate) struct ChangeCommand {
     /// The setting
-    #[arg(value_parser = ["timeout", "retries", "balance", "weight", "share", "disable", "access", "tag", "route"])]
-    intent: String,
+    #[arg(value_parser = one_of::<IntentKind>(INTENTS))]
+    intent: IntentKind,
     /// Milliseconds, retries, load balancer, weight, percent, allowed hosts, tag, or the providers of a route
     value: Option<String>,
     #[command(flatten)]
     fields: IntentFields,
     #[command(flatten)]
-    client: ApiClient,
+    client: OperatorArgs,
 }
 
-#[derive(Args, serde::Serialize)]
+#[derive(Args)]
 struct IntentFields {
     /// The service: INTERFACE or INTERFACE:VERSION:GROUP
     #[arg(long, required_unless_present = "application")]
@@ -36,12 +42,15 @@ struct IntentFields {
     /// All services of this application
     #[arg(long, conflicts_with = "service")]
     application: Option<String>,
+    /// The namespace of the service or application [default: public]
+    #[arg(long)]
+    namespace: Option<String>,
     /// The instances at this host or address
     #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',')]
     address: Vec<String>,
     /// The instances with this parameter
-    #[arg(long, value_name = "NAME=VALUE")]
-    r#where: Option<String>,
+    #[arg(long = "where", value_name = "NAME=VALUE")]
+    condition: Option<String>,
     /// Only this method
     #[arg(long)]
     method: Option<String>,
@@ -53,7 +62,6 @@ struct IntentFields {
     deny: Option<String>,
     /// Let calls fail if no provider matches the route or tag
     #[arg(long)]
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     force: bool,
     /// Remove the setting
     #[arg(long)]
@@ -63,7 +71,7 @@ struct IntentFields {
     dry_run: bool,
     /// Undo the change automatically after this time, such as 30m
     #[arg(long, value_name = "TIME")]
-    revert_after: Option<String>,
+    revert_after: Option<TimeSpan>,
     /// Reason for the audit log
     #[arg(long)]
     reason: Option<String>,
@@ -80,73 +88,133 @@ pub(crate) struct UndoCommand {
     #[arg(long)]
     reason: Option<String>,
     #[command(flatten)]
-    client: ApiClient,
-}
-
-fn report(client: &ApiClient, change: &Value) -> Result<(), CommandError> {
-    let mut lines: Vec<_> = items(change, "/writes")
-        .iter()
-        .map(|write| format!("--- {}\n{}", plain(field(write, "/key")), plain(field(write, "/diff"))))
-        .collect();
-    if !field(change, "/effect").is_null() {
-        let [all, remaining, affected, judged, stranded, names] = [
-            "instances/of",
-            "instances/remain",
-            "consumers/affected",
-            "consumers/judged",
-            "consumers/without_provider",
-            "consumers/names",
-        ]
-        .map(|name| plain(field(change, &format!("/effect/{name}"))));
-        lines.push(format!(
-            "of {all} instances {remaining} remain; {affected} of {judged} consumers are affected"
-        ));
-        lines.extend((stranded != "0").then(|| format!("{stranded} consumers would have none: {names}")));
-    }
-    lines.extend(
-        items(change, "/effect/not_judged")
-            .iter()
-            .map(|part| format!("not judged: {} ({})", field(part, "/count"), plain(field(part, "/why")))),
-    );
-    lines.push(
-        field(change, "/id")
-            .as_str()
-            .map_or("nothing was written".to_owned(), |id| {
-                format!("published; undo it with `orana undo {id}`")
-            }),
-    );
-    items(change, "/warnings")
-        .iter()
-        .for_each(|warning| print::note(format_args!("warning: {}", plain(warning))));
-    client.report(change, &lines.join("\n"))
+    client: OperatorArgs,
 }
 
 impl ChangeCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        let name = match &*self.intent {
-            "share" => "percent",
-            "disable" => "addresses",
-            "access" => "allow",
-            "route" => "then",
-            other => other,
-        };
-        let path = crate::api_client::with_query("/v1/changes", &json!({"intent": self.intent, name: self.value}));
-        report(
-            &self.client,
-            &self.client.send(Method::POST, &path, json!(self.fields).to_string())?,
-        )
+        let mut request = self.fields.into_request(self.intent);
+        if let Some(value) = &self.value {
+            set_value(&mut request, value)?;
+        }
+        report(&self.client, &self.client.send(&request)?)
+    }
+}
+
+impl IntentFields {
+    fn into_request(self, intent: IntentKind) -> ApplyIntent {
+        let list = |items: Vec<String>| (!items.is_empty()).then_some(TextList(items));
+        ApplyIntent {
+            service: list(self.service),
+            application: self.application,
+            namespace: self.namespace,
+            address: list(self.address),
+            condition: self.condition,
+            method: self.method,
+            when: self.when,
+            deny: self.deny.as_deref().map(TextList::split),
+            force: self.force.then_some(true),
+            remove: self.remove,
+            dry_run: self.dry_run,
+            revert_after: self.revert_after,
+            reason: self.reason,
+            ..ApplyIntent::new(intent)
+        }
     }
 }
 
 impl UndoCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        let (path, fields) = (
-            format!("/v1/changes/{}/undo", encode_segment(&self.id)),
-            json!({"dry_run": self.dry_run, "reason": self.reason}),
-        );
-        report(
-            &self.client,
-            &self.client.send(Method::POST, &path, fields.to_string())?,
-        )
+        let request = UndoChange {
+            id: self.id,
+            dry_run: self.dry_run,
+            reason: self.reason,
+        };
+        report(&self.client, &self.client.send(&request)?)
+    }
+}
+
+/// Puts the value of the command line into the field that the intent reads.
+fn set_value(request: &mut ApplyIntent, value: &str) -> Result<(), CommandError> {
+    let intent = request.intent;
+    let invalid =
+        |reason: &dyn Display| CommandError::new(FailureKind::Usage, format!("invalid {intent} `{value}`: {reason}"));
+    let number = || value.parse().map_err(|_| invalid(&"expected a whole number"));
+    match intent {
+        IntentKind::Timeout => request.timeout = Some(value.parse().map_err(|error| invalid(&error))?),
+        IntentKind::Retries => request.retries = Some(number()?),
+        IntentKind::Balance => request.balance = Some(parse_term(value).map_err(|error| invalid(&error))?),
+        IntentKind::Weight => request.weight = Some(number()?),
+        IntentKind::Share => request.percent = Some(number()?),
+        IntentKind::Disable => request.addresses = Some(TextList::split(value)),
+        IntentKind::Access => request.allow = Some(TextList::split(value)),
+        IntentKind::Tag => request.tag = Some(value.to_owned()),
+        IntentKind::Route => request.then = Some(value.to_owned()),
+    }
+    Ok(())
+}
+
+fn report(client: &OperatorArgs, change: &ChangeResult) -> Result<(), CommandError> {
+    for warning in &change.warnings {
+        print::note(format_args!("warning: {warning}"));
+    }
+    client.report(change, &describe(change))
+}
+
+fn describe(change: &ChangeResult) -> String {
+    let mut lines = Vec::new();
+    for write in &change.writes {
+        lines.push(format!("--- {}\n{}", write.name.key, write.diff));
+    }
+    if let Some(effect) = &change.effect {
+        let consumers = &effect.consumers;
+        lines.push(format!(
+            "of {} instances {} remain; {} of {} consumers are affected",
+            effect.instances.of, effect.instances.remain, consumers.affected, consumers.judged
+        ));
+        if consumers.without_provider > 0 {
+            let names = consumers.names.join(",");
+            lines.push(format!(
+                "{} consumers would have none: {names}",
+                consumers.without_provider
+            ));
+        }
+        for part in &effect.not_judged {
+            lines.push(format!("not judged: {} ({})", part.count, part.why));
+        }
+    }
+    lines.push(match &change.id {
+        Some(id) => format!("published; undo it with `orana undo {id}`"),
+        None => "nothing was written".to_owned(),
+    });
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_value_goes_into_the_field_of_its_intent() {
+        for (intent, value, expected) in [
+            ("timeout", "2000", r#""timeout":2000"#),
+            ("timeout", "2s", r#""timeout":"2s""#),
+            ("retries", "0", r#""retries":0"#),
+            ("balance", "roundrobin", r#""balance":"roundrobin""#),
+            ("weight", "50", r#""weight":50"#),
+            ("share", "10", r#""percent":10"#),
+            ("disable", "a:1,b", r#""addresses":["a:1","b"]"#),
+            ("access", "10.0.1.*", r#""allow":["10.0.1.*"]"#),
+            ("tag", "gray", r#""tag":"gray""#),
+            ("route", "region=east", r#""then":"region=east""#),
+            ("share", "ten", "invalid share `ten`: expected a whole number"),
+        ] {
+            let mut request = ApplyIntent::new(parse_term(intent).unwrap());
+            let outcome = match set_value(&mut request, value) {
+                Ok(()) => serde_json::to_string(&request).unwrap(),
+                Err(error) => error.message().to_owned(),
+            };
+            assert!(outcome.contains(expected), "{outcome}");
+        }
     }
 }

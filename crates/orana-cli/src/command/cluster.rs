@@ -3,20 +3,24 @@
 mod recover;
 
 use clap::{Args, Subcommand};
-use serde::{Deserialize, Serialize};
+use orana_api::Endpoint;
+use orana_api::cluster::{
+    AddMember, Cluster, ClusterMember, GetCluster, MemberAddition, MemberDisk, MemberRole, PromoteMember, RemoveMember,
+    ReplaceMember, TransferLeadership,
+};
 
-use crate::admin_client::AdminClient;
 use crate::command::status::format_size;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::or_dash;
 use crate::print;
+use crate::server_args::{CHANGE_TIMEOUT, QUESTION_TIMEOUT, ServerArgs};
 
 /// The arguments of `orana cluster`.
 #[derive(Args)]
 #[command(after_help = "MEMBER is an id from the list, the beginning of one, or an address.")]
 pub(crate) struct ClusterCommand {
     #[command(flatten)]
-    server: AdminClient,
+    server: ServerArgs,
     /// Print JSON
     #[arg(long, global = true)]
     json: bool,
@@ -58,127 +62,90 @@ enum ClusterChange {
     Recover(recover::RecoverCommand),
 }
 
-/// The document of the server.
-#[derive(Serialize, Deserialize)]
-struct ClusterDocument {
-    cluster: Option<String>,
-    /// The member that has answered.
-    member: String,
-    leader: Option<String>,
-    members: Vec<MemberDocument>,
-    /// Why the answering member serves no clients.
-    removal: Option<String>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct MemberDocument {
-    id: String,
-    role: String,
-    address: String,
-    reachable: Option<bool>,
-    lag: Option<u64>,
-    version: Option<String>,
-    client_address: Option<String>,
-    connections: Option<u64>,
-    disk: Option<DiskDocument>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct DiskDocument {
-    /// Free bytes.
-    free: Option<u64>,
-    writes_refused: bool,
-    /// Whether it does not work, so that the member only answers reads.
-    #[serde(default)]
-    failed: bool,
-}
-
-/// The body of a change.
-#[derive(Serialize)]
-struct ChangeBody<'a> {
-    member: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    replacement: Option<&'a str>,
-}
-
-/// The body of `add`.
-#[derive(Serialize)]
-struct AdditionBody<'a> {
-    address: &'a str,
-}
-
-/// The answer to `add`.
-#[derive(Serialize, Deserialize)]
-#[serde(untagged)]
-enum AdditionDocument {
-    /// No member runs at the address. `command` starts one.
-    Pending {
-        command: String,
-    },
-    Complete(ClusterDocument),
-}
-
 impl ClusterCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         // The only one that needs no running server.
         if let Some(ClusterChange::Recover(command)) = &self.change {
             return command.run();
         }
-        let cluster: ClusterDocument = self.server.get("/v1/cluster")?;
-        let change = |name: &str, member: &MemberDocument, replacement: Option<&MemberDocument>| {
-            let body = ChangeBody {
-                member: &member.id,
-                replacement: replacement.map(|replacement| replacement.id.as_str()),
-            };
-            self.server.post(&format!("/v1/cluster/{name}"), &body)
-        };
-        let (changed, result): (ClusterDocument, String) = match &self.change {
-            None | Some(ClusterChange::Recover(_)) => return self.print_members(&cluster),
-            Some(ClusterChange::Add { address }) => return self.add(address),
+        let cluster = self.server.send(&GetCluster {}, QUESTION_TIMEOUT)?;
+        match &self.change {
+            None | Some(ClusterChange::Recover(_)) => self.print_members(&cluster),
+            Some(ClusterChange::Add { address }) => self.add(address),
             Some(ClusterChange::Remove { member }) => {
-                let member = cluster.find(member)?;
-                let result = format!("{member} was removed; stop its process if it still runs");
-                (change("remove", member, None)?, result)
+                let member = find(&cluster, member)?;
+                let result = format!("{} was removed; stop its process if it still runs", describe(member));
+                self.apply(
+                    &RemoveMember {
+                        member: member.id.clone(),
+                    },
+                    &result,
+                )
             }
             Some(ClusterChange::Replace { old, new }) => {
-                let (old, new) = (cluster.find(old)?, cluster.find(new)?);
-                let result = format!("{new} has replaced {old}; stop the process of the latter if it still runs");
-                (change("replace", old, Some(new))?, result)
+                let old = find(&cluster, old)?;
+                let new = find(&cluster, new)?;
+                let request = ReplaceMember {
+                    member: old.id.clone(),
+                    replacement: new.id.clone(),
+                };
+                let advice = "stop the process of the latter if it still runs";
+                self.apply(
+                    &request,
+                    &format!("{} has replaced {}; {advice}", describe(new), describe(old)),
+                )
             }
             Some(ClusterChange::Transfer { member }) => {
-                let member = cluster.find(member)?;
-                (change("transfer", member, None)?, format!("{member} leads"))
+                let member = find(&cluster, member)?;
+                let request = TransferLeadership {
+                    member: member.id.clone(),
+                };
+                self.apply(&request, &format!("{} leads", describe(member)))
             }
             Some(ClusterChange::Promote { member }) => {
-                let member = cluster.find(member)?;
-                (change("promote", member, None)?, format!("{member} has a vote"))
+                let member = find(&cluster, member)?;
+                let request = PromoteMember {
+                    member: member.id.clone(),
+                };
+                self.apply(&request, &format!("{} has a vote", describe(member)))
             }
-        };
-        match self.json {
-            true => print::json(&changed),
-            false => print::text(&result),
+        }
+    }
+
+    /// Sends a change, and prints the changed cluster or the sentence `result`.
+    fn apply(&self, change: &impl Endpoint, result: &str) -> Result<(), CommandError> {
+        let changed = self.server.send(change, CHANGE_TIMEOUT)?;
+        if self.json {
+            print::json(&changed)
+        } else {
+            print::text(result)
         }
     }
 
     fn add(&self, address: &str) -> Result<(), CommandError> {
-        let added: AdditionDocument = self.server.post("/v1/cluster/add", &AdditionBody { address })?;
+        let added = self.server.send(
+            &AddMember {
+                address: address.to_owned(),
+            },
+            CHANGE_TIMEOUT,
+        )?;
         match &added {
             _ if self.json => print::json(&added),
-            AdditionDocument::Pending { command } => print::text(&format!(
-                "Start the new member with an empty data directory. It gets a vote once it has received the log.\n\n  \
-                 {command}"
+            MemberAddition::NotRunning(join) => print::text(&format!(
+                "Start the new member with an empty data directory. It gets a vote once it has received the log.\n\n  {}",
+                join.command
             )),
-            AdditionDocument::Complete(cluster) => print::text(&format!("{} has a vote", cluster.find(address)?)),
+            MemberAddition::Added(cluster) => print::text(&format!("{} has a vote", describe(find(cluster, address)?))),
         }
     }
 
-    fn print_members(&self, cluster: &ClusterDocument) -> Result<(), CommandError> {
+    fn print_members(&self, cluster: &Cluster) -> Result<(), CommandError> {
         if self.json {
             return print::json(cluster);
         }
         if let Some(removal) = &cluster.removal {
             print::note(format_args!("{removal}; ask another member for the present list"));
-        } else if cluster.has_disk_failed() {
+        } else if has_disk_failed(cluster) {
             print::note(
                 "the disk of this server does not work: it answers reads, and only other members know the present list",
             );
@@ -186,22 +153,22 @@ impl ClusterCommand {
             print::note("there is no leader: the server answers reads, and writes wait until a majority is connected");
         } else if cluster.members.iter().any(|member| member.reachable.is_none()) {
             print::note("the leader does not answer, so the list is incomplete");
-        } else if let Some((reachable, voters)) = cluster.lost_majority() {
+        } else if let Some((reachable, voters)) = lost_majority(cluster) {
             print::note(format_args!(
                 "only {reachable} of {voters} voters are reachable: the server answers reads, and writes wait until a \
                  majority is connected"
             ));
         }
-        let row = |member: &MemberDocument| {
+        let row = |member: &ClusterMember| {
             [
                 member.id.clone(),
-                member.role.clone(),
+                member.role.to_string(),
                 or_dash(Some(&member.address).filter(|address| !address.is_empty())),
                 or_dash(member.reachable.map(|reachable| if reachable { "yes" } else { "no" })),
                 or_dash(member.lag.map(|lag| lag.to_string()).as_deref()),
                 or_dash(member.version.as_deref()),
                 or_dash(member.connections.map(|count| count.to_string()).as_deref()),
-                or_dash(member.disk.as_ref().and_then(DiskDocument::describe).as_deref()),
+                or_dash(member.disk.as_ref().and_then(describe_disk).as_deref()),
             ]
         };
         let rows: Vec<_> = cluster.members.iter().map(row).collect();
@@ -219,68 +186,67 @@ impl ClusterCommand {
     }
 }
 
-impl DiskDocument {
-    /// The free space, and whether it is too little.
-    fn describe(&self) -> Option<String> {
-        if self.failed {
-            return Some("failed, read-only".to_owned());
-        }
-        let free = self.free.map(|free| format!("{} free", format_size(free)));
-        match self.writes_refused {
-            true => Some(format!("full, {}", free.as_deref().unwrap_or("writes are refused"))),
-            false => free,
-        }
+/// The free space, and whether it is too little.
+fn describe_disk(disk: &MemberDisk) -> Option<String> {
+    if disk.failed {
+        return Some("failed, read-only".to_owned());
     }
+    let free = disk.free.map(|free| format!("{} free", format_size(free)));
+    if disk.writes_refused {
+        return Some(format!("full, {}", free.as_deref().unwrap_or("writes are refused")));
+    }
+    free
 }
 
-impl ClusterDocument {
-    /// Whether the answering member has a disk that does not work.
-    fn has_disk_failed(&self) -> bool {
-        let own = self.members.iter().find(|member| member.id == self.member);
-        own.and_then(|own| own.disk.as_ref()).is_some_and(|disk| disk.failed)
-    }
+/// Whether the answering member has a disk that does not work.
+fn has_disk_failed(cluster: &Cluster) -> bool {
+    let own = cluster.members.iter().find(|member| member.id == cluster.member);
+    own.and_then(|own| own.disk.as_ref()).is_some_and(|disk| disk.failed)
+}
 
-    /// The number of reachable voters and of all voters, if there is no majority. The last leader keeps its
-    /// role.
-    fn lost_majority(&self) -> Option<(usize, usize)> {
-        let voters = || self.members.iter().filter(|member| member.role != "learner");
-        let reachable = voters().filter(|member| member.reachable == Some(true)).count();
-        Some((reachable, voters().count())).filter(|(reachable, voters)| reachable * 2 <= *voters)
-    }
-
-    /// Finds a member by its id, by its address, or by the beginning of its id.
-    fn find(&self, name: &str) -> Result<&MemberDocument, CommandError> {
-        let exact = |member: &&MemberDocument| member.id == name || member.address == name;
-        if let Some(member) = self.members.iter().find(exact) {
-            return Ok(member);
-        }
-        let mut found = self
+/// The number of reachable voters and of all voters, if there is no majority. The last leader keeps its
+/// role.
+fn lost_majority(cluster: &Cluster) -> Option<(usize, usize)> {
+    let voters = || {
+        cluster
             .members
             .iter()
-            .filter(|member| !name.is_empty() && member.id.starts_with(name));
-        match (found.next(), found.next()) {
-            (Some(member), None) => Ok(member),
-            (Some(first), Some(second)) => Err(CommandError::new(
-                FailureKind::Usage,
-                format_args!(
-                    "`{name}` is the beginning of {} and {}; add a digit",
-                    first.id, second.id
-                ),
-            )),
-            (None, _) => Err(CommandError::new(
-                FailureKind::NotFound,
-                format_args!("the cluster has no member `{name}`; `orana cluster` lists the members"),
-            )),
-        }
+            .filter(|member| member.role != MemberRole::Learner)
+    };
+    let reachable = voters().filter(|member| member.reachable == Some(true)).count();
+    Some((reachable, voters().count())).filter(|(reachable, voters)| reachable * 2 <= *voters)
+}
+
+/// Finds a member by its id, by its address, or by the beginning of its id.
+fn find<'a>(cluster: &'a Cluster, name: &str) -> Result<&'a ClusterMember, CommandError> {
+    let exact = |member: &&ClusterMember| member.id == name || member.address == name;
+    if let Some(member) = cluster.members.iter().find(exact) {
+        return Ok(member);
+    }
+    let mut found = cluster
+        .members
+        .iter()
+        .filter(|member| !name.is_empty() && member.id.starts_with(name));
+    match (found.next(), found.next()) {
+        (Some(member), None) => Ok(member),
+        (Some(first), Some(second)) => Err(CommandError::new(
+            FailureKind::Usage,
+            format_args!(
+                "`{name}` is the beginning of {} and {}; add a digit",
+                first.id, second.id
+            ),
+        )),
+        (None, _) => Err(CommandError::new(
+            FailureKind::NotFound,
+            format_args!("the cluster has no member `{name}`; `orana cluster` lists the members"),
+        )),
     }
 }
 
-impl std::fmt::Display for MemberDocument {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.address.as_str() {
-            "" => write!(f, "member {}", self.id),
-            address => write!(f, "member {} at {address}", self.id),
-        }
+fn describe(member: &ClusterMember) -> String {
+    match member.address.as_str() {
+        "" => format!("member {}", member.id),
+        address => format!("member {} at {address}", member.id),
     }
 }
 
@@ -288,10 +254,10 @@ impl std::fmt::Display for MemberDocument {
 mod tests {
     use super::*;
 
-    fn cluster(members: &[(&str, &str)]) -> ClusterDocument {
-        let member = |(id, address): &(&str, &str)| MemberDocument {
+    fn cluster(members: &[(&str, &str)]) -> Cluster {
+        let member = |(id, address): &(&str, &str)| ClusterMember {
             id: (*id).to_owned(),
-            role: "follower".to_owned(),
+            role: MemberRole::Follower,
             address: (*address).to_owned(),
             reachable: Some(true),
             lag: Some(0),
@@ -300,7 +266,7 @@ mod tests {
             connections: None,
             disk: None,
         };
-        ClusterDocument {
+        Cluster {
             cluster: None,
             member: "1".to_owned(),
             leader: Some("1ab".to_owned()),
@@ -312,7 +278,7 @@ mod tests {
     #[test]
     fn a_member_is_found_by_id_address_or_the_beginning_of_its_id() {
         let cluster = cluster(&[("1", "a:7711"), ("1ab", "b:7711"), ("1ac", "c:7711")]);
-        let find = |name: &str| match cluster.find(name) {
+        let find = |name: &str| match find(&cluster, name) {
             Ok(member) => Ok(member.id.as_str()),
             Err(CommandError::Message(kind, _)) => Err(kind),
             Err(other) => panic!("{other:?}"),

@@ -7,16 +7,23 @@ use crate::command::stat::utc;
 use crate::failure::CommandError;
 use crate::instance::{ServiceInstance, or_dash};
 use crate::registry::ServiceArgs;
+use crate::server_service::{SOURCE_HELP, ServerServiceArgs};
 
 /// The arguments of `orana consumers`.
 #[derive(Args)]
+#[command(after_help = SOURCE_HELP)]
 pub(crate) struct ConsumersCommand {
     #[command(flatten)]
     about: ServiceArgs,
+    #[command(flatten)]
+    server: ServerServiceArgs,
 }
 
 impl ConsumersCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
+        if let Some(services) = self.server.find(&self.about)? {
+            return services.print_consumers();
+        }
         let headings = [
             "ADDRESS",
             "APPLICATION",

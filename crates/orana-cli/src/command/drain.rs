@@ -3,15 +3,17 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use hyper::Method;
-use orana_api::encode_segment;
-use serde_json::{Value, json};
+use orana_api::drains::{DrainState, DrainStatus, EndDrain, GetDrain, ListDrains, MissingConsumer, StartDrain};
+use orana_api::{MAX_PAGE_SIZE, TimeSpan};
 
-use crate::api_client::{ApiClient, field, items, plain};
 use crate::failure::{CommandError, FailureKind};
+use crate::operator_args::OperatorArgs;
 use crate::print;
+use crate::table_cell::{Time, row};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// How long the server holds back its answer while it is not safe.
+const POLL_TIME: TimeSpan = TimeSpan(Duration::from_secs(1));
 
 #[derive(Args)]
 pub(crate) struct DrainCommand {
@@ -20,7 +22,7 @@ pub(crate) struct DrainCommand {
     address: Option<String>,
     /// End the drain after this time, such as 30m
     #[arg(long = "for", value_name = "TIME", requires = "address")]
-    duration: Option<String>,
+    duration: Option<TimeSpan>,
     /// End the drain when the process has ended, so that its successor takes calls
     #[arg(long, requires = "address")]
     until_exit: bool,
@@ -40,83 +42,120 @@ pub(crate) struct DrainCommand {
     #[arg(long, visible_alias = "undo", requires = "address", conflicts_with_all = ["duration", "wait", "until_exit"])]
     end: bool,
     #[command(flatten)]
-    client: ApiClient,
-}
-
-fn describe(drain: &Value) -> String {
-    let [address, told, total, calls] = ["/address", "/consumers/told", "/consumers/total", "/calls_last_minute"]
-        .map(|pointer| plain(field(drain, pointer)));
-    let name = |one: &Value| {
-        ["/application", "/frontend", "/client"]
-            .iter()
-            .filter_map(|pointer| field(one, pointer).as_str())
-            .collect::<Vec<_>>()
-            .join(" ")
-    };
-    let verdict = match (field(drain, "/state").as_str(), items(drain, "/consumers/missing")) {
-        (Some("safe"), _) => "safe to stop".to_owned(),
-        (Some("applying"), _) => "consumers are still applying the list".to_owned(),
-        (_, []) => "waiting for a member that does not answer".to_owned(),
-        (_, missing) => format!(
-            "waiting for {}",
-            missing.iter().map(name).collect::<Vec<_>>().join(", ")
-        ),
-    };
-    format!(
-        "{address} is drained: {told} of {total} consumers have the new list; calls in the last minute: \
-         {calls}; {verdict}"
-    )
+    client: OperatorArgs,
 }
 
 impl DrainCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        let (client, started) = (&self.client, Instant::now());
-        let Some(address) = &self.address else {
-            return client.print_rows(
-                &client.get("/v1/drains", &json!({"size": 1000}))?,
-                "/drains",
-                "address services at until until_exit by reason",
-            );
+        let started = Instant::now();
+        let Some(address) = self.address.clone() else {
+            return self.list();
         };
-        let path = format!("/v1/drains/{}", encode_segment(address));
+        let reason = self.reason.clone();
         if self.end {
-            return client.report(
-                &client.send(Method::DELETE, &path, json!({"reason": self.reason}).to_string())?,
-                &format!("the drain of {address} has ended"),
-            );
+            let ended = self.client.send(&EndDrain { address, reason })?;
+            return self
+                .client
+                .report(&ended, &format!("the drain of {} has ended", ended.address));
         }
-        let fields = json!({
-            "address": address,
-            "for": self.duration,
-            "until_exit": self.until_exit,
-            "reason": self.reason,
-            "force": self.force,
+        let mut status = self.client.send(&StartDrain {
+            address,
+            duration: self.duration,
+            until_exit: self.until_exit,
+            force: self.force,
+            wait: None,
+            reason,
+        })?;
+        if self.wait {
+            status = self.wait_until_safe(status, started)?;
+        }
+        self.client.report(&status, &describe(&status))
+    }
+
+    fn list(&self) -> Result<(), CommandError> {
+        let list = self.client.send(&ListDrains {
+            size: Some(MAX_PAGE_SIZE),
+            ..ListDrains::default()
+        })?;
+        let rows = list.drains.iter().map(|drain| {
+            row([
+                &drain.address,
+                &drain.services,
+                &Time(drain.at),
+                &drain.until.map(Time),
+                &drain.until_exit,
+                &drain.by,
+                &drain.namespaces,
+                &drain.reason,
+            ])
         });
-        let (mut drain, mut shown) = (
-            client.send(Method::POST, "/v1/drains", fields.to_string())?,
-            String::new(),
-        );
-        while self.wait && field(&drain, "/safe") != true {
-            let progress = describe(&drain);
+        let headings = [
+            "ADDRESS",
+            "SERVICES",
+            "AT",
+            "UNTIL",
+            "UNTIL_EXIT",
+            "BY",
+            "NAMESPACES",
+            "REASON",
+        ];
+        self.client.print_rows(&list, headings, rows, Some(list.page.total))
+    }
+
+    /// Prints each change of the progress.
+    fn wait_until_safe(&self, mut status: DrainStatus, started: Instant) -> Result<DrainStatus, CommandError> {
+        let question = GetDrain {
+            address: status.drain.address.clone(),
+            wait: Some(POLL_TIME),
+        };
+        let mut shown = String::new();
+        while !status.safe {
+            let progress = describe(&status);
             if started.elapsed() > self.timeout {
-                return Err(CommandError::new(
-                    FailureKind::Failed,
-                    format_args!("time-out: {progress}"),
-                ));
+                return Err(CommandError::new(FailureKind::Failed, format!("time-out: {progress}")));
             }
-            if std::mem::replace(&mut shown, progress) != shown {
-                print::note(&shown);
+            if progress != shown {
+                print::note(&progress);
+                shown = progress;
             }
-            match client.get(&path, &json!({"wait": "1s"})) {
+            match self.client.send(&question) {
                 // The drain is in the log, so it outlasts this member.
                 Err(CommandError::Message(FailureKind::Unreachable, _))
                     if started.elapsed() + RETRY_DELAY < self.timeout =>
                 {
-                    std::thread::sleep(RETRY_DELAY)
+                    std::thread::sleep(RETRY_DELAY);
                 }
-                answer => drain = answer?,
+                answer => status = answer?,
             }
         }
-        client.report(&drain, &describe(&drain))
+        Ok(status)
+    }
+}
+
+fn describe(status: &DrainStatus) -> String {
+    let consumers = &status.consumers;
+    let verdict = match status.state {
+        DrainState::Safe => "safe to stop".to_owned(),
+        DrainState::Applying => "consumers are still applying the list".to_owned(),
+        DrainState::Telling if consumers.missing.is_empty() => "waiting for a member that does not answer".to_owned(),
+        DrainState::Telling => {
+            let names: Vec<_> = consumers.missing.iter().map(consumer_name).collect();
+            format!("waiting for {}", names.join(", "))
+        }
+    };
+    let calls = status
+        .calls_last_minute
+        .map_or("unknown".to_owned(), |calls| calls.to_string());
+    format!(
+        "{} is drained: {} of {} consumers have the new list; calls in the last minute: {calls}; {verdict}",
+        status.drain.address, consumers.told, consumers.total
+    )
+}
+
+fn consumer_name(consumer: &MissingConsumer) -> String {
+    let client = format!("{} {}", consumer.frontend, consumer.client);
+    match &consumer.application {
+        Some(application) => format!("{application} {client}"),
+        None => client,
     }
 }

@@ -16,9 +16,9 @@ mod zookeeper;
 use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::admin_client::AdminClient;
 use crate::failure::{CommandError, FailureKind};
 use crate::registry::{block_on, parse_registry};
+use crate::server_args::ServerArgs;
 
 /// The arguments of `orana import`.
 #[derive(Args)]
@@ -41,7 +41,7 @@ pub(crate) struct ImportCommand {
     #[arg(long)]
     undo: bool,
     #[command(flatten)]
-    server: AdminClient,
+    server: ServerArgs,
     /// Address of the server for ZooKeeper clients
     #[arg(
         long,

@@ -5,33 +5,31 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bytes::Bytes;
 use clap::{Args, Subcommand};
-use hyper::{Method, StatusCode};
+use orana_api::client::{ApiClient, ClientError, Deregistration};
+use orana_api::instances::{InstanceRequest, ListedInstance};
 use orana_core::escape_control;
-use orana_api::encode_segment;
-use orana_api::instances::{InstanceList, InstanceRequest, ListedInstance, RegisteredInstance};
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::admin_client::{AdminClient, CHANGE_TIMEOUT, QUESTION_TIMEOUT, refusal};
 use crate::command::call::parse_duration;
 use crate::command::stat::utc;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::or_dash;
 use crate::print;
 use crate::registry::block_on;
+use crate::server_args::{CHANGE_TIMEOUT, QUESTION_TIMEOUT, ServerArgs};
 
 /// Time to wait after a failed request.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Time for which the server waits for a change.
-const WATCH_SECONDS: u64 = 60;
+const WATCH_TIME: Duration = Duration::from_secs(60);
 
 /// The arguments of `orana instance`.
 #[derive(Args)]
 pub(crate) struct InstanceCommand {
     #[command(flatten)]
-    server: AdminClient,
+    server: ServerArgs,
     #[command(subcommand)]
     action: InstanceAction,
 }
@@ -98,99 +96,63 @@ fn parse_entry(text: &str) -> Result<(String, String), String> {
 
 impl InstanceCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        let server = &self.server;
-        match self.action {
-            InstanceAction::Register(arguments) => {
-                let once = arguments.once;
-                let registration = HeldRegistration {
-                    server,
-                    request: arguments.into(),
-                };
-                match once {
-                    true => print::text(&block_on(registration.register())?.id),
-                    false => block_on(registration.hold()),
+        let api = self.server.api(CHANGE_TIMEOUT)?;
+        block_on(async {
+            match self.action {
+                InstanceAction::Register(arguments) if arguments.once => {
+                    print::text(&api.register(&arguments.into()).await?.id)
                 }
+                InstanceAction::Register(arguments) => {
+                    let request = arguments.into();
+                    HeldRegistration { api, request }.hold().await
+                }
+                InstanceAction::Renew(name) => Ok(api.renew_instance(&name.service, &name.id).await?),
+                InstanceAction::Deregister(name) => Ok(deregister(&api, &name.service, &name.id).await?),
+                InstanceAction::List(arguments) => arguments.list(&api.with_timeout(QUESTION_TIMEOUT)).await,
+                InstanceAction::Watch(arguments) => arguments.watch(&api.with_timeout(QUESTION_TIMEOUT)).await,
             }
-            InstanceAction::Renew(name) => {
-                let path = format!("{}/lease", name.path());
-                expect_success(block_on(change(server, Method::PUT, &path, CHANGE_TIMEOUT))?)
-            }
-            InstanceAction::Deregister(name) => {
-                expect_success(block_on(change(server, Method::DELETE, &name.path(), CHANGE_TIMEOUT))?)
-            }
-            InstanceAction::List(arguments) => arguments.list(server),
-            InstanceAction::Watch(arguments) => block_on(arguments.watch(server)),
-        }
+        })
     }
 }
 
-impl InstanceName {
-    fn path(&self) -> String {
-        format!("{}/{}", service_path(&self.service), encode_segment(&self.id))
-    }
-}
-
-fn service_path(service: &str) -> String {
-    format!("/v1/instances/{}", encode_segment(service))
-}
-
-/// The response to a change that has no body, with the path of the request.
-type ChangeResponse = (String, StatusCode, Bytes);
-
-async fn change(
-    server: &AdminClient,
-    method: Method,
-    path: &str,
-    limit: Duration,
-) -> Result<ChangeResponse, CommandError> {
-    let (status, body) = server.request(method, path, Bytes::new(), limit).await?;
-    Ok((path.to_owned(), status, body))
-}
-
-fn expect_success((path, status, body): ChangeResponse) -> Result<(), CommandError> {
-    match status.is_success() {
-        true => Ok(()),
-        false => Err(refusal(&path, status, &body)),
-    }
+async fn deregister(api: &ApiClient, service: &str, id: &str) -> Result<(), ClientError> {
+    let request = Deregistration {
+        service,
+        id,
+        lease: None,
+        keeps_lease: false,
+    };
+    api.deregister(request).await
 }
 
 impl From<RegisterArgs> for InstanceRequest {
     fn from(arguments: RegisterArgs) -> InstanceRequest {
         InstanceRequest {
-            tls_port: None,
             service: arguments.service,
             id: arguments.id,
             address: Some(arguments.address),
             metadata: arguments.metadata.into_iter().collect(),
             ttl: arguments.ttl,
             weight: arguments.weight,
-            lease: None,
-            persistent: false,
+            ..InstanceRequest::default()
         }
     }
 }
 
 /// An instance that exists as long as this command runs.
-struct HeldRegistration<'a> {
-    server: &'a AdminClient,
+struct HeldRegistration {
+    api: ApiClient,
     request: InstanceRequest,
 }
 
-impl HeldRegistration<'_> {
-    async fn register(&self) -> Result<RegisteredInstance, CommandError> {
-        let path = "/v1/instances";
-        let body = serde_json::to_vec(&self.request).map_err(|error| CommandError::new(FailureKind::Failed, error))?;
-        let response = self.server.request(Method::POST, path, body.into(), CHANGE_TIMEOUT);
-        let (status, body) = response.await?;
-        self.server.decode(path, status, &body)
-    }
-
+impl HeldRegistration {
     /// Registers the instance, renews it until the process gets a signal, then removes it.
     async fn hold(&self) -> Result<(), CommandError> {
         let failed = |error: String| CommandError::new(FailureKind::Failed, error);
         let signal = |kind| signal(kind).map_err(|error| failed(format!("cannot install a signal handler: {error}")));
-        let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-        let registered = self.register().await?;
+        let mut terminate = signal(SignalKind::terminate())?;
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let registered = self.api.register(&self.request).await?;
         let (Some(lease), Some(ttl)) = (&registered.lease, &registered.ttl) else {
             return Err(failed("the server has not answered with a lease".to_owned()));
         };
@@ -205,30 +167,27 @@ impl HeldRegistration<'_> {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        let name = InstanceName {
-            service: service.clone(),
-            id: registered.id,
-        };
-        match change(self.server, Method::DELETE, &name.path(), CHANGE_TIMEOUT).await? {
+        match deregister(&self.api, service, &registered.id).await {
             // It has expired.
-            (_, StatusCode::NOT_FOUND, _) => Ok(()),
-            response => expect_success(response),
+            Err(error) if error.is_not_found() => Ok(()),
+            removed => Ok(removed?),
         }
     }
 
     /// Never returns. Failures are reported once, because the instance may exist longer than they last.
     async fn renew(&self, lease: &str, interval: Duration) {
+        let renewals = self.api.clone().with_timeout(interval);
         let mut is_failing = false;
         loop {
             tokio::time::sleep(if is_failing { RETRY_DELAY } else { interval }).await;
-            let renewed = match change(self.server, Method::PUT, lease, interval).await {
-                Ok((_, StatusCode::NOT_FOUND, _)) => {
-                    let registered = self.register().await;
+            let renewed = match renewals.renew_lease(lease).await {
+                Err(error) if error.is_not_found() => {
+                    let registered = self.api.register(&self.request).await;
                     registered.map(|_| print::note("the registration had expired and was made again"))
                 }
-                Ok(response) => expect_success(response),
-                Err(error) => Err(error),
+                renewed => renewed.map(drop),
             };
+            let renewed = renewed.map_err(CommandError::from);
             match &renewed {
                 Ok(()) if is_failing => print::note("the registration is renewed again"),
                 Err(error) if !is_failing => {
@@ -242,8 +201,8 @@ impl HeldRegistration<'_> {
 }
 
 impl ListArgs {
-    fn list(&self, server: &AdminClient) -> Result<(), CommandError> {
-        let list: InstanceList = server.get(&service_path(&self.service))?;
+    async fn list(&self, api: &ApiClient) -> Result<(), CommandError> {
+        let list = api.instances(&self.service).await?;
         if !list.known {
             let message = format!("service `{}` never had an instance", self.service);
             return Err(CommandError::new(FailureKind::NotFound, message));
@@ -264,16 +223,15 @@ impl ListArgs {
         print::table(&headings, &rows)
     }
 
-    async fn watch(&self, server: &AdminClient) -> Result<(), CommandError> {
+    async fn watch(&self, api: &ApiClient) -> Result<(), CommandError> {
         tokio::select! {
-            ended = self.print_changes(server) => ended,
+            ended = self.print_changes(api) => ended,
             _ = tokio::signal::ctrl_c() => Ok(()),
         }
     }
 
-    async fn print_changes(&self, server: &AdminClient) -> Result<(), CommandError> {
-        let path = service_path(&self.service);
-        let mut known = read_list(server, &path, QUESTION_TIMEOUT).await?.unwrap_or_default();
+    async fn print_changes(&self, api: &ApiClient) -> Result<(), CommandError> {
+        let mut known = api.instances(&self.service).await?;
         self.print_events(compare(&[], &known.instances))?;
         if known.instances.is_empty() {
             print::note(format_args!(
@@ -282,10 +240,12 @@ impl ListArgs {
             ));
         }
         let mut is_lost = false;
+        let patient = api.clone().with_timeout(WATCH_TIME + QUESTION_TIMEOUT);
         loop {
-            let next = format!("{path}?wait={WATCH_SECONDS}s&revision={}", known.revision);
-            let limit = Duration::from_secs(WATCH_SECONDS) + QUESTION_TIMEOUT;
-            match read_list(server, &next, limit).await {
+            match patient
+                .changed_instances(&self.service, known.revision, WATCH_TIME)
+                .await
+            {
                 Ok(list) => {
                     if std::mem::take(&mut is_lost) {
                         self.print_events(vec![InstanceEvent::Connected])?;
@@ -297,7 +257,7 @@ impl ListArgs {
                 }
                 Err(error) => {
                     if !std::mem::replace(&mut is_lost, true) {
-                        let reason = error.message().to_owned();
+                        let reason = CommandError::from(error).message().to_owned();
                         self.print_events(vec![InstanceEvent::Lost { reason }])?;
                     }
                     tokio::time::sleep(RETRY_DELAY).await;
@@ -310,21 +270,13 @@ impl ListArgs {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let time = utc(i64::try_from(now.as_millis()).unwrap_or(i64::MAX));
         for event in events {
-            match self.json {
-                true => print::json_line(&InstanceLine { time: &time, event })?,
-                false => print::text(&escape_control(&format!("{time}  {event}")))?,
+            if self.json {
+                print::json_line(&InstanceLine { time: &time, event })?;
+            } else {
+                print::text(&escape_control(&format!("{time}  {event}")))?;
             }
         }
         Ok(())
-    }
-}
-
-/// Returns `None` if the list has not changed.
-async fn read_list(server: &AdminClient, path: &str, limit: Duration) -> Result<Option<InstanceList>, CommandError> {
-    let (status, body) = server.request(Method::GET, path, Bytes::new(), limit).await?;
-    match status {
-        StatusCode::NOT_MODIFIED => Ok(None),
-        _ => server.decode(path, status, &body).map(Some),
     }
 }
 
@@ -406,7 +358,8 @@ fn compare(before: &[ListedInstance], now: &[ListedInstance]) -> Vec<InstanceEve
             .map(|instance| ((instance.registered_through.clone(), instance.id.clone()), instance))
             .collect()
     };
-    let (mut before, now) = (index(before), index(now));
+    let mut before = index(before);
+    let now = index(now);
     let mut events = Vec::new();
     for (key, instance) in now {
         match before.remove(&key) {
@@ -425,8 +378,8 @@ mod tests {
 
     fn instance(id: &str, weight: f64, expires_in_ms: u64) -> ListedInstance {
         ListedInstance {
-            tls_port: None,
             suspect: false,
+            tls_port: None,
             id: id.to_owned(),
             address: "10.0.0.5:8080".to_owned(),
             weight,

@@ -1,20 +1,29 @@
-//! The commands that show one answer of the API for operators, and `orana api` for all other requests.
+//! The commands that show one list of the API for operators.
 
-use std::path::PathBuf;
-
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
-use hyper::Method;
-use serde_json::json;
+use orana_api::applications::{GetAddress, ListApplications};
+use orana_api::changes::ListAudit;
+use orana_api::configs::{ConfigSummary, ListConfigs, ListRules};
+use orana_api::journal::ListJournal;
+use orana_api::monitor::{Grouping, ListTop};
+use orana_api::overview::{FindingLevel, GetOverview, GetSelfCheck, Search};
+use orana_api::services::ListNamespaces;
+use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
 
-use crate::api_client::{ApiClient, field, items};
 use crate::failure::{CommandError, FailureKind};
+use crate::operator_args::OperatorArgs;
+use crate::server_service::health;
+use crate::table_cell::{Time, row};
 
 #[derive(Subcommand)]
 pub(crate) enum OperationsCommand {
     /// List the problems that need an operator
-    Now(ApiClient),
+    Now(NamespaceArgs),
     /// Find services, applications, addresses, rules and configurations
     Search(SearchArgs),
+    /// List the namespaces with their numbers
+    Namespaces(OperatorArgs),
     /// List the applications with their Dubbo versions
     Applications(SearchArgs),
     /// List everything that is registered at HOST or HOST:PORT
@@ -28,32 +37,18 @@ pub(crate) enum OperationsCommand {
     /// Show which user or client has made changes, and the refused requests
     Audit(HistoryArgs),
     /// Show calls, errors and times, of all services or of one
-    Monitor {
-        /// The rows
-        #[arg(long, default_value = "service", value_parser = ["service", "method", "application", "host"])]
-        by: String,
-        /// The side that has reported the calls. With consumer, the applications are the callers
-        #[arg(long, value_parser = ["provider", "consumer"])]
-        side: Option<String>,
-        #[command(flatten)]
-        selection: HistoryArgs,
-    },
+    Monitor(MonitorArgs),
     /// Show open ports, defaults in use, and clients that bypass the API; fails if strangers can write rules
-    SelfCheck(ApiClient),
-    /// Send any request of the HTTP API, and print its answer
-    Api {
-        /// GET, POST, PUT or DELETE
-        method: Method,
-        /// For example /v1/services?state=no_provider; /v1/openapi.json lists all
-        path: String,
-        /// The body
-        body: Option<String>,
-        /// Read the body from this file
-        #[arg(long, conflicts_with = "body")]
-        file: Option<PathBuf>,
-        #[command(flatten)]
-        client: ApiClient,
-    },
+    SelfCheck(OperatorArgs),
+}
+
+#[derive(Args)]
+pub(crate) struct NamespaceArgs {
+    /// Only this namespace
+    #[arg(long)]
+    namespace: Option<String>,
+    #[command(flatten)]
+    client: OperatorArgs,
 }
 
 #[derive(Args)]
@@ -61,130 +56,336 @@ pub(crate) struct SearchArgs {
     /// The name, address or words to look for
     subject: Option<String>,
     #[command(flatten)]
-    client: ApiClient,
+    scope: NamespaceArgs,
 }
 
 #[derive(Args)]
 pub(crate) struct HistoryArgs {
     #[command(flatten)]
     search: SearchArgs,
+    #[command(flatten)]
+    period: PeriodArgs,
+}
+
+#[derive(Args)]
+struct PeriodArgs {
     /// Only the recent time, such as 30m or 2d
     #[arg(long, value_name = "TIME")]
-    since: Option<String>,
+    since: Option<PointInTime>,
     /// Maximum number of rows, up to 1000
     #[arg(long, value_name = "N", default_value_t = 50)]
     limit: u32,
 }
 
+#[derive(Args)]
+pub(crate) struct MonitorArgs {
+    /// Only this service
+    service: Option<String>,
+    /// The rows
+    #[arg(long, default_value = "service", value_parser = one_of::<Grouping>(&["service", "method", "application", "host"]))]
+    by: Grouping,
+    /// The side that has reported the calls. With consumer, the applications are the callers
+    #[arg(long, value_parser = one_of::<Side>(&["provider", "consumer"]))]
+    side: Option<Side>,
+    #[command(flatten)]
+    period: PeriodArgs,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+/// Reads a term of the API. `--help` lists the `names`.
+pub(super) fn one_of<T>(names: &'static [&'static str]) -> impl TypedValueParser<Value = T>
+where
+    T: serde::de::DeserializeOwned + Clone + Send + Sync + 'static,
+{
+    PossibleValuesParser::new(names).try_map(|name| parse_term(&name))
+}
+
 impl OperationsCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        let list = |search: &SearchArgs, name: &str| json!({name: search.subject, "size": 1000});
-        let history =
-            |args: &HistoryArgs, name: &str| json!({name: args.search.subject, "from": args.since, "size": args.limit});
-        let (client, path, fields, rows, columns) = match &self {
-            Self::Now(client) => (client, "now", json!({}), "/problems", "kind subject count at by reason"),
-            Self::Search(args) => (
-                &args.client,
-                "search",
-                json!({"q": args.subject}),
-                "/hits",
-                "kind id state count",
-            ),
-            Self::Applications(args) => (
-                &args.client,
-                "applications",
-                list(args, "q"),
-                "/applications",
-                "name instances services_provided services_called releases",
-            ),
-            Self::Address(args) => (
-                &args.client,
-                "addresses",
-                list(args, "host"),
-                "/registrations",
-                "service side address application state",
-            ),
-            Self::Rules(args) => (
-                &args.client,
-                "rules",
-                list(args, "q"),
-                "/rules",
-                "key state services version at user client",
-            ),
-            Self::Configs(args) => (
-                &args.client,
-                "configs",
-                list(args, "q"),
-                "/configs",
-                "namespace group key version at user client",
-            ),
-            Self::Journal(args) => (
-                &args.search.client,
-                "journal",
-                history(args, "subject"),
-                "/entries",
-                "at event address service side user frontend client",
-            ),
-            Self::Audit(args) => (
-                &args.search.client,
-                "audit",
-                history(args, "q"),
-                "/entries",
-                "id at user frontend client action subject change result reason",
-            ),
-            Self::Monitor { by, side, selection } => {
-                let fields = json!({
-                    "by": by,
-                    "side": side,
-                    "service": selection.search.subject,
-                    "from": selection.since,
-                    "size": selection.limit,
-                });
-                (
-                    &selection.search.client,
-                    "monitor/top",
-                    fields,
-                    "/rows",
-                    "name calls errors average_ms slowest_ms",
-                )
-            }
-            Self::SelfCheck(client) => (
-                client,
-                "self-check",
-                json!({}),
-                "/findings",
-                "level subject finding advice",
-            ),
-            Self::Api {
-                method,
-                path,
-                body,
-                file,
-                client,
-            } => {
-                let body = match file {
-                    Some(file) => std::fs::read(file).map_err(|error| {
-                        CommandError::new(
-                            FailureKind::Usage,
-                            format_args!("cannot read `{}`: {error}", file.display()),
-                        )
-                    })?,
-                    None => body.clone().unwrap_or_default().into(),
-                };
-                return client.print_response(method.clone(), &format!("/{}", path.trim_start_matches('/')), body);
-            }
-        };
-        let answer = client.get(&format!("/v1/{path}"), &fields)?;
-        client.print_rows(&answer, rows, columns)?;
-        match items(&answer, "/findings")
-            .iter()
-            .any(|finding| field(finding, "/level") == "danger")
-        {
-            true => Err(CommandError::new(
-                FailureKind::Failed,
-                "clients of other machines can write rules without a user",
-            )),
-            false => Ok(()),
+        match self {
+            Self::Now(arguments) => now(arguments),
+            Self::Search(arguments) => search(arguments),
+            Self::Namespaces(client) => namespaces(&client),
+            Self::Applications(arguments) => applications(arguments),
+            Self::Address(arguments) => address(arguments),
+            Self::Rules(arguments) => rules(arguments),
+            Self::Configs(arguments) => configurations(arguments),
+            Self::Journal(arguments) => journal(arguments),
+            Self::Audit(arguments) => audit(arguments),
+            Self::Monitor(arguments) => monitor(arguments),
+            Self::SelfCheck(client) => self_check(&client),
         }
     }
+}
+
+fn now(NamespaceArgs { namespace, client }: NamespaceArgs) -> Result<(), CommandError> {
+    let overview = client.send(&GetOverview { namespace })?;
+    let rows = overview.problems.iter().map(|problem| {
+        let kind = problem.kind.to_string();
+        row([
+            &kind,
+            &problem.subject,
+            &problem.count,
+            &problem.at.map(Time),
+            &problem.by,
+            &problem.namespaces,
+            &problem.reason,
+        ])
+    });
+    client.print_rows(
+        &overview,
+        ["KIND", "SUBJECT", "COUNT", "AT", "BY", "NAMESPACES", "REASON"],
+        rows,
+        None,
+    )
+}
+
+fn search(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+    let q = subject.ok_or_else(|| CommandError::new(FailureKind::Usage, "name the words to look for"))?;
+    let found = scope.client.send(&Search {
+        q,
+        namespace: scope.namespace,
+    })?;
+    let rows = found.hits.iter().map(|hit| {
+        let state = hit.state.map(|state| state.to_string());
+        row([&hit.kind.to_string(), &hit.id, &state, &hit.count, &hit.namespace])
+    });
+    scope
+        .client
+        .print_rows(&found, ["KIND", "ID", "STATE", "COUNT", "NAMESPACE"], rows, None)
+}
+
+fn namespaces(client: &OperatorArgs) -> Result<(), CommandError> {
+    let list = client.send(&ListNamespaces {})?;
+    let rows = list
+        .namespaces
+        .iter()
+        .map(|one| row([&one.id, &one.name, &one.services, &one.instances, &one.configs]));
+    client.print_rows(
+        &list,
+        ["ID", "NAME", "SERVICES", "INSTANCES", "CONFIGURATIONS"],
+        rows,
+        None,
+    )
+}
+
+fn applications(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+    let list = scope.client.send(&ListApplications {
+        q: subject,
+        namespace: scope.namespace,
+        size: Some(MAX_PAGE_SIZE),
+        ..ListApplications::default()
+    })?;
+    let rows = list.applications.iter().map(|one| {
+        row([
+            &one.name,
+            &one.instances,
+            &one.services_provided,
+            &one.services_called,
+            &one.releases,
+            &one.namespace,
+        ])
+    });
+    let headings = [
+        "NAME",
+        "INSTANCES",
+        "SERVICES_PROVIDED",
+        "SERVICES_CALLED",
+        "RELEASES",
+        "NAMESPACE",
+    ];
+    scope.client.print_rows(&list, headings, rows, Some(list.page.total))
+}
+
+fn address(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+    let found = scope.client.send(&GetAddress {
+        host: subject.ok_or_else(|| CommandError::new(FailureKind::Usage, "name a HOST or HOST:PORT"))?,
+        namespace: scope.namespace,
+        size: Some(MAX_PAGE_SIZE),
+        ..GetAddress::default()
+    })?;
+    let rows = found.registrations.iter().map(|registration| {
+        let process = &registration.process;
+        row([
+            &registration.service,
+            &process.side.to_string(),
+            &process.address,
+            &process.application,
+            &health(process),
+        ])
+    });
+    let headings = ["SERVICE", "SIDE", "ADDRESS", "APPLICATION", "STATE"];
+    scope.client.print_rows(&found, headings, rows, Some(found.page.total))
+}
+
+fn rules(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+    let list = scope.client.send(&ListRules {
+        q: subject,
+        namespace: scope.namespace,
+        size: Some(MAX_PAGE_SIZE),
+        ..ListRules::default()
+    })?;
+    let rows = list.rules.iter().map(|rule| {
+        let ConfigSummary { name, current } = &rule.config;
+        row([
+            &name.key,
+            &rule.state.to_string(),
+            &rule.services,
+            &current.version,
+            &current.at.map(Time),
+            &current.user,
+            &current.client,
+            &name.namespace,
+        ])
+    });
+    let headings = [
+        "KEY",
+        "STATE",
+        "SERVICES",
+        "VERSION",
+        "AT",
+        "USER",
+        "CLIENT",
+        "NAMESPACE",
+    ];
+    scope.client.print_rows(&list, headings, rows, Some(list.page.total))
+}
+
+fn configurations(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+    let list = scope.client.send(&ListConfigs {
+        q: subject,
+        namespace: scope.namespace,
+        size: Some(MAX_PAGE_SIZE),
+        ..ListConfigs::default()
+    })?;
+    let rows = list.configs.iter().map(|ConfigSummary { name, current }| {
+        row([
+            &name.namespace,
+            &name.group,
+            &name.key,
+            &current.version,
+            &current.at.map(Time),
+            &current.user,
+            &current.client,
+        ])
+    });
+    let headings = ["NAMESPACE", "GROUP", "KEY", "VERSION", "AT", "USER", "CLIENT"];
+    scope.client.print_rows(&list, headings, rows, Some(list.page.total))
+}
+
+fn journal(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {
+    let NamespaceArgs { namespace, client } = search.scope;
+    let journal = client.send(&ListJournal {
+        subject: search.subject,
+        namespace,
+        from: period.since,
+        size: Some(period.limit),
+        ..ListJournal::default()
+    })?;
+    let rows = journal.entries.iter().map(|entry| {
+        row([
+            &Time(entry.at),
+            &entry.event.to_string(),
+            &entry.address,
+            &entry.service,
+            &entry.side.to_string(),
+            &entry.user,
+            &entry.frontend,
+            &entry.client,
+            &entry.namespace,
+        ])
+    });
+    let headings = [
+        "AT",
+        "EVENT",
+        "ADDRESS",
+        "SERVICE",
+        "SIDE",
+        "USER",
+        "FRONTEND",
+        "CLIENT",
+        "NAMESPACE",
+    ];
+    client.print_rows(&journal, headings, rows, Some(journal.page.total))
+}
+
+fn audit(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {
+    let NamespaceArgs { namespace, client } = search.scope;
+    let log = client.send(&ListAudit {
+        q: search.subject,
+        namespace,
+        from: period.since,
+        size: Some(period.limit),
+        ..ListAudit::default()
+    })?;
+    let rows = log.entries.iter().map(|entry| {
+        row([
+            &entry.id,
+            &Time(entry.at),
+            &entry.user,
+            &entry.frontend,
+            &entry.client,
+            &entry.namespaces,
+            &entry.action,
+            &entry.subject,
+            &entry.change,
+            &entry.result.to_string(),
+            &entry.reason,
+        ])
+    });
+    let headings = [
+        "ID",
+        "AT",
+        "USER",
+        "FRONTEND",
+        "CLIENT",
+        "NAMESPACES",
+        "ACTION",
+        "SUBJECT",
+        "CHANGE",
+        "RESULT",
+        "REASON",
+    ];
+    client.print_rows(&log, headings, rows, None)
+}
+
+fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
+    let top = arguments.client.send(&ListTop {
+        by: Some(arguments.by),
+        side: arguments.side,
+        service: arguments.service,
+        from: arguments.period.since,
+        size: Some(arguments.period.limit),
+        ..ListTop::default()
+    })?;
+    let rows = top.rows.iter().map(|one| {
+        row([
+            &one.name,
+            &one.calls.calls,
+            &one.calls.errors,
+            &one.calls.average_ms,
+            &one.calls.slowest_ms,
+        ])
+    });
+    let headings = ["NAME", "CALLS", "ERRORS", "AVERAGE_MS", "SLOWEST_MS"];
+    arguments.client.print_rows(&top, headings, rows, Some(top.page.total))
+}
+
+fn self_check(client: &OperatorArgs) -> Result<(), CommandError> {
+    let report = client.send(&GetSelfCheck {})?;
+    let rows = report
+        .findings
+        .iter()
+        .map(|one| row([&one.level.to_string(), &one.subject, &one.finding, &one.advice]));
+    client.print_rows(&report, ["LEVEL", "SUBJECT", "FINDING", "ADVICE"], rows, None)?;
+    if report
+        .findings
+        .iter()
+        .any(|finding| finding.level == FindingLevel::Danger)
+    {
+        let message = "clients of other machines can write rules without a user";
+        return Err(CommandError::new(FailureKind::Failed, message));
+    }
+    Ok(())
 }

@@ -9,16 +9,23 @@ use crate::command::stat::utc;
 use crate::failure::CommandError;
 use crate::instance::{ServiceInstance, or_dash};
 use crate::registry::ServiceArgs;
+use crate::server_service::{SOURCE_HELP, ServerServiceArgs};
 
 /// The arguments of `orana providers`.
 #[derive(Args)]
+#[command(after_help = SOURCE_HELP)]
 pub(crate) struct ProvidersCommand {
     #[command(flatten)]
     about: ServiceArgs,
+    #[command(flatten)]
+    server: ServerServiceArgs,
 }
 
 impl ProvidersCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
+        if let Some(services) = self.server.find(&self.about)? {
+            return services.print_providers();
+        }
         let headings = [
             "ADDRESS",
             "APPLICATION",

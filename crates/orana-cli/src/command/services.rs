@@ -1,14 +1,15 @@
-//! `orana services`: lists the Dubbo services of a server (through its admin API) or of any registry.
+//! `orana services`: lists the services of a server as its API counts them, or the Dubbo services of any
+//! registry.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use clap::Args;
 use orana::ServiceUrl;
 use orana::registry::{ServiceQuery, discovery};
+use orana_api::services::{ListServices, RemoveService, Service, ServiceState};
 use orana_core::{Category, ServiceKey};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-use crate::admin_client::AdminClient;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::or_dash;
 use crate::print;
@@ -16,49 +17,71 @@ use crate::query_results::{
     RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all,
 };
 use crate::registry::{RegistryArgs, block_on, query_url};
+use crate::server_args::{CHANGE_TIMEOUT, QUESTION_TIMEOUT, ServerArgs};
+use crate::server_service::{all_pages, service_notes, service_state};
 
 /// Page size for fetching the whole list, the maximum of the server.
-const FETCH_PAGE_SIZE: u64 = 100_000;
+const FETCH_PAGE_SIZE: u32 = 100_000;
 
 /// The arguments of `orana services`.
 #[derive(Args)]
 pub(crate) struct ServicesCommand {
     #[command(flatten)]
-    server: AdminClient,
+    server: ServerArgs,
     /// List the services of this registry instead of a server's HTTP address. Repeat the option for
     /// several registries
-    #[arg(long, value_name = "URL", conflicts_with_all = ["admin", "page"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["http", "page", "namespace", "remove"])]
     registry: Vec<String>,
     /// List the applications that are registered as a whole, as Dubbo 3 does it, instead of the services.
     /// Without --registry, the registry is ORANA_REGISTRY or zookeeper://127.0.0.1:2181
-    #[arg(long, conflicts_with_all = ["admin", "page"])]
+    #[arg(long, conflicts_with_all = ["http", "page", "namespace", "remove"])]
     applications: bool,
     /// Show only this page, counted from 1
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    page: Option<u64>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    page: Option<u32>,
     /// Services per page
-    #[arg(long, value_name = "N", default_value_t = 50, requires = "page", value_parser = clap::value_parser!(u64).range(1..=1000))]
-    size: u64,
+    #[arg(long, value_name = "N", default_value_t = 50, requires = "page", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    size: u32,
+    /// Only this namespace of the server
+    #[arg(long)]
+    namespace: Option<String>,
+    /// Remove this service from the server, if it has no instances and no consumers. It is NAME, or
+    /// NAME@GROUP@NAMESPACE
+    #[arg(long, value_name = "SERVICE", conflicts_with = "page")]
+    remove: Option<String>,
     /// Print JSON
     #[arg(long)]
     json: bool,
 }
 
 /// One page of the list.
-#[derive(Debug, Serialize, Deserialize)]
-struct ServiceList<S = Vec<ServiceCounts>> {
-    total: u64,
+#[derive(Debug, Serialize)]
+struct ServiceList<S> {
+    total: usize,
     services: S,
 }
 
 /// The fields have the order in which services are sorted.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 struct ServiceCounts {
     interface: String,
     group: Option<String>,
     version: Option<String>,
-    providers: u64,
-    consumers: u64,
+    providers: usize,
+    consumers: usize,
+}
+
+/// A service of a server. Its first fields are those that any registry has.
+#[derive(Serialize)]
+struct ServerService<'a> {
+    #[serde(flatten)]
+    counts: ServiceCounts,
+    id: &'a str,
+    namespace: &'a str,
+    /// Such as `DEFAULT_GROUP`. The field `group` is Dubbo's own.
+    registry_group: &'a str,
+    state: ServiceState,
+    taking_calls: usize,
 }
 
 /// The services in one registry, for a table or JSON.
@@ -103,17 +126,41 @@ impl ServicesCommand {
         if !self.registry.is_empty() {
             return self.run_registries();
         }
-        let list = match self.page {
-            Some(page) => self.list(page, self.size)?,
-            None => self.fetch_all()?,
-        };
-        if self.json {
-            return print::json(&list);
+        match &self.remove {
+            Some(service) => self.remove_service(service),
+            None => self.list_server(),
         }
-        let rows: Vec<_> = list.services.iter().map(ServiceCounts::row).collect();
-        print::table(&HEADINGS, &rows)?;
-        if rows.len() as u64 != list.total {
-            print::text(&format!("{} of {} services", rows.len(), list.total))?;
+    }
+
+    fn remove_service(&self, service: &str) -> Result<(), CommandError> {
+        let request = RemoveService {
+            id: service.to_owned(),
+            namespace: self.namespace.clone(),
+            ..RemoveService::default()
+        };
+        let written = self.server.send(&request, CHANGE_TIMEOUT)?;
+        if self.json {
+            print::json(&written)
+        } else {
+            print::text(&format!("removed {service}"))
+        }
+    }
+
+    fn list_server(&self) -> Result<(), CommandError> {
+        let ServiceList { total, services } = self.fetch()?;
+        services.iter().flat_map(service_notes).for_each(print::note);
+        if self.json {
+            let services: Vec<_> = services.iter().map(ServerService::new).collect();
+            return print::json(&ServiceList { total, services });
+        }
+        let row = |service: &Service| {
+            let more = [service.namespace.clone(), service.group.clone(), service_state(service)];
+            [&ServerService::new(service).counts.row()[..], &more].concat()
+        };
+        let headings = [&HEADINGS[..], &["NAMESPACE", "REGISTRY_GROUP", "STATE"]].concat();
+        print::table(&headings, &services.iter().map(row).collect::<Vec<_>>())?;
+        if services.len() != total {
+            print::text(&format!("{} of {total} services", services.len()))?;
         }
         Ok(())
     }
@@ -173,7 +220,7 @@ impl ServicesCommand {
         let listings: Vec<ServiceListing> = results.iter().map(ServiceListing::new).collect();
         match listings.as_slice() {
             [only] if self.json => print::json(&ServiceList {
-                total: only.services.len() as u64,
+                total: only.services.len(),
                 services: &only.services,
             })?,
             _ if self.json => print::json(&AllServiceListings { registries: &listings })?,
@@ -189,26 +236,51 @@ impl ServicesCommand {
         complete
     }
 
-    fn list(&self, page: u64, size: u64) -> Result<ServiceList, CommandError> {
-        self.server.get(&format!("/v1/services?page={page}&size={size}"))
-    }
-
-    /// Fetches pages until all services are there.
-    fn fetch_all(&self) -> Result<ServiceList, CommandError> {
-        let mut all = self.list(1, FETCH_PAGE_SIZE)?;
-        for next in 2.. {
-            if all.services.len() as u64 >= all.total {
-                break;
-            }
-            let page = self.list(next, FETCH_PAGE_SIZE)?;
-            // Services may have gone in the meantime.
-            if page.services.is_empty() {
-                break;
-            }
-            all.total = page.total;
-            all.services.extend(page.services);
+    /// Reads the requested page, or else all pages.
+    fn fetch(&self) -> Result<ServiceList<Vec<Service>>, CommandError> {
+        let query = |page, size| ListServices {
+            namespace: self.namespace.clone(),
+            page: Some(page),
+            size: Some(size),
+            ..ListServices::default()
+        };
+        if let Some(page) = self.page {
+            let list = self.server.send(&query(page, self.size), QUESTION_TIMEOUT)?;
+            return Ok(ServiceList {
+                total: list.page.total,
+                services: list.services,
+            });
         }
-        Ok(all)
+        let api = self.server.api(QUESTION_TIMEOUT)?;
+        let pages = all_pages(
+            &api,
+            |page| query(page, FETCH_PAGE_SIZE),
+            |list| (list.page, list.services),
+        );
+        let services = block_on(async { Ok(pages.await?) })?;
+        Ok(ServiceList {
+            total: services.len(),
+            services,
+        })
+    }
+}
+
+impl ServerService<'_> {
+    fn new(service: &Service) -> ServerService<'_> {
+        ServerService {
+            counts: ServiceCounts {
+                interface: service.interface.clone(),
+                group: service.dubbo_group.clone(),
+                version: service.version.clone(),
+                providers: service.providers,
+                consumers: service.consumers,
+            },
+            id: &service.id,
+            namespace: &service.namespace,
+            registry_group: &service.group,
+            state: service.state,
+            taking_calls: service.taking_calls,
+        }
     }
 }
 
@@ -243,7 +315,7 @@ fn count_applications<'a>(providers: impl Iterator<Item = &'a ServiceUrl>) -> Ve
 
 /// Counts the providers and consumers of each service.
 fn count_services<'a>(urls: impl Iterator<Item = &'a ServiceUrl>) -> Vec<ServiceCounts> {
-    let mut counts: HashMap<ServiceKey, (u64, u64)> = HashMap::new();
+    let mut counts: HashMap<ServiceKey, (usize, usize)> = HashMap::new();
     for url in urls {
         let Some(key) = url.service_key() else { continue };
         let (providers, consumers) = counts.entry(key).or_default();

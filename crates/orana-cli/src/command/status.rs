@@ -1,17 +1,22 @@
 //! `orana status`: prints the status of a server from its admin API.
 
-use clap::{Args, ValueEnum};
-use serde_json::Value;
+use std::collections::BTreeMap;
 
-use crate::admin_client::AdminClient;
+use clap::{Args, ValueEnum};
+use orana_api::Endpoint;
+use orana_api::status::GetStatus;
+use serde::{Deserialize, Serialize};
+
 use crate::failure::CommandError;
 use crate::print;
+use crate::registry::block_on;
+use crate::server_args::{QUESTION_TIMEOUT, ServerArgs};
 
 /// The arguments of `orana status`.
 #[derive(Args)]
 pub(crate) struct StatusCommand {
     #[command(flatten)]
-    server: AdminClient,
+    server: ServerArgs,
     /// Print the JSON document of the server
     #[arg(long)]
     json: bool,
@@ -32,6 +37,19 @@ enum HealthCheck {
     Writable,
 }
 
+/// A part of the status. The command shows each field that the server sends, because during an upgrade it
+/// asks servers of other versions than its own.
+#[derive(Deserialize, Serialize)]
+#[serde(untagged)]
+enum StatusPart {
+    Absent,
+    Flag(bool),
+    Number(serde_json::Number),
+    Text(String),
+    List(Vec<StatusPart>),
+    Section(BTreeMap<String, StatusPart>),
+}
+
 impl StatusCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         if let Some(check) = self.check {
@@ -42,7 +60,8 @@ impl StatusCommand {
             };
             return self.server.download(path, |_| Ok(()));
         }
-        let status: Value = self.server.get("/v1/status")?;
+        let api = self.server.api(QUESTION_TIMEOUT)?;
+        let status: StatusPart = block_on(async { Ok(api.get(&GetStatus {}.path()).await?) })?;
         if self.json {
             return print::json(&status);
         }
@@ -50,16 +69,15 @@ impl StatusCommand {
     }
 }
 
-/// Converts the document to table rows: plain values first, then one section for each nested value. It
-/// works with unknown fields, because a newer server may send more. The JSON output has the exact
-/// numbers.
-fn to_rows(status: &Value) -> Vec<[String; 2]> {
+/// Converts the document to table rows: plain values first, then one section for each nested value. The
+/// JSON output has the exact numbers.
+fn to_rows(status: &StatusPart) -> Vec<[String; 2]> {
     let mut rows = Vec::new();
-    let Value::Object(fields) = status else {
+    let StatusPart::Section(fields) = status else {
         rows.push(["status".to_owned(), format_value("", "", status)]);
         return rows;
     };
-    let has_parts = |value: &Value| value.is_object() || value.is_array();
+    let has_parts = |value: &StatusPart| matches!(value, StatusPart::Section(_) | StatusPart::List(_));
     for (name, value) in fields.iter().filter(|(_, value)| !has_parts(value)) {
         rows.push([label(name).to_owned(), format_value("", name, value)]);
     }
@@ -72,16 +90,16 @@ fn to_rows(status: &Value) -> Vec<[String; 2]> {
 }
 
 /// Adds one row for each value in a section, named by its path.
-fn flatten(section: &str, name: &str, value: &Value, rows: &mut Vec<[String; 2]>) {
+fn flatten(section: &str, name: &str, value: &StatusPart, rows: &mut Vec<[String; 2]>) {
     let below = |part: &str| match name {
         "" => part.to_owned(),
         _ => format!("{name}.{part}"),
     };
     match value {
-        Value::Object(fields) => fields
+        StatusPart::Section(fields) => fields
             .iter()
             .for_each(|(field, value)| flatten(section, &below(field), value, rows)),
-        Value::Array(items) => items
+        StatusPart::List(items) => items
             .iter()
             .enumerate()
             .for_each(|(index, item)| flatten(section, &below(&index.to_string()), item, rows)),
@@ -94,14 +112,16 @@ fn label(name: &str) -> &str {
     name.strip_suffix("_ms").unwrap_or(name)
 }
 
-fn format_value(section: &str, name: &str, value: &Value) -> String {
-    match (value, value.as_u64()) {
-        (Value::Null, _) => "-".to_owned(),
-        (Value::Bool(flag), _) => if *flag { "yes" } else { "no" }.to_owned(),
-        (Value::String(text), _) => text.clone(),
-        (_, Some(number)) if name.ends_with("_ms") => format_duration(number),
-        (_, Some(number)) if matches!(section, "bytes" | "disk") => format_size(number),
-        (other, _) => other.to_string(),
+fn format_value(section: &str, name: &str, value: &StatusPart) -> String {
+    match value {
+        StatusPart::Absent | StatusPart::List(_) | StatusPart::Section(_) => "-".to_owned(),
+        StatusPart::Flag(flag) => if *flag { "yes" } else { "no" }.to_owned(),
+        StatusPart::Text(text) => text.clone(),
+        StatusPart::Number(number) => match number.as_u64() {
+            Some(millis) if name.ends_with("_ms") => format_duration(millis),
+            Some(bytes) if matches!(section, "bytes" | "disk") => format_size(bytes),
+            _ => number.to_string(),
+        },
     }
 }
 
@@ -139,7 +159,7 @@ pub(super) fn format_size(bytes: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{from_value, json};
 
     use super::*;
 
@@ -153,7 +173,7 @@ mod tests {
             "members": [{"id": 1}],
             "index": {"log": 2_000_000},
         });
-        let rows: Vec<_> = to_rows(&status)
+        let rows: Vec<_> = to_rows(&from_value(status).unwrap())
             .iter()
             .map(|[name, value]| format!("{name}={value}"))
             .collect();
@@ -175,7 +195,10 @@ mod tests {
                 "  0.id=1",
             ]
         );
-        assert_eq!(to_rows(&json!("odd")), [["status".to_owned(), "odd".to_owned()]]);
+        assert_eq!(
+            to_rows(&from_value(json!("odd")).unwrap()),
+            [["status".to_owned(), "odd".to_owned()]]
+        );
     }
 
     #[test]

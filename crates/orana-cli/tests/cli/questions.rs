@@ -1,6 +1,7 @@
 //! Tests commands against scripted servers: output, JSON and exit codes.
 
 use orana_wire::zookeeper::{ErrorCode, ServerReply, Stat};
+use serde_json::{Value, json};
 
 use crate::scripted::{ScriptedReply, http, orana, zookeeper};
 
@@ -34,7 +35,7 @@ fn ls_prints_sorted_children() {
     let (code, out, _) = orana(&["ls", "/x", "--json", "--zookeeper", &script()]);
     assert_eq!(
         (code, json(&out)),
-        (0, serde_json::json!({"path": "/x", "children": ["a", "b", "é"]}))
+        (0, json!({"path": "/x", "children": ["a", "b", "é"]}))
     );
 }
 
@@ -106,32 +107,88 @@ fn each_kind_of_error_has_its_exit_code() {
     assert_eq!(orana(&["nonsense"]).0, 2);
 }
 
+/// A row of the list of services, as the server sends it.
+fn service(interface: &str, providers: usize, consumers: usize) -> Value {
+    json!({
+        "id": format!("{interface}::"), "namespace": "public", "group": "DEFAULT_GROUP", "name": format!("{interface}::"),
+        "kind": "interface", "interface": interface, "providers": providers, "taking_calls": providers, "consumers": consumers,
+        "state": if providers == 0 { "no_provider" } else { "ok" },
+        "provided_by": [], "called_by": [], "ignored": [], "rules": [],
+    })
+}
+
+/// A response with a page of a list.
+fn page_of(field: &str, total: usize, rows: Vec<Value>) -> (u16, String) {
+    let page = json!({"total": total, "revision": 1, "page": 1, "size": rows.len(), field: rows});
+    (200, page.to_string())
+}
+
 #[test]
 fn services_are_printed_as_a_table_or_as_one_json_document() {
-    let body = r#"{"total": 2, "services": [
-        {"interface": "com.a.Greeter", "group": "blue", "version": "1.0.0", "providers": 2, "consumers": 11},
-        {"interface": "com.b.B", "group": null, "version": null, "providers": 0, "consumers": 1}]}"#;
-    let (code, out, _) = orana(&["services", "--http", &http(vec![(200, body.into())]).0]);
+    let mut greeter = service("com.a.Greeter", 2, 11);
+    greeter["id"] = json!("com.a.Greeter:1.0.0:blue");
+    greeter["dubbo_group"] = json!("blue");
+    greeter["version"] = json!("1.0.0");
+    greeter["state"] = json!("degraded");
+    greeter["taking_calls"] = json!(1);
+    greeter["ignored"] = json!([{"name": "%9d%b", "reason": "its name has a broken escape"}]);
+    let script = || {
+        http(vec![page_of(
+            "services",
+            2,
+            vec![greeter.clone(), service("com.b.B", 0, 1)],
+        )])
+        .0
+    };
+    let (code, out, notes) = orana(&["services", "--http", &script()]);
     assert_eq!(code, 0);
     assert_eq!(
         out,
-        "INTERFACE      GROUP  VERSION  PROVIDERS  CONSUMERS\n\
-         com.a.Greeter  blue   1.0.0    2          11\n\
-         com.b.B        -      -        0          1\n"
+        "INTERFACE      GROUP  VERSION  PROVIDERS  CONSUMERS  NAMESPACE  REGISTRY_GROUP  STATE\n\
+         com.a.Greeter  blue   1.0.0    2          11         public     DEFAULT_GROUP   degraded (1 of 2)\n\
+         com.b.B        -      -        0          1          public     DEFAULT_GROUP   no provider\n"
     );
-    let (_, out, _) = orana(&["services", "--json", "--http", &http(vec![(200, body.into())]).0]);
-    assert_eq!(json(&out), json(body));
+    assert!(
+        notes.contains("is no provider: its name has a broken escape: `%9d%b`"),
+        "{notes}"
+    );
+    let (_, out, _) = orana(&["services", "--json", "--http", &script()]);
+    let expected = json!({"total": 2, "services": [
+        {"interface": "com.a.Greeter", "group": "blue", "version": "1.0.0", "providers": 2, "consumers": 11,
+            "id": "com.a.Greeter:1.0.0:blue", "namespace": "public", "registry_group": "DEFAULT_GROUP",
+            "state": "degraded", "taking_calls": 1},
+        {"interface": "com.b.B", "group": null, "version": null, "providers": 0, "consumers": 1,
+            "id": "com.b.B::", "namespace": "public", "registry_group": "DEFAULT_GROUP",
+            "state": "no_provider", "taking_calls": 0},
+    ]});
+    assert_eq!(json(&out), expected);
+}
+
+#[test]
+fn the_providers_of_a_server_have_their_health_and_their_exact_weight() {
+    let instance = json!({
+        "address": "10.0.0.1:80", "side": "provider", "application": "shop", "release": "", "protocol": "http",
+        "started_at": 0, "weight": 2.5, "state": "switched_off", "takes_calls": false, "switched_off_by": "ada",
+        "switched_off_at": 60_000, "registered_through": "nacos", "registrations": [], "namespace": "public",
+        "parameters": {},
+    });
+    let services = page_of(
+        "services",
+        2,
+        vec![service("a.Shop", 1, 0), service("a.ShopCart", 1, 0)],
+    );
+    let (address, _) = http(vec![services, page_of("instances", 1, vec![instance])]);
+    let (code, out, error) = orana(&["providers", "a.Shop", "--http", &address]);
+    assert_eq!((code, out.lines().count()), (0, 2), "{out}{error}");
+    assert!(
+        out.contains(" 2.5 ") && out.ends_with("switched_off by ada at 1970-01-01T00:01:00Z\n"),
+        "{out}"
+    );
 }
 
 #[test]
 fn all_pages_are_fetched() {
-    let page = |count: usize| {
-        let service = r#"{"interface": "i", "group": null, "version": null, "providers": 1, "consumers": 0}"#;
-        (
-            200,
-            format!(r#"{{"total": 501, "services": [{}]}}"#, vec![service; count].join(",")),
-        )
-    };
+    let page = |count: usize| page_of("services", 501, vec![service("i", 1, 0); count]);
     let (address, request_lines) = http(vec![page(500), page(1)]);
     let (code, out, _) = orana(&["services", "--http", &address]);
     assert_eq!((code, out.lines().count()), (0, 502));
@@ -176,6 +233,6 @@ fn an_unavailable_or_invalid_admin_api_is_reported() {
     assert!(code == 4 && error.contains("127.0.0.1:1"), "{error}");
 }
 
-fn json(text: &str) -> serde_json::Value {
+fn json(text: &str) -> Value {
     serde_json::from_str(text).expect("a JSON document")
 }

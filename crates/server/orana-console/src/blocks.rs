@@ -2,13 +2,12 @@
 
 use askama::Template;
 use axum::http::StatusCode;
-use orana_operations::ApiError;
-use serde_json::Value;
+use orana_api::Problem;
 
-use crate::cells::{InlineItem, text};
+use crate::cells::{InlineItem, shorten, text};
 use crate::charts::ChartGroup;
 use crate::forms::PageForm;
-use crate::request::{PageRequest, url};
+use crate::request::{ApiResult, PageRequest, url};
 use crate::tables::DataTable;
 
 /// A name in the API and its label.
@@ -50,11 +49,9 @@ pub(crate) struct PageContent {
     pub(crate) actions: Vec<InlineItem>,
     pub(crate) blocks: Vec<PageBlock>,
     pub(crate) redirect: Option<String>,
-    /// An answer of the API that starts or ends a session.
-    pub(crate) session: Option<Value>,
 }
 
-pub(crate) type PageResult = Result<PageContent, ApiError>;
+pub(crate) type PageResult = ApiResult<PageContent>;
 
 impl PageContent {
     pub(crate) fn new(title: &str) -> PageContent {
@@ -80,9 +77,9 @@ impl PageContent {
     }
 
     /// Shows why an action has failed, above the form that still has its values.
-    pub(crate) fn fail(&mut self, error: &ApiError) {
-        self.status = error.status;
-        self.add(notice("down", &orana_operations::shorten(&error.detail)));
+    pub(crate) fn fail(&mut self, problem: &Problem) {
+        self.status = status_of(problem);
+        self.add(notice("down", &shorten(&problem.detail)));
     }
 
     /// Adds tabs and returns the name of the open one.
@@ -92,9 +89,14 @@ impl PageContent {
             .find(|(name, _)| *name == request.value("tab"))
             .or(tabs.first())
             .map_or("", |(name, _)| name);
-        let links = tabs
-            .iter()
-            .map(|(name, label)| (url(request.path, &[("tab", name)]), *label, *name == open));
+        // The namespace of the URL limits all tabs of an application.
+        let namespace = if request.path.starts_with("/applications/") {
+            request.value("namespace")
+        } else {
+            ""
+        };
+        let target = |tab| url(request.path, &[("tab", tab), ("namespace", namespace)]);
+        let links = tabs.iter().map(|&(name, label)| (target(name), label, name == open));
         self.add(PageBlock::Tabs(request.words.sections, links.collect()));
         open
     }
@@ -102,4 +104,8 @@ impl PageContent {
 
 pub(crate) fn notice(level: &'static str, message: &str) -> PageBlock {
     PageBlock::Notice(level, vec![text(message)])
+}
+
+pub(crate) fn status_of(problem: &Problem) -> StatusCode {
+    StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }

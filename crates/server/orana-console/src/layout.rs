@@ -1,23 +1,33 @@
 //! Answers a request of a browser: language, theme, the frame around the page, and the security headers.
 
-use std::sync::Arc;
-
 use askama::Template;
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
-use orana_access::Caller;
-use orana_operations::{AdminApi, ApiError, ApiRequest, parse_form, session_cookie, set_session_cookie};
-use serde_json::json;
+use orana_api::accounts::{GetSession, Session};
+use orana_api::client::ApiClient;
+use orana_api::{Problem, ProblemCode};
 
-use crate::blocks::{FieldLabel, PageBlock, PageContent};
-use crate::cells::{InlineItem, plain};
-use crate::request::{PageRequest, url};
+use crate::blocks::{FieldLabel, PageBlock, PageContent, status_of};
+use crate::cells::InlineItem;
+use crate::request::{ApiResult, FormValues, PageRequest, parse_form, url};
 use crate::words::{CHINESE, ConsoleWords, ENGLISH};
 use crate::{assets, pages};
 
 const CONTENT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
                               connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// What the server tells the console about one request of a browser.
+pub struct ConsoleContext {
+    /// A client of the API with the rights of the browser's user.
+    pub api: ApiClient,
+    /// Whether patterns limit these rights to some services or namespaces.
+    pub is_limited: bool,
+    /// Whether the browser uses TLS.
+    pub is_encrypted: bool,
+    /// The number of the latest applied command. The browser loads the page again when there is a later one.
+    pub revision: i64,
+}
 
 #[derive(Template)]
 #[template(path = "page.html", whitespace = "minimize")]
@@ -64,14 +74,14 @@ fn header_text(head: &Parts, name: header::HeaderName) -> String {
 }
 
 /// Answers a request for a page or for one of its files.
-pub async fn serve(api: &Arc<AdminApi>, caller: Caller, head: &Parts, body: &[u8]) -> Response {
+pub async fn serve(context: ConsoleContext, head: &Parts, body: &[u8]) -> Response {
     let mut response = match assets::serve(head.uri.path(), &head.headers) {
         Some(file) => file,
-        None => (
-            [(header::CACHE_CONTROL, "no-store")],
-            Box::pin(respond(api, caller, head, body)).await,
-        )
-            .into_response(),
+        None => {
+            let page = Box::pin(respond(context, head, body)).await;
+            let page = page.unwrap_or_else(|problem| problem_response(&problem));
+            ([(header::CACHE_CONTROL, "no-store")], page).into_response()
+        }
     };
     let headers = [
         (header::CONTENT_SECURITY_POLICY, CONTENT_POLICY),
@@ -84,44 +94,54 @@ pub async fn serve(api: &Arc<AdminApi>, caller: Caller, head: &Parts, body: &[u8
     response
 }
 
-async fn respond(api: &Arc<AdminApi>, caller: Caller, head: &Parts, body: &[u8]) -> Result<Response, ApiError> {
-    let (cookies, is_encrypted, revision) = (
-        header_text(head, header::COOKIE),
-        caller.origin().is_encrypted,
-        api.revision(),
-    );
+/// For a problem that leaves no page to show it on.
+fn problem_response(problem: &Problem) -> Response {
+    let content_type = [(header::CONTENT_TYPE, "application/problem+json")];
+    (status_of(problem), content_type, axum::Json(problem)).into_response()
+}
+
+/// The language or the theme: from the URL, or else from its cookie.
+fn preference(head: &Parts, query: &FormValues, name: &str) -> Option<String> {
+    if let Some(value) = query.get(name) {
+        return Some(value.clone());
+    }
+    let prefix = format!("orana-{name}=");
+    let cookies = header_text(head, header::COOKIE);
+    cookies
+        .split("; ")
+        .find_map(|cookie| cookie.strip_prefix(&prefix))
+        .map(str::to_owned)
+}
+
+async fn read_request<'a>(mut context: ConsoleContext, head: &'a Parts, body: &[u8]) -> ApiResult<PageRequest<'a>> {
+    // The API finds the ticket of the session among them.
+    for cookie in head.headers.get_all(header::COOKIE) {
+        context.api = context.api.with_header(header::COOKIE, cookie.clone());
+    }
     let query = parse_form(head.uri.query().unwrap_or_default())?;
-    let preference = |name: &str| {
-        query.get(name).map(plain).or_else(|| {
-            cookies
-                .split("; ")
-                .find_map(|cookie| cookie.strip_prefix(&format!("orana-{name}=")).map(str::to_owned))
-        })
+    let form = if head.method == Method::POST { body } else { &[] };
+    let language = preference(head, &query, "lang").unwrap_or_else(|| header_text(head, header::ACCEPT_LANGUAGE));
+    let scheme = if context.is_encrypted { "https" } else { "http" };
+    let host = match head.uri.authority() {
+        Some(authority) => authority.to_string(),
+        None => header_text(head, header::HOST),
     };
-    let (language, theme) = (
-        preference("lang").unwrap_or_else(|| header_text(head, header::ACCEPT_LANGUAGE)),
-        preference("theme").unwrap_or_default(),
-    );
-    let ticket = json!({"ticket": session_cookie(&head.headers, is_encrypted)});
-    let request = PageRequest {
-        api,
+    let mut request = PageRequest {
+        context,
         words: if language.starts_with("zh") { &CHINESE } else { &ENGLISH },
         path: head.uri.path(),
-        origin: format!(
-            "http{}://{}",
-            if is_encrypted { "s" } else { "" },
-            head.uri
-                .authority()
-                .map_or(header_text(head, header::HOST), ToString::to_string)
-        ),
-        form: parse_form(&String::from_utf8_lossy(if head.method == "POST" { body } else { &[] }))?,
-        session: api
-            .call("GET", "/v1/session", ApiRequest::new(caller.clone(), ticket))
-            .await?,
-        commands: Default::default(),
+        origin: format!("{scheme}://{host}"),
         query,
-        caller,
+        form: parse_form(&String::from_utf8_lossy(form))?,
+        session: Session::default(),
+        calls: Default::default(),
     };
+    request.session = request.call_secretly(&GetSession::default()).await?;
+    Ok(request)
+}
+
+async fn respond(context: ConsoleContext, head: &Parts, body: &[u8]) -> ApiResult<Response> {
+    let request = read_request(context, head, body).await?;
     if request.path == "/preferences"
         && matches!(request.action(), "lang=en" | "lang=zh" | "theme=light" | "theme=dark")
     {
@@ -129,47 +149,43 @@ async fn respond(api: &Arc<AdminApi>, caller: Caller, head: &Parts, body: &[u8])
         return Ok(([(header::SET_COOKIE, cookie)], redirect(request.value("next"))).into_response());
     }
     let page = match pages::open(&request).await {
-        Err(error) if error.status == StatusCode::UNAUTHORIZED => return Ok(ask_for_login(&head.uri)),
-        page => page.unwrap_or_else(|error| error_page(&request, &error)),
+        Ok(page) => page,
+        Err(problem) if problem.status == StatusCode::UNAUTHORIZED => return Ok(ask_for_login(&head.uri)),
+        Err(problem) => error_page(&request, &problem),
     };
     let mut response = match &page.redirect {
         Some(target) => redirect(target),
         None => {
-            let html = render(&request, &page, &theme, revision)
-                .map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
-            (
-                page.status,
-                assets::compressed(&head.headers, "text/html; charset=utf-8", html),
-            )
-                .into_response()
+            let theme = preference(head, &request.query, "theme").unwrap_or_default();
+            let html = render(&request, &page, &theme);
+            let html = html.map_err(|error| Problem::new(ProblemCode::Internal, error.to_string()))?;
+            let content = assets::compressed(&head.headers, "text/html; charset=utf-8", html);
+            (page.status, content).into_response()
         }
     };
     // A live update is no activity of the user, so it does not extend the session.
-    if header_text(head, header::HeaderName::from_static("sec-fetch-dest")) != "empty" {
-        set_session_cookie(
-            &mut response,
-            page.session.as_ref().unwrap_or(&request.session),
-            is_encrypted,
-        );
+    let is_live_update = header_text(head, header::HeaderName::from_static("sec-fetch-dest")) == "empty";
+    if !is_live_update && let Some(cookie) = request.calls().cookie.take() {
+        response.headers_mut().append(header::SET_COOKIE, cookie);
     }
     Ok(response)
 }
 
-fn error_page(request: &PageRequest<'_>, error: &ApiError) -> PageContent {
+fn error_page(request: &PageRequest<'_>, problem: &Problem) -> PageContent {
     let mut page = PageContent::new(request.words.problem);
-    page.fail(error);
-    page.actions
-        .extend(crate::is_page(request.path).then(|| InlineItem::Action(request.with(&[]), request.words.retry, "")));
+    page.fail(problem);
+    if crate::is_page(request.path) {
+        page.actions
+            .push(InlineItem::Action(request.with(&[]), request.words.retry, ""));
+    }
     page
 }
 
-fn render(request: &PageRequest<'_>, page: &PageContent, theme: &str, revision: i64) -> askama::Result<String> {
-    let (words, has_role) = (request.words, request.caller.role().is_some());
-    let commands = request
-        .commands
-        .lock()
-        .map(|commands| commands.clone())
-        .unwrap_or_default();
+fn render(request: &PageRequest<'_>, page: &PageContent, theme: &str) -> askama::Result<String> {
+    let words = request.words;
+    let has_role = request.session.role.is_some();
+    let can_reload = has_role && request.form.is_empty() && page.status.is_success();
+    let commands = std::mem::take(&mut request.calls().commands);
     let sections = labels!(words; now, services, applications, rules, configs, monitor, centre);
     PageFrame {
         words,
@@ -179,9 +195,9 @@ fn render(request: &PageRequest<'_>, page: &PageContent, theme: &str, revision: 
         navigation: if has_role { sections } else { &[] },
         section: pages::section_of(request.path).unwrap_or_default(),
         here: request.with(&[("lang", ""), ("theme", "")]),
-        user: plain(&request.session["name"]),
-        read_only: plain(&request.session["read_only"]),
-        revision: (has_role && request.form.is_empty() && page.status.is_success()).then_some(revision),
+        user: request.session.name.clone().unwrap_or_default(),
+        read_only: request.session.read_only.clone().unwrap_or_default(),
+        revision: can_reload.then_some(request.context.revision),
         commands: commands
             .into_iter()
             .map(|command| PageBlock::Code(command, words.copy))

@@ -2,7 +2,7 @@
 //! that a script cannot get. JavaScript only adds live updates and keys.
 //!
 //! ```text
-//!  request ─▶ PageRequest ─▶ pages/*.rs ─▶ AdminApi::call ─▶ PageBlocks ─▶ templates/*.html
+//!  request ─▶ PageRequest ─▶ pages/*.rs ─▶ ApiClient ─▶ PageBlocks ─▶ templates/*.html
 //! ```
 //!
 //! A form posts to its own page, with the action in the field `do`.
@@ -16,10 +16,22 @@ macro_rules! labels {
     };
 }
 
+/// A row of a table: `row!(words, identity; name: cell, state: cell)`. The name of a column is that of its
+/// label, and that of the field by which the API sorts.
+macro_rules! row {
+    ($words:expr, $identity:expr; $($name:ident: $cell:expr),+ $(,)?) => {
+        $crate::tables::RowContent {
+            identity: $identity.to_string(),
+            cells: vec![$(((stringify!($name), $words.$name), $crate::cells::Cell::from($cell))),+],
+        }
+    };
+}
+
 mod assets;
 mod blocks;
 mod cells;
 mod charts;
+mod commands;
 mod forms;
 mod layout;
 mod pages;
@@ -27,7 +39,7 @@ mod request;
 mod tables;
 mod words;
 
-pub use layout::{ask_for_login, serve};
+pub use layout::{ConsoleContext, ask_for_login, serve};
 
 /// Whether a client that has not logged in may use the path.
 pub fn is_public(path: &str) -> bool {

@@ -1,40 +1,28 @@
 //! Tables of rows of the API, with sorting, paging and selection.
 
 use askama::Template;
-use serde_json::Value;
+use orana_api::Page;
 
 use crate::blocks::{FieldLabel, PageBlock};
-use crate::cells::{InlineItem, cell, is_time, items, number, plain, text};
+use crate::cells::{Cell, InlineItem, number, text};
 use crate::request::{PageRequest, url};
 use crate::words::{ConsoleWords, fill};
 
 /// Columns that a table leaves out while no row has a value.
-const OPTIONAL: [&str; 9] = [
+const OPTIONAL: [&str; 12] = [
     "calls_per_minute",
     "error_share",
     "average_ms",
     "slowest_ms",
     "tag",
+    "zone",
+    "client_version",
+    "application",
     "group",
     "version",
     "release",
     "expires_in_ms",
 ];
-/// The fields that identify a row during live updates.
-const IDENTITY: [&str; 9] = [
-    "id",
-    "name",
-    "key",
-    "address",
-    "service",
-    "application",
-    "subject",
-    "kind",
-    "at",
-];
-
-/// Gives some fields another form than the usual one.
-pub(crate) type CellOverride<'a> = &'a (dyn Fn(&str, &Value) -> Option<Vec<InlineItem>> + Sync);
 
 #[derive(Template)]
 #[template(path = "table.html", whitespace = "suppress")]
@@ -64,47 +52,57 @@ struct TableRow {
     cells: Vec<Vec<InlineItem>>,
 }
 
+/// The content of a row, as `row!` builds it. All rows of a table have the same columns.
+pub(crate) struct RowContent {
+    /// Identifies the row during live updates, and is the value of its check box.
+    pub(crate) identity: String,
+    pub(crate) cells: Vec<(FieldLabel, Cell)>,
+}
+
+impl TableColumn {
+    /// `None` if the column at `index` is left out.
+    fn of_rows(rows: &[RowContent], index: usize) -> Option<TableColumn> {
+        let ((field, label), _) = *rows.first()?.cells.get(index)?;
+        let cells = || rows.iter().filter_map(|row| row.cells.get(index)).map(|(_, cell)| cell);
+        if OPTIONAL.contains(&field) && cells().all(|cell| matches!(cell, Cell::Empty)) {
+            return None;
+        }
+        Some(TableColumn {
+            field,
+            label,
+            is_number: field == "actions" || cells().any(Cell::is_number),
+            sort_link: None,
+            order: None,
+        })
+    }
+}
+
+impl TableRow {
+    fn new(content: RowContent, columns: &[TableColumn]) -> TableRow {
+        let cells = content.cells.into_iter().filter_map(|((field, _), cell)| {
+            let is_shown = columns.iter().any(|column| column.field == field);
+            is_shown.then(|| cell.into_items(field))
+        });
+        TableRow {
+            key: crc32fast::hash(content.identity.as_bytes()),
+            cells: cells.collect(),
+            value: content.identity,
+        }
+    }
+}
+
 impl DataTable {
     pub(crate) fn new(
         request: &PageRequest<'_>,
         label: &'static str,
-        rows: &Value,
-        columns: &[FieldLabel],
+        rows: impl IntoIterator<Item = RowContent>,
     ) -> DataTable {
-        DataTable::with_cells(request, label, rows, columns, &|_, _| None)
-    }
-
-    pub(crate) fn with_cells(
-        request: &PageRequest<'_>,
-        label: &'static str,
-        rows: &Value,
-        columns: &[FieldLabel],
-        special: CellOverride<'_>,
-    ) -> DataTable {
-        let (words, rows) = (request.words, items(rows));
-        let shown = columns
-            .iter()
-            .filter(|(field, _)| !OPTIONAL.contains(field) || rows.iter().any(|row| !plain(&row[field]).is_empty()));
-        let column = |&(field, label): &FieldLabel| {
-            let is_number = field == "actions"
-                || (!is_time(field) && field != "version" && rows.iter().any(|row| row[field].is_number()));
-            TableColumn {
-                field,
-                label,
-                is_number,
-                sort_link: None,
-                order: None,
-            }
-        };
-        let columns: Vec<_> = shown.map(column).collect();
-        let row = |row: &Value| TableRow {
-            key: crc32fast::hash(IDENTITY.map(|field| plain(&row[field])).concat().as_bytes()),
-            value: plain(row.get("id").unwrap_or(&row["address"])),
-            cells: columns
-                .iter()
-                .map(|column| special(column.field, row).unwrap_or_else(|| cell(words, column.field, row)))
-                .collect(),
-        };
+        let words = request.words;
+        let rows: Vec<_> = rows.into_iter().collect();
+        let width = rows.first().map_or(0, |row| row.cells.len());
+        let columns: Vec<_> = (0..width)
+            .filter_map(|index| TableColumn::of_rows(&rows, index))
+            .collect();
         let empty = match request.value("q") {
             "" => text(words.nothing),
             searched => text(&fill(words.nothing_found, &[&searched])),
@@ -112,7 +110,7 @@ impl DataTable {
         DataTable {
             words,
             label,
-            rows: rows.iter().map(row).collect(),
+            rows: rows.into_iter().map(|row| TableRow::new(row, &columns)).collect(),
             columns,
             selects: None,
             empty: vec![empty],
@@ -135,26 +133,34 @@ impl DataTable {
     }
 
     /// Adds the links to the other pages of a list.
-    pub(crate) fn paged(mut self, request: &PageRequest<'_>, list: &Value) -> DataTable {
-        let [total, page, size] = ["total", "page", "size"].map(|field| list[field].as_u64().unwrap_or(1));
-        let [first, last, all] =
-            [(page - 1) * size + 1, total.min(page * size), total].map(|count| number(count as f64));
-        let turn = |page: u64, label| InlineItem::Action(request.with(&[("page", &page.to_string())]), label, "");
-        self.footer
-            .extend((total > size).then(|| InlineItem::Muted(fill(self.words.range, &[&first, &last, &all]))));
-        self.footer
-            .extend((page > 1).then(|| turn(page - 1, self.words.previous)));
-        self.footer
-            .extend((page * size < total).then(|| turn(page + 1, self.words.next)));
+    pub(crate) fn paged(mut self, request: &PageRequest<'_>, position: &Page) -> DataTable {
+        let Page { total, page, size, .. } = *position;
+        let end = page.saturating_mul(size);
+        let turn = |page: usize, label| InlineItem::Action(request.with(&[("page", &page.to_string())]), label, "");
+        if total > size {
+            let [first, last, all] =
+                [end.saturating_sub(size) + 1, total.min(end), total].map(|count| number(count as f64));
+            self.footer
+                .push(InlineItem::Muted(fill(self.words.range, &[&first, &last, &all])));
+        }
+        if page > 1 {
+            self.footer.push(turn(page - 1, self.words.previous));
+        }
+        if end < total {
+            self.footer.push(turn(page + 1, self.words.next));
+        }
         self
     }
 
-    /// Adds links to files with all rows that match the filters of this page. `path` is below `/v1`.
-    pub(crate) fn exporting(mut self, request: &PageRequest<'_>, path: &str, filters: &str) -> DataTable {
-        let filters: Vec<_> = filters.split(' ').map(|name| (name, request.value(name))).collect();
-        for (format, label) in labels!(self.words; csv, jsonl).iter().filter(|_| !self.rows.is_empty()) {
-            let target = url(&format!("/v1{path}"), &[&filters[..], &[("format", *format)]].concat());
-            self.footer.push(InlineItem::Download(target, label));
+    /// Adds links to files with all rows that match the `filters` of this page.
+    pub(crate) fn exporting(mut self, request: &PageRequest<'_>, path: &str, filters: &[&str]) -> DataTable {
+        if self.rows.is_empty() {
+            return self;
+        }
+        for (format, label) in labels!(self.words; csv, jsonl) {
+            let mut parameters: Vec<_> = filters.iter().map(|name| (*name, request.value(name))).collect();
+            parameters.push(("format", format));
+            self.footer.push(InlineItem::Download(url(path, &parameters), label));
         }
         self
     }
@@ -162,18 +168,17 @@ impl DataTable {
     /// Makes the headings links that sort. Numbers start with the highest one.
     pub(crate) fn sorted(mut self, request: &PageRequest<'_>) -> DataTable {
         let sort = request.value("sort");
-        for column in self
-            .columns
-            .iter_mut()
-            .filter(|column| !matches!(column.field, "actions" | "provided_by" | "called_by" | "releases"))
-        {
-            let is_descending = (sort.trim_start_matches('-') == column.field).then(|| sort.starts_with('-'));
-            let sign = if is_descending.map_or(column.is_number, |is_descending| !is_descending) {
-                "-"
-            } else {
-                ""
-            };
-            column.order = is_descending.map(|is_descending| if is_descending { "descending" } else { "ascending" });
+        for column in &mut self.columns {
+            if matches!(column.field, "actions" | "provided_by" | "called_by" | "releases") {
+                continue;
+            }
+            let mut leads_to_descending = column.is_number;
+            if sort.trim_start_matches('-') == column.field {
+                let is_descending = sort.starts_with('-');
+                column.order = Some(if is_descending { "descending" } else { "ascending" });
+                leads_to_descending = !is_descending;
+            }
+            let sign = if leads_to_descending { "-" } else { "" };
             column.sort_link = Some(request.with(&[("sort", &format!("{sign}{}", column.field)), ("page", "")]));
         }
         self

@@ -84,6 +84,9 @@ words! {
     application: "Application", "应用";
     app: "Application", "应用";
     group: "Group", "分组";
+    dubbo_group: "Dubbo group", "Dubbo 分组";
+    zone: "Zone", "可用区";
+    client_version: "Client version", "客户端版本";
     namespace: "Namespace", "命名空间";
     version: "Version", "版本";
     key: "Key", "键";
@@ -138,7 +141,16 @@ words! {
     unused: "Unused", "未使用";
     under_rule: "Under a rule", "有规则";
     several_versions: "Several versions", "多个版本";
-    warming_up: "Warming up", "预热中";
+    degraded: "Degraded", "部分可用";
+    degraded_count: "Degraded ({} of {})", "部分可用（{} / {}）";
+    blocked: "Blocked by a rule", "被规则阻断";
+    blocked_consumers: "The rule {} leaves {} consumers without a provider:", "规则 {} 使 {} 个消费者没有提供者：";
+    ignored: "This entry is no provider:", "此条目不是提供者：";
+    remove_service: "Remove this empty service", "删除此空服务";
+    undecodable: "Cannot be decoded", "无法解码";
+    up: "Up", "正常";
+    starting: "Starting", "启动中";
+    switched_off: "Switched off", "已下线";
     suspect: "Suspect", "疑似失联";
     unhealthy: "Unhealthy", "不健康";
     unreachable: "Unreachable", "无法连接";
@@ -261,7 +273,7 @@ words! {
     no_configs:
         "There is no configuration yet. Dubbo reads dubbo.properties in the group dubbo.",
         "还没有配置。Dubbo 会读取 dubbo 分组中的 dubbo.properties。";
-    incomplete: "The search took too long, so some contents were left out.", "搜索超时，部分内容未被检索。";
+    incomplete: "The search took too long, so some configurations were left out.", "搜索超时，部分内容未被检索。";
     create: "Create", "新建";
     edit: "Edit", "编辑";
     text: "Text", "内容";

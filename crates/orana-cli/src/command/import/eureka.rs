@@ -1,17 +1,17 @@
 //! Reads the instances of a Eureka server.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use hyper::{Method, header};
+use http::{HeaderValue, Method, header};
+use orana_api::client::ApiClient;
+use orana_api::imports::RegistrationCopy;
 use orana_core::ServiceUrl;
 use orana_wire::eureka::decode_applications;
-use orana_api::imports::RegistrationCopy;
 
 use super::pipelined_session::credentials;
 use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
-use crate::admin_client::{AdminClient, CHANGE_TIMEOUT, refusal};
+use crate::client_failure::foreign_failure;
 use crate::failure::{CommandError, FailureKind};
+use crate::server_args::{basic_credentials, foreign_client};
 
 const DEFAULT_PORT: u16 = 8761;
 /// The path of Spring's server.
@@ -19,10 +19,9 @@ const DEFAULT_PATH: &str = "eureka";
 
 pub(super) struct EurekaRegistry {
     name: String,
-    client: AdminClient,
+    client: ApiClient,
     /// The list of all applications.
     path: String,
-    authorization: Option<String>,
 }
 
 impl EurekaRegistry {
@@ -32,15 +31,17 @@ impl EurekaRegistry {
             url.host().unwrap_or_default(),
             url.port().unwrap_or(DEFAULT_PORT)
         );
-        let authorization = credentials(url).map(|(user, password)| {
-            let encoded = STANDARD.encode(format!("{user}:{password}"));
-            format!("Basic {encoded}")
-        });
+        let json = HeaderValue::from_static("application/json");
+        let mut client = foreign_client(&address).with_header(header::ACCEPT, json);
+        if let Some((user, password)) = credentials(url)
+            && let Ok(authorization) = HeaderValue::try_from(basic_credentials(&user, &password))
+        {
+            client = client.with_header(header::AUTHORIZATION, authorization);
+        }
         EurekaRegistry {
             name: format!("eureka://{address}"),
-            client: AdminClient::foreign(address),
+            client,
             path: format!("/{}/apps", url.path().unwrap_or(DEFAULT_PATH).trim_end_matches('/')),
-            authorization,
         }
     }
 }
@@ -51,17 +52,8 @@ impl PolledRegistry for EurekaRegistry {
     }
 
     async fn copy(&mut self, _import: &mut PolledImport<'_>) -> Result<LiveInstances, CommandError> {
-        let mut headers = vec![(header::ACCEPT, "application/json")];
-        if let Some(authorization) = &self.authorization {
-            headers.push((header::AUTHORIZATION, authorization));
-        }
-        let request = self
-            .client
-            .request_with(Method::GET, &self.path, &headers, Bytes::new(), CHANGE_TIMEOUT);
-        let (status, body) = request.await?;
-        if !status.is_success() {
-            return Err(refusal(&format!("{}{}", self.name, self.path), status, &body));
-        }
+        let response = self.client.exchange(Method::GET, &self.path, Bytes::new()).await;
+        let body = response.map_err(foreign_failure)?.into_body();
         let applications = decode_applications(&body).map_err(|error| {
             let message = format!("unexpected answer from `{}`: {error}", self.name);
             CommandError::new(FailureKind::Failed, message)

@@ -9,13 +9,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use hyper::{Method, StatusCode};
+use http::Method;
 use orana_api::encode_segment;
 use orana_wire::zookeeper::Stat;
 use serde::{Deserialize, Serialize};
 
-use crate::admin_client::{AdminClient, CHANGE_TIMEOUT, refusal};
 use crate::failure::{CommandError, FailureKind};
+use crate::server_args::{CHANGE_TIMEOUT, ServerArgs};
 
 /// What is written after the last save is not undone if this process is killed.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -45,14 +45,11 @@ struct JournalDocument {
 
 impl ImportJournal {
     /// Reads the journal of a registry. It is empty before the first import.
-    pub(super) async fn load(server: &AdminClient, source: &str) -> Result<ImportJournal, CommandError> {
+    pub(super) async fn load(server: &ServerArgs, source: &str) -> Result<ImportJournal, CommandError> {
         let path = format!("/v1/imports/journals/{}", encode_segment(source));
-        let (status, body) = server
-            .request(Method::GET, &path, bytes::Bytes::new(), CHANGE_TIMEOUT)
-            .await?;
-        let document: JournalDocument = match status {
-            StatusCode::NOT_FOUND => JournalDocument::default(),
-            _ => server.decode(&path, status, &body)?,
+        let document: JournalDocument = match server.api(CHANGE_TIMEOUT)?.get(&path).await {
+            Err(error) if error.is_not_found() => JournalDocument::default(),
+            document => document?,
         };
         let marks = document.marks.iter().scan(0_u64, |previous, difference| {
             *previous = previous.wrapping_add(*difference);
@@ -119,7 +116,7 @@ impl ImportJournal {
     }
 
     /// Saves the journal if it has changed some time ago.
-    pub(super) async fn save_if_due(&mut self, server: &AdminClient) -> Result<(), CommandError> {
+    pub(super) async fn save_if_due(&mut self, server: &ServerArgs) -> Result<(), CommandError> {
         match self.saved.elapsed() >= SAVE_INTERVAL {
             true => self.save(server).await,
             false => Ok(()),
@@ -127,7 +124,7 @@ impl ImportJournal {
     }
 
     /// Saves the journal if it has changed.
-    pub(super) async fn save(&mut self, server: &AdminClient) -> Result<(), CommandError> {
+    pub(super) async fn save(&mut self, server: &ServerArgs) -> Result<(), CommandError> {
         self.saved = Instant::now();
         if !self.is_changed {
             return Ok(());
@@ -142,15 +139,13 @@ impl ImportJournal {
             lease: self.lease.clone(),
             documents: self.documents.clone(),
         };
-        let body = match self.is_empty() && self.lease.is_none() {
-            true => Vec::new(),
-            false => serde_json::to_vec(&document).map_err(|error| CommandError::new(FailureKind::Failed, error))?,
+        let body = if self.is_empty() && self.lease.is_none() {
+            Vec::new()
+        } else {
+            serde_json::to_vec(&document).map_err(|error| CommandError::new(FailureKind::Failed, error))?
         };
-        let sent = server.request(Method::PUT, &self.path, body.into(), CHANGE_TIMEOUT);
-        let (status, body) = sent.await?;
-        if !status.is_success() {
-            return Err(refusal(&self.path, status, &body));
-        }
+        let api = server.api(CHANGE_TIMEOUT)?;
+        api.exchange(Method::PUT, &self.path, body.into()).await?;
         self.is_changed = false;
         Ok(())
     }

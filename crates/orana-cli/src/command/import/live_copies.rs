@@ -3,16 +3,12 @@
 
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-use hyper::{Method, StatusCode};
-use orana_api::imports::{CopyRequest, CopyResponse, RegistrationCopy};
-use orana_api::instances::GrantedLease;
-use serde_json::json;
+use orana_api::imports::{CopyRequest, RegistrationCopy};
 
 use super::report::ImportReport;
-use crate::admin_client::{AdminClient, CHANGE_TIMEOUT, refusal};
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
+use crate::server_args::{CHANGE_TIMEOUT, ServerArgs};
 
 /// Time for which the copies stay after the import has ended, or the other registry is gone.
 pub(super) const COPY_TTL: Duration = Duration::from_secs(120);
@@ -36,34 +32,32 @@ impl LiveCopies {
     }
 
     /// Removes all copies of a lease.
-    pub(super) async fn end(server: &AdminClient, lease: &str) -> Result<(), CommandError> {
-        let ended = server.request(Method::DELETE, lease, Bytes::new(), CHANGE_TIMEOUT);
-        let (status, body) = ended.await?;
-        match status.is_success() || status == StatusCode::NOT_FOUND {
-            true => Ok(()),
-            false => Err(refusal(lease, status, &body)),
+    pub(super) async fn end(server: &ServerArgs, lease: &str) -> Result<(), CommandError> {
+        match server.api(CHANGE_TIMEOUT)?.end_lease(lease).await {
+            Err(error) if error.is_not_found() => Ok(()),
+            ended => Ok(ended?),
         }
     }
 
     /// Copies a registration, or updates its copy.
     pub(super) async fn insert(
         &mut self,
-        server: &AdminClient,
+        server: &ServerArgs,
         copy: RegistrationCopy,
         report: &mut ImportReport,
     ) -> Result<(), CommandError> {
         self.waiting_bytes += size(&copy);
         self.waiting.copies.push(copy);
-        match self.waiting.copies.len() >= MAX_COPIES || self.waiting_bytes >= MAX_BYTES {
-            true => self.flush(server, report).await,
-            false => Ok(()),
+        if self.waiting.copies.len() >= MAX_COPIES || self.waiting_bytes >= MAX_BYTES {
+            self.flush(server, report).await?;
         }
+        Ok(())
     }
 
     /// The registration does not exist any more.
     pub(super) async fn remove(
         &mut self,
-        server: &AdminClient,
+        server: &ServerArgs,
         copy: RegistrationCopy,
         report: &mut ImportReport,
     ) -> Result<(), CommandError> {
@@ -71,14 +65,14 @@ impl LiveCopies {
         self.waiting.copies.retain(|copy| copy.name() != name);
         self.waiting_bytes += size(&copy);
         self.waiting.removed.push(copy);
-        match self.waiting.removed.len() >= MAX_COPIES || self.waiting_bytes >= MAX_BYTES {
-            true => self.flush(server, report).await,
-            false => Ok(()),
+        if self.waiting.removed.len() >= MAX_COPIES || self.waiting_bytes >= MAX_BYTES {
+            self.flush(server, report).await?;
         }
+        Ok(())
     }
 
     /// Sends all changes to the server.
-    pub(super) async fn flush(&mut self, server: &AdminClient, report: &mut ImportReport) -> Result<(), CommandError> {
+    pub(super) async fn flush(&mut self, server: &ServerArgs, report: &mut ImportReport) -> Result<(), CommandError> {
         let mut request = std::mem::take(&mut self.waiting);
         self.waiting_bytes = 0;
         if request.copies.is_empty() && request.removed.is_empty() {
@@ -88,24 +82,18 @@ impl LiveCopies {
             Some(lease) => lease.clone(),
             None => self.grant(server).await?,
         };
-        let path = "/v1/imports/copies";
-        let body = encode(&request)?;
-        let (status, body) = server.request(Method::POST, path, body, CHANGE_TIMEOUT).await?;
-        if status == StatusCode::NOT_FOUND {
-            return Err(self.lose_lease());
-        }
-        let response: CopyResponse = server.decode(path, status, &body)?;
+        let response = match server.api(CHANGE_TIMEOUT)?.copy_registrations(&request).await {
+            Err(error) if error.is_not_found() => return Err(self.lose_lease()),
+            response => response?,
+        };
         for refused in response.refused {
             report.fail(&refused.name, &refused.reason);
         }
         Ok(())
     }
 
-    async fn grant(&mut self, server: &AdminClient) -> Result<String, CommandError> {
-        let path = "/v1/leases";
-        let body = encode(&json!({ "ttl": format!("{}s", COPY_TTL.as_secs()) }))?;
-        let (status, body) = server.request(Method::POST, path, body, CHANGE_TIMEOUT).await?;
-        let granted: GrantedLease = server.decode(path, status, &body)?;
+    async fn grant(&mut self, server: &ServerArgs) -> Result<String, CommandError> {
+        let granted = server.api(CHANGE_TIMEOUT)?.grant_lease(COPY_TTL).await?;
         self.renewed = Some(Instant::now());
         self.lease = Some(granted.lease.clone());
         Ok(granted.lease)
@@ -118,18 +106,18 @@ impl LiveCopies {
         CommandError::new(FailureKind::Unreachable, message)
     }
 
-    pub(super) async fn renew_if_due(&mut self, server: &AdminClient) -> Result<(), CommandError> {
-        match self
+    pub(super) async fn renew_if_due(&mut self, server: &ServerArgs) -> Result<(), CommandError> {
+        if self
             .renewed
             .is_some_and(|renewed| renewed.elapsed() >= RENEWAL_INTERVAL)
         {
-            true => self.renew(server).await,
-            false => Ok(()),
+            self.renew(server).await?;
         }
+        Ok(())
     }
 
     /// Gives the copies their full time, and tells how long that is.
-    pub(super) async fn finish(&mut self, server: &AdminClient) -> Result<(), CommandError> {
+    pub(super) async fn finish(&mut self, server: &ServerArgs) -> Result<(), CommandError> {
         if self.lease.is_none() {
             return Ok(());
         }
@@ -142,26 +130,19 @@ impl LiveCopies {
     }
 
     /// Gives the copies their full time.
-    pub(super) async fn renew(&mut self, server: &AdminClient) -> Result<(), CommandError> {
+    pub(super) async fn renew(&mut self, server: &ServerArgs) -> Result<(), CommandError> {
         let Some(lease) = &self.lease else {
             return Ok(());
         };
-        let renewed = server.request(Method::PUT, lease, Bytes::new(), CHANGE_TIMEOUT);
-        let (status, body) = renewed.await?;
-        match status {
-            StatusCode::NOT_FOUND => Err(self.lose_lease()),
-            status if status.is_success() => {
+        match server.api(CHANGE_TIMEOUT)?.renew_lease(lease).await {
+            Ok(_) => {
                 self.renewed = Some(Instant::now());
                 Ok(())
             }
-            _ => Err(refusal(lease, status, &body)),
+            Err(error) if error.is_not_found() => Err(self.lose_lease()),
+            Err(error) => Err(error.into()),
         }
     }
-}
-
-fn encode(document: &impl serde::Serialize) -> Result<Bytes, CommandError> {
-    let body = serde_json::to_vec(document).map_err(|error| CommandError::new(FailureKind::Failed, error))?;
-    Ok(body.into())
 }
 
 /// About the number of bytes in the request. Texts with quotation marks become longer.

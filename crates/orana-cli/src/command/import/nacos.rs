@@ -1,24 +1,24 @@
 //! Reads namespaces, configurations and instances of a Nacos server through its HTTP API, and writes them
 //! through the same API of this server. Live instances are copied by `live_copies.rs`.
 
+mod answers;
 mod api;
 mod document;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use orana_core::ServiceUrl;
+use orana_api::client::ApiClient;
 use orana_api::imports::RegistrationCopy;
-use orana_wire::nacos::Instance;
-use serde::Deserialize;
-use serde_json::Value;
+use orana_core::ServiceUrl;
 
 use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
 use super::report::ImportAction;
-use crate::admin_client::AdminClient;
 use crate::failure::CommandError;
 use crate::print;
-use api::{NacosApi, text};
+use crate::server_args::foreign_client;
+use answers::InstanceRow;
+use api::NacosApi;
 use document::{DocumentChange, DocumentId, NacosDocument};
 
 const DEFAULT_PORT: u16 = 8848;
@@ -29,14 +29,14 @@ const CONCURRENCY: usize = 16;
 
 pub(super) struct NacosRegistry {
     name: String,
-    client: AdminClient,
+    client: ApiClient,
     url: ServiceUrl,
     /// The result of the last round, so that `--follow` does not repeat its notes.
     unlisted: UnlistedInstances,
 }
 
 /// By the path of a service, the number of instances that its list leaves out.
-type UnlistedInstances = BTreeMap<String, u64>;
+type UnlistedInstances = BTreeMap<String, usize>;
 
 impl NacosRegistry {
     pub(super) fn new(url: &ServiceUrl) -> NacosRegistry {
@@ -47,7 +47,7 @@ impl NacosRegistry {
         );
         NacosRegistry {
             name: format!("nacos://{address}"),
-            client: AdminClient::foreign(address),
+            client: foreign_client(&address),
             url: url.clone(),
             unlisted: UnlistedInstances::new(),
         }
@@ -61,13 +61,14 @@ impl PolledRegistry for NacosRegistry {
 
     async fn copy(&mut self, import: &mut PolledImport<'_>) -> Result<LiveInstances, CommandError> {
         let source = NacosApi::log_in(&self.client, &self.url).await?;
-        let (mut live, mut seen) = (LiveInstances::new(), BTreeSet::new());
+        let mut live = LiveInstances::new();
+        let mut seen = BTreeSet::new();
         let mut unlisted = UnlistedInstances::new();
-        for namespace in namespaces(&source).await? {
+        for namespace in source.namespaces().await? {
             if let Some(document) = NacosDocument::namespace(&namespace) {
                 import.copy_documents(&source, vec![document], &mut seen).await?;
             }
-            let id = text(&namespace, "namespace");
+            let id = namespace.id.as_str();
             let namespace = if id == "public" { "" } else { id };
             copy_configurations(&source, namespace, import, &mut seen).await?;
             let persistent = read_instances(&source, namespace, &mut live, &mut unlisted).await?;
@@ -107,16 +108,8 @@ impl PolledRegistry for NacosRegistry {
     }
 }
 
-async fn namespaces(source: &NacosApi<'_>) -> Result<Vec<Value>, CommandError> {
-    let answer = source.get("/nacos/v1/console/namespaces", &[]).await?;
-    match answer.get("data") {
-        Some(Value::Array(namespaces)) => Ok(namespaces.clone()),
-        _ => Err(source.unexpected("the list of namespaces")),
-    }
-}
-
 async fn copy_configurations(
-    source: &NacosApi<'_>,
+    source: &NacosApi,
     namespace: &str,
     import: &mut PolledImport<'_>,
     seen: &mut BTreeSet<DocumentId>,
@@ -124,10 +117,7 @@ async fn copy_configurations(
     let mut page = 1;
     loop {
         let found = source.search(namespace, page, PAGE_SIZE).await?;
-        let Some(Value::Array(items)) = found.get("pageItems") else {
-            // Nacos leaves the list out if it is empty.
-            return Ok(());
-        };
+        let items = found.page_items.unwrap_or_default();
         if items.is_empty() {
             return Ok(());
         }
@@ -138,7 +128,7 @@ async fn copy_configurations(
             .filter(|document| import.includes(&document.id.path()))
             .collect();
         import.copy_documents(source, documents, seen).await?;
-        if found.get("pagesAvailable").and_then(Value::as_u64).unwrap_or(1) <= page as u64 {
+        if found.pages_available.unwrap_or(1) <= page {
             return Ok(());
         }
         page += 1;
@@ -148,30 +138,26 @@ async fn copy_configurations(
 /// Adds the ephemeral instances of a namespace to `live` and returns the persistent ones. r-nacos counts
 /// disabled instances but lists them nowhere; they go to `unlisted`.
 async fn read_instances(
-    source: &NacosApi<'_>,
+    source: &NacosApi,
     namespace: &str,
     live: &mut LiveInstances,
     unlisted: &mut UnlistedInstances,
 ) -> Result<Vec<NacosDocument>, CommandError> {
     let mut persistent = Vec::new();
-    for (service, count) in source.services(namespace).await? {
-        let fields = [
-            ("serviceName", service.as_str()),
-            ("namespaceId", namespace),
-            ("healthyOnly", "false"),
-        ];
-        let list = source.get("/nacos/v1/ns/instance/list", &fields).await?;
-        let mut hosts = list.get("hosts").and_then(Value::as_array).cloned().unwrap_or_default();
-        if count > hosts.len() as u64 {
+    for row in source.services(namespace).await? {
+        let service = format!("{}@@{}", row.group_name, row.name);
+        let count = row.ip_count;
+        let mut hosts = source.instances(namespace, &service).await?;
+        if count > hosts.len() {
             hosts.extend(source.disabled_instances(namespace, &service, count).await?);
         }
-        if count > hosts.len() as u64 {
+        if count > hosts.len() {
             let namespace = DocumentId::Namespace(namespace.to_owned()).path();
             let path = format!("{namespace}/{}", service.replacen("@@", "/", 1));
-            unlisted.insert(path, count - hosts.len() as u64);
+            unlisted.insert(path, count - hosts.len());
         }
         for host in hosts {
-            let Ok(instance) = Instance::deserialize(host) else {
+            let InstanceRow::Valid(instance) = host else {
                 continue;
             };
             if !instance.ephemeral {
@@ -200,11 +186,11 @@ impl PolledImport<'_> {
     /// Writes the documents that are missing here, or that were imported and have changed in the source.
     async fn copy_documents(
         &mut self,
-        source: &NacosApi<'_>,
+        source: &NacosApi,
         documents: Vec<NacosDocument>,
         seen: &mut BTreeSet<DocumentId>,
     ) -> Result<(), CommandError> {
-        let destination = NacosApi::of_server(self.server);
+        let destination = NacosApi::of_server(self.server)?;
         for batch in documents.chunks(CONCURRENCY) {
             let changes = batch.iter().map(async |document| {
                 let imported = self.journal.documents.get(&document.id.to_string()).copied();
@@ -238,7 +224,7 @@ impl PolledImport<'_> {
 
     /// Removes documents that were not changed since their import. Returns the number of the others.
     async fn remove_documents(&mut self, documents: Vec<DocumentId>) -> Result<usize, CommandError> {
-        let destination = NacosApi::of_server(self.server);
+        let destination = NacosApi::of_server(self.server)?;
         let mut kept = 0;
         for id in documents {
             let name = id.to_string();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_core::ServiceUrl;
 use orana_core::registry::tree;
-use serde_json::Value;
+use serde::Deserialize;
 
 /// Maximum number of clients in one line.
 const MAX_LISTED: usize = 5;
@@ -17,6 +17,14 @@ pub(super) struct OldClients {
     services: BTreeMap<String, BTreeMap<String, String>>,
     /// Services whose clients have changed since the last report.
     changed: BTreeSet<String>,
+}
+
+/// The data of an instance in the format of Curator, which Dubbo and Spring Cloud use.
+#[derive(Deserialize)]
+struct CuratorInstance {
+    name: Option<String>,
+    address: String,
+    port: Option<u64>,
 }
 
 /// Splits the path of a node. `None` for the root.
@@ -31,15 +39,7 @@ pub(super) fn is_registration(path: &str, data: &[u8]) -> bool {
     };
     match tree::category_of_directory(directory) {
         Some(_) => ServiceUrl::from_node_name(name).is_ok_and(|url| url.protocol().is_some()),
-        None => {
-            let fields: Option<Value> = serde_json::from_slice(data).ok();
-            // The format of Curator, which Dubbo and Spring Cloud use.
-            fields.is_some_and(|fields| {
-                ["address", "name"]
-                    .iter()
-                    .all(|key| fields.get(key).is_some_and(Value::is_string))
-            })
-        }
+        None => serde_json::from_slice::<CuratorInstance>(data).is_ok_and(|instance| instance.name.is_some()),
     }
 }
 
@@ -68,12 +68,12 @@ fn describe(path: &str, data: &[u8], session: i64) -> String {
         let side = url.category_name().trim_end_matches('s').to_owned();
         return format!("{application} at {} ({side})", url.address());
     }
-    let fields: Value = serde_json::from_slice(data).unwrap_or_default();
-    let address = fields.get("address").and_then(Value::as_str);
-    match (address, fields.get("port").and_then(Value::as_u64)) {
-        (Some(address), Some(port)) => format!("{address}:{port}"),
-        (Some(address), None) => address.to_owned(),
-        _ => format!("session 0x{session:x}"),
+    let Ok(instance) = serde_json::from_slice::<CuratorInstance>(data) else {
+        return format!("session 0x{session:x}");
+    };
+    match instance.port {
+        Some(port) => format!("{}:{port}", instance.address),
+        None => instance.address,
     }
 }
 

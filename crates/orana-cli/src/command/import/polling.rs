@@ -11,9 +11,9 @@ use super::live_copies::{COPY_TTL, LiveCopies};
 use super::old_clients::OldClients;
 use super::report::{ImportAction, ImportReport};
 use super::{ImportCommand, stop_signal};
-use crate::admin_client::AdminClient;
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
+use crate::server_args::ServerArgs;
 
 /// Time between two copies of everything.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -44,7 +44,7 @@ pub(super) struct LiveInstance {
 
 /// The destination of a polled registry.
 pub(super) struct PolledImport<'a> {
-    pub(super) server: &'a AdminClient,
+    pub(super) server: &'a ServerArgs,
     pub(super) journal: ImportJournal,
     pub(super) report: ImportReport,
     pub(super) is_dry_run: bool,

@@ -21,14 +21,14 @@ use super::live_copies::LiveCopies;
 use super::old_clients::{OldClients, is_registration};
 use super::pipelined_session::{PipelinedSession, Reply};
 use super::report::{ImportAction, ImportReport};
-use crate::admin_client::AdminClient;
 use crate::failure::CommandError;
+use crate::server_args::ServerArgs;
 
 /// Maximum size of the data that are in memory at once, unless one node has more.
 const MAX_PART_BYTES: usize = 8 << 20;
 
 pub(super) struct TreeCopier<'a> {
-    pub(super) server: &'a AdminClient,
+    pub(super) server: &'a ServerArgs,
     pub(super) source: PipelinedSession,
     pub(super) destination: DestinationTree,
     pub(super) live: LiveCopies,

@@ -1,113 +1,199 @@
 //! The registry itself: members, clients, the audit log, accounts and the self-check.
 
-use serde_json::Value;
+use orana_api::accounts::{AddToken, AddUser, ListTokens, ListUsers, RemoveToken, RemoveUser};
+use orana_api::changes::ListAudit;
+use orana_api::cluster::GetCentre;
+use orana_api::overview::GetSelfCheck;
 
 use super::changes;
 use crate::blocks::{PageBlock, PageContent, PageResult, notice};
-use crate::cells::{InlineItem, path_of, plain};
+use crate::cells::{InlineItem, state, time};
 use crate::forms::FormBuilder;
-use crate::request::{PageRequest, url};
+use crate::request::{ApiResult, PageRequest, url};
 use crate::tables::DataTable;
 
 pub(super) async fn show(request: &PageRequest<'_>) -> PageResult {
-    let (words, mut page) = (request.words, PageContent::new(request.words.centre));
+    let words = request.words;
+    let mut page = PageContent::new(words.centre);
     match page.tabs(request, labels!(words; members, changes, users, tokens, self_check)) {
-        "changes" => {
-            let log = request.get("/audit", "q before").await?;
-            page.add(FormBuilder::filter(request, words.filter).text("q", words.q, ""));
-            let mut table = changes::table(request, &log["entries"]);
-            table.footer.extend(
-                log["next"]
-                    .as_i64()
-                    .map(|next| InlineItem::Action(request.with(&[("before", &next.to_string())]), words.earlier, "")),
-            );
-            page.add(table.exporting(request, "/audit", "q"));
-        }
-        kind @ ("users" | "tokens") => return accounts(request, page, kind).await,
-        "self_check" => {
-            let report = request.get("/self-check", "").await?;
-            page.add(DataTable::new(
-                request,
-                words.self_check,
-                &report["findings"],
-                labels!(words; subject, level, finding, advice),
-            ));
-        }
-        _ => {
-            let members = &request.get("/centre", "").await?["members"];
-            page.add(DataTable::new(
-                request,
-                words.members,
-                members,
-                labels!(
-                    words; id, state, role, version, lag, connections, leases, watches, disk_free_bytes, memory_bytes
-                ),
-            ));
-            page.heading(words.clients);
-            let columns = labels!(
-                words; id, zookeeper_connections, nacos_connections, dubbo_connections, requests, pushes,
-                average_ms, slowest_ms
-            );
-            page.add(DataTable::new(request, words.clients, members, columns));
-        }
+        "changes" => audit_log(request, page).await,
+        "users" => users(request, page).await,
+        "tokens" => tokens(request, page).await,
+        "self_check" => self_check(request, page).await,
+        _ => members(request, page).await,
     }
+}
+
+async fn members(request: &PageRequest<'_>, mut page: PageContent) -> PageResult {
+    let words = request.words;
+    let members = request.call(&GetCentre {}).await?.members;
+    let rows = members.iter().map(|member| {
+        row!(words, member.id;
+            id: &member.id,
+            state: state(words, member.state),
+            role: member.role.to_string(),
+            version: &member.version,
+            lag: member.lag,
+            connections: member.connections,
+            leases: member.load.leases,
+            watches: member.load.watches,
+            disk_free_bytes: member.disk_free_bytes,
+            memory_bytes: member.load.memory_bytes,
+        )
+    });
+    page.add(DataTable::new(request, words.members, rows));
+    page.heading(words.clients);
+    let rows = members.iter().map(|member| {
+        row!(words, member.id;
+            id: &member.id,
+            zookeeper_connections: member.load.zookeeper_connections,
+            nacos_connections: member.load.nacos_connections,
+            dubbo_connections: member.load.dubbo_connections,
+            requests: member.load.requests,
+            pushes: member.load.pushes,
+            average_ms: member.load.average_ms,
+            slowest_ms: member.load.slowest_ms,
+        )
+    });
+    page.add(DataTable::new(request, words.clients, rows));
     Ok(page)
 }
 
-async fn accounts(request: &PageRequest<'_>, mut page: PageContent, kind: &'static str) -> PageResult {
-    let (words, path) = (request.words, format!("/{kind}"));
-    let changed = match request.action() {
-        "" => Ok(Value::Null),
-        "remove" => {
-            request
-                .call("DELETE", &path_of(kind, &request.value("account").into()), Value::Null)
-                .await
-        }
-        _ => {
-            request
-                .call("POST", &path, request.fields("name password role patterns for"))
-                .await
-        }
+async fn audit_log(request: &PageRequest<'_>, mut page: PageContent) -> PageResult {
+    let words = request.words;
+    let query = ListAudit {
+        q: request.text("q"),
+        before: request.parsed("before")?,
+        ..ListAudit::default()
     };
-    match changed {
-        Ok(Value::Null) => {}
-        Ok(created) if created["token"].is_string() => page.blocks.extend([
-            notice("ok", words.token_once),
-            PageBlock::Code(plain(&created["token"]), words.copy),
-        ]),
-        Ok(_) => return PageContent::redirect(url(request.path, &[("tab", kind)])),
-        Err(error) => page.fail(&error),
+    let log = request.call(&query).await?;
+    page.add(FormBuilder::filter(request, words.filter).text("q", words.q, ""));
+    let mut table = changes::table(request, &log.entries);
+    if let Some(next) = log.next {
+        let earlier = request.with(&[("before", &next.to_string())]);
+        table.footer.push(InlineItem::Action(earlier, words.earlier, ""));
     }
-    let list = request.get(&path, "page").await?;
-    let cells = |field: &str, row: &Value| {
-        (field == "actions").then(|| {
-            vec![InlineItem::Post(
-                request.with(&[("account", &plain(&row["name"]))]),
-                "remove",
-                words.remove,
-            )]
-        })
-    };
-    let (columns, form): (&[_], _) = match kind {
-        "users" => (
-            labels!(words; name, role, patterns, actions),
-            FormBuilder::action(request, "", labels!(words; add_user))
-                .text("name", words.name, "")
-                .field("password", "password", words.password, ""),
-        ),
-        _ => (
-            labels!(words; name, role, patterns, expires_at, used_at, actions),
-            FormBuilder::action(request, "", labels!(words; add_token))
-                .text("name", words.name, "")
-                .text("for", words.duration, "")
-                .or_showing("90d"),
-        ),
-    };
-    page.add(DataTable::with_cells(request, words.label(kind), &list[kind], columns, &cells).paged(request, &list));
-    let roles = ["viewer", "client", "operator", "admin"].map(|role| (role, role));
-    page.add(
-        form.select("role", words.role, &roles)
-            .text("patterns", words.patterns, "shop*, namespace:dev"),
-    );
+    page.add(table.exporting(request, "/v1/audit", &["q"]));
     Ok(page)
+}
+
+async fn self_check(request: &PageRequest<'_>, mut page: PageContent) -> PageResult {
+    let words = request.words;
+    let findings = request.call(&GetSelfCheck {}).await?.findings;
+    let rows = findings.iter().map(|finding| {
+        row!(words, finding.subject;
+            subject: &finding.subject,
+            level: state(words, finding.level),
+            finding: &finding.finding,
+            advice: &finding.advice,
+        )
+    });
+    page.add(DataTable::new(request, words.self_check, rows));
+    Ok(page)
+}
+
+async fn users(request: &PageRequest<'_>, mut page: PageContent) -> PageResult {
+    let words = request.words;
+    if !request.action().is_empty() {
+        match change_users(request).await {
+            Ok(()) => return PageContent::redirect(url(request.path, &[("tab", "users")])),
+            Err(problem) => page.fail(&problem),
+        }
+    }
+    let query = ListUsers {
+        page: request.parsed("page")?,
+        ..ListUsers::default()
+    };
+    let list = request.call(&query).await?;
+    let rows = list.users.iter().map(|user| {
+        row!(words, user.name;
+            name: &user.name,
+            role: user.role.to_string(),
+            patterns: &user.patterns,
+            actions: remove_button(request, &user.name),
+        )
+    });
+    page.add(DataTable::new(request, words.users, rows).paged(request, &list.page));
+    let form = FormBuilder::action(request, "", labels!(words; add_user))
+        .text("name", words.name, "")
+        .field("password", "password", words.password, "");
+    page.add(with_rights(request, form));
+    Ok(page)
+}
+
+async fn change_users(request: &PageRequest<'_>) -> ApiResult<()> {
+    if request.action() == "remove" {
+        let name = request.value("account").to_owned();
+        return request.call(&RemoveUser { name, reason: None }).await.map(drop);
+    }
+    let user = AddUser {
+        name: request.value("name").to_owned(),
+        password: request.value("password").to_owned(),
+        role: request.term("role")?,
+        patterns: request.list("patterns"),
+        ..AddUser::default()
+    };
+    request.call_secretly(&user).await.map(drop)
+}
+
+async fn tokens(request: &PageRequest<'_>, mut page: PageContent) -> PageResult {
+    let words = request.words;
+    if !request.action().is_empty() {
+        match change_tokens(request).await {
+            Ok(Some(secret)) => page
+                .blocks
+                .extend([notice("ok", words.token_once), PageBlock::Code(secret, words.copy)]),
+            Ok(None) => return PageContent::redirect(url(request.path, &[("tab", "tokens")])),
+            Err(problem) => page.fail(&problem),
+        }
+    }
+    let query = ListTokens {
+        page: request.parsed("page")?,
+        ..ListTokens::default()
+    };
+    let list = request.call(&query).await?;
+    let rows = list.tokens.iter().map(|token| {
+        row!(words, token.name;
+            name: &token.name,
+            role: token.role.to_string(),
+            patterns: &token.patterns,
+            expires_at: token.expires_at.map(time),
+            used_at: token.used_at.map(time),
+            actions: remove_button(request, &token.name),
+        )
+    });
+    page.add(DataTable::new(request, words.tokens, rows).paged(request, &list.page));
+    let form = FormBuilder::action(request, "", labels!(words; add_token))
+        .text("name", words.name, "")
+        .text("for", words.duration, "")
+        .or_showing("90d");
+    page.add(with_rights(request, form));
+    Ok(page)
+}
+
+/// Returns the secret of a new token.
+async fn change_tokens(request: &PageRequest<'_>) -> ApiResult<Option<String>> {
+    if request.action() == "remove" {
+        let name = request.value("account").to_owned();
+        request.call(&RemoveToken { name, reason: None }).await?;
+        return Ok(None);
+    }
+    let token = AddToken {
+        name: request.value("name").to_owned(),
+        role: request.term("role")?,
+        patterns: request.list("patterns"),
+        duration: request.parsed("for")?,
+        reason: None,
+    };
+    Ok(Some(request.call(&token).await?.token))
+}
+
+fn remove_button(request: &PageRequest<'_>, account: &str) -> InlineItem {
+    InlineItem::Post(request.with(&[("account", account)]), "remove", request.words.remove)
+}
+
+fn with_rights<'a>(request: &PageRequest<'_>, form: FormBuilder<'a>) -> FormBuilder<'a> {
+    let roles = ["viewer", "client", "operator", "admin"].map(|role| (role, role));
+    form.select("role", request.words.role, &roles)
+        .text("patterns", request.words.patterns, "shop*, namespace:dev")
 }

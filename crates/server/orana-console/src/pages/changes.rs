@@ -1,302 +1,204 @@
-//! The form of an intent with its dry run, the comparison of instances, and a published change with its undo.
+//! What all changes share: the dry run beside the form, the table of changes, and one change with its undo.
 
-use orana_operations::ApiResult;
-use serde_json::Value;
+use orana_api::Endpoint;
+use orana_api::changes::{ApplyIntent, AuditEntry, ChangeEffect, ChangeResult, ConfigWrite, GetChange, UndoChange};
+use orana_api::configs::{PutConfig, WrittenConfig};
 
 use crate::blocks::{PageBlock, PageContent, PageResult, notice};
-use crate::cells::{InlineItem, cell, items, link, path_of, plain, text, text_link};
+use crate::cells::{Cell, InlineItem, author, configuration_link, path_of, short_name, state, text, time};
 use crate::forms::FormBuilder;
-use crate::request::{PageRequest, url};
+use crate::request::{ApiResult, PageRequest};
 use crate::tables::DataTable;
-use crate::words::fill;
+use crate::words::{ConsoleWords, fill};
 
-/// The buttons that change a service or an application.
-pub(super) fn buttons(request: &PageRequest<'_>, scope: &str, name: &str) -> Vec<InlineItem> {
-    let button = |&(intent, label): &(&str, &'static str)| {
-        InlineItem::Action(
-            url("/change", &[("intent", intent), (scope, name)]),
-            label,
-            if intent == "weight" { "w" } else { "" },
-        )
-    };
-    labels!(request.words; timeout, weight, share, route)
-        .iter()
-        .map(button)
-        .collect()
+/// A request for a change that can be tried first.
+pub(super) trait ChangeRequest: Endpoint {
+    fn to_dry_run(&self) -> Self;
+
+    fn change(response: Self::Response) -> ChangeResult;
 }
 
-pub(super) fn table(request: &PageRequest<'_>, entries: &Value) -> DataTable {
-    let words = request.words;
-    DataTable::with_cells(
-        request,
-        words.changes,
-        entries,
-        labels!(words; subject, action, change, user, reason, result, at),
-        &|field, row| {
-            (field == "subject" && !items(&row["texts"]).is_empty()).then(|| {
-                vec![InlineItem::Link(
-                    path_of("changes", &row["id"]),
-                    plain(&row[field]).trim_end_matches(':').to_owned(),
-                )]
-            })
-        },
-    )
+impl ChangeRequest for ApplyIntent {
+    fn to_dry_run(&self) -> ApplyIntent {
+        ApplyIntent {
+            dry_run: true,
+            ..self.clone()
+        }
+    }
+
+    fn change(response: ChangeResult) -> ChangeResult {
+        response
+    }
+}
+
+impl ChangeRequest for PutConfig {
+    fn to_dry_run(&self) -> PutConfig {
+        PutConfig {
+            dry_run: true,
+            ..self.clone()
+        }
+    }
+
+    fn change(response: WrittenConfig) -> ChangeResult {
+        response.change
+    }
 }
 
 /// Makes the dry run, and then the change if that is the action. A change that leaves a consumer without a
-/// provider needs `name` in the field `confirm`. The answer has an `id` if the change was made.
-pub(super) async fn submit(
+/// provider needs `name` in the field `confirm`. The result has an `id` if the change was made.
+pub(super) async fn submit<C: ChangeRequest>(
     request: &PageRequest<'_>,
-    method: &str,
-    path: &str,
-    fields: Value,
+    change: &C,
     name: &str,
-) -> ApiResult {
-    let mut trial = fields.clone();
-    trial["dry_run"] = true.into();
-    let tried = request.call(method, path, trial).await?;
-    if request.action() == "dry_run" || (needs_confirmation(&tried) && request.value("confirm") != name) {
-        request.record(method, &format!("/v1{path}"), &fields);
+) -> ApiResult<ChangeResult> {
+    let tried = C::change(request.call(&change.to_dry_run()).await?);
+    let is_confirmed = !needs_confirmation(&tried) || request.value("confirm") == name;
+    if request.action() == "dry_run" || !is_confirmed {
+        request.record(change);
         return Ok(tried);
     }
-    request.call(method, path, fields).await
+    request.call(change).await.map(C::change)
 }
 
-fn needs_confirmation(tried: &Value) -> bool {
-    tried["effect"]["consumers"]["without_provider"].as_u64() > Some(0)
+fn needs_confirmation(tried: &ChangeResult) -> bool {
+    tried
+        .effect
+        .as_ref()
+        .is_some_and(|effect| effect.consumers.without_provider > 0)
 }
 
 /// A form with the buttons to try and to publish.
 pub(super) fn form<'a>(request: &'a PageRequest<'a>) -> FormBuilder<'a> {
-    FormBuilder::action(
-        request,
-        "",
-        &labels!(request.words; dry_run, publish)[..1 + usize::from(request.may_operate())],
-    )
+    if request.may_operate() {
+        FormBuilder::action(request, "", labels!(request.words; dry_run, publish))
+    } else {
+        FormBuilder::action(request, "", labels!(request.words; dry_run))
+    }
 }
 
 /// Completes the form, and puts the result of its dry run beside it.
-pub(super) fn beside_effect(request: &PageRequest<'_>, form: FormBuilder<'_>, tried: &Value, name: &str) -> PageBlock {
-    let (words, effect, consumers) = (request.words, &tried["effect"], &tried["effect"]["consumers"]);
-    let mut form = form.text("reason", words.reason, "").select(
-        "revert_after",
-        words.revert_after,
-        &[
-            ("", words.never),
-            ("5m", "5 min"),
-            ("30m", "30 min"),
-            ("2h", "2 h"),
-            ("24h", "24 h"),
-        ],
-    );
-    if tried.is_null() {
+pub(super) fn beside_effect(
+    request: &PageRequest<'_>,
+    form: FormBuilder<'_>,
+    tried: Option<&ChangeResult>,
+    name: &str,
+) -> PageBlock {
+    let words = request.words;
+    let delays = [
+        ("", words.never),
+        ("5m", "5 min"),
+        ("30m", "30 min"),
+        ("2h", "2 h"),
+        ("24h", "24 h"),
+    ];
+    let mut form = form
+        .text("reason", words.reason, "")
+        .select("revert_after", words.revert_after, &delays);
+    let Some(tried) = tried else {
         return form.into();
-    }
-    let mut blocks = vec![PageBlock::Heading(words.effect.into())];
-    if !effect.is_null() {
-        let sentences = [
-            fill(
-                words.remain,
-                &[&effect["instances"]["of"], &effect["instances"]["remain"]],
-            ),
-            fill(words.affected, &[&consumers["affected"], &consumers["judged"]]),
-        ];
-        blocks.push(notice("idle", &sentences.join(" ")));
-    }
+    };
     if needs_confirmation(tried) {
-        blocks.push(notice(
-            "down",
-            &format!(
-                "{} ({})",
-                fill(words.stranded, &[&consumers["without_provider"]]),
-                plain(&consumers["names"])
-            ),
-        ));
         form = form.text("confirm", &fill(words.confirm, &[&name]), "");
     }
-    blocks.extend(items(&effect["not_judged"]).iter().map(|part| {
-        notice(
-            "warn",
-            &format!("{} {} ({})", words.not_judged, part["count"], plain(&part["why"])),
-        )
-    }));
-    blocks.extend(
-        items(&tried["warnings"])
-            .iter()
-            .map(|warning| notice("warn", &plain(warning))),
-    );
-    blocks.extend(differences(request, tried));
+    let mut blocks = vec![PageBlock::Heading(words.effect.into())];
+    if let Some(effect) = &tried.effect {
+        blocks.extend(effect_notices(words, effect));
+    }
+    blocks.extend(tried.warnings.iter().map(|warning| notice("warn", warning)));
+    blocks.extend(differences(words, &tried.writes));
     PageBlock::Group("columns", vec![form.into(), PageBlock::Group("card", blocks)])
 }
 
-fn differences(request: &PageRequest<'_>, change: &Value) -> Vec<PageBlock> {
-    match items(&change["writes"]) {
-        [] => vec![notice("idle", request.words.no_difference)],
-        writes => writes
-            .iter()
-            .flat_map(|write| {
-                [
-                    PageBlock::Line(vec![text_link(write)]),
-                    PageBlock::Diff(plain(&write["diff"])),
-                ]
-            })
-            .collect(),
+fn effect_notices(words: &ConsoleWords, effect: &ChangeEffect) -> Vec<PageBlock> {
+    let ChangeEffect {
+        instances, consumers, ..
+    } = effect;
+    let remaining = fill(words.remain, &[&instances.of, &instances.remain]);
+    let affected = fill(words.affected, &[&consumers.affected, &consumers.judged]);
+    let mut notices = vec![notice("idle", &format!("{remaining} {affected}"))];
+    if consumers.without_provider > 0 {
+        let stranded = fill(words.stranded, &[&consumers.without_provider]);
+        notices.push(notice("down", &format!("{stranded} ({})", consumers.names.join(", "))));
     }
+    for part in &effect.not_judged {
+        notices.push(notice(
+            "warn",
+            &format!("{} {} ({})", words.not_judged, part.count, part.why),
+        ));
+    }
+    notices
 }
 
-pub(super) async fn plan(request: &PageRequest<'_>) -> PageResult {
-    let (words, intent, mut tried) = (request.words, request.value("intent"), Value::Null);
-    if intent == "compare" {
-        return compare(request).await;
+fn differences(words: &ConsoleWords, writes: &[ConfigWrite]) -> Vec<PageBlock> {
+    if writes.is_empty() {
+        return vec![notice("idle", words.no_difference)];
     }
-    let (scope, label) = if request.value("application").is_empty() {
-        ("service", words.service)
-    } else {
-        ("application", words.application)
+    let blocks = |write: &ConfigWrite| {
+        [
+            PageBlock::Line(vec![configuration_link(&write.name)]),
+            PageBlock::Diff(write.diff.clone()),
+        ]
     };
-    let (name, mut page) = (
-        request.value(scope).split(':').next().unwrap_or_default(),
-        PageContent::new(words.change),
-    );
-    let tab = |&(other, label): &(&str, &'static str)| (request.with(&[("intent", other)]), label, other == intent);
-    page.add(PageBlock::Tabs(
-        words.sections,
-        labels!(words; timeout, retries, weight, share, balance, route, tag, access, disable)
-            .iter()
-            .map(tab)
-            .collect(),
-    ));
-    if !request.action().is_empty() {
-        let fields = request.fields(
-            "intent service application addresses where method weight percent balance \
-         timeout retries allow deny tag when then force remove reason revert_after",
-        );
-        match submit(request, "POST", "/changes", fields, name).await {
-            Ok(change) if change["id"].is_string() => return PageContent::redirect(path_of("changes", &change["id"])),
-            Ok(answer) => tried = answer,
-            Err(error) => page.fail(&error),
-        }
-    }
-    let mut form = form(request).text(scope, label, "org.example.Greeter");
-    if matches!(intent, "weight" | "share" | "disable" | "tag") {
-        form = form
-            .text("addresses", words.addresses, "10.0.0.9:20880, 10.0.0.10")
-            .text("where", words.parameter, "revision=1.5");
-    }
-    let balancers = [
-        "random",
-        "roundrobin",
-        "leastactive",
-        "shortestresponse",
-        "consistenthash",
-    ]
-    .map(|name| (name, name));
-    let form = match intent {
-        "timeout" => {
-            form.text("timeout", &format!("{} (ms)", words.timeout), "2000")
-                .text("method", words.method, words.any)
-        }
-        "retries" => form
-            .text("retries", words.retries, "0")
-            .text("method", words.method, words.any),
-        "balance" => form
-            .select("balance", words.balance, &balancers)
-            .text("method", words.method, words.any),
-        "weight" => form.text("weight", words.weight, "100"),
-        "share" => form.text("percent", words.percent, "10"),
-        "route" => form
-            .text("when", words.when, "application=web")
-            .text("then", words.then, "region=east")
-            .check("force", words.force),
-        "tag" => form.text("tag", words.tag, "gray").check("force", words.force),
-        "access" => form
-            .text("allow", words.allow, "10.0.1.*")
-            .text("deny", words.deny, "10.0.0.7"),
-        _ => form,
-    };
-    page.add(beside_effect(
-        request,
-        form.check("remove", words.remove_setting),
-        &tried,
-        name,
-    ));
-    Ok(page)
+    writes.iter().flat_map(blocks).collect()
 }
 
-async fn compare(request: &PageRequest<'_>) -> PageResult {
-    let service = match request.value("service") {
-        "" => request
-            .get(&path_of("applications", &request.value("application").into()), "")
-            .await?["provides"][0]
-            .clone(),
-        id => id.into(),
-    };
-    let (words, compared) = (
-        request.words,
-        request
-            .get(&(path_of("services", &service) + "/compare"), "addresses")
-            .await?,
-    );
-    let mut page = PageContent::new(words.compare);
-    page.summary = vec![
-        link("services", &service),
-        InlineItem::Muted(fill(words.equal_keys, &[&compared["equal"]])),
-    ];
-    let sides = &["A", "B", "C", "D", "E", "F", "G", "H"][..items(&compared["addresses"]).len()];
-    page.add(PageBlock::Line(
-        sides
-            .iter()
-            .zip(items(&compared["addresses"]))
-            .flat_map(|(side, address)| [text(side), link("addresses", address)])
-            .collect(),
-    ));
-    let columns: Vec<_> = [("key", words.key)]
-        .into_iter()
-        .chain(sides.iter().map(|side| (*side, *side)))
-        .collect();
-    let cells = |field: &str, row: &Value| {
-        Some(vec![text(
-            row["values"][sides.iter().position(|side| *side == field)?].as_str()?,
-        )])
-    };
-    page.add(
-        DataTable::with_cells(request, words.compare, &compared["differences"], &columns, &cells)
-            .or_say(words.no_difference),
-    );
-    Ok(page)
+pub(super) fn table(request: &PageRequest<'_>, entries: &[AuditEntry]) -> DataTable {
+    let words = request.words;
+    let rows = entries.iter().map(|entry| {
+        // Only a change of configurations has a page.
+        let subject = if entry.texts.is_empty() {
+            Cell::from(&entry.subject)
+        } else {
+            Cell::from(InlineItem::Link(
+                path_of("changes", &entry.id),
+                short_name(&entry.subject),
+            ))
+        };
+        row!(words, entry.id;
+            subject: subject,
+            namespace: &entry.namespaces,
+            action: &entry.action,
+            change: &entry.change,
+            user: author(&entry.user, &entry.frontend, &entry.client),
+            reason: &entry.reason,
+            result: state(words, entry.result),
+            at: time(entry.at),
+        )
+    });
+    DataTable::new(request, words.changes, rows)
 }
 
-pub(super) async fn show(request: &PageRequest<'_>) -> PageResult {
-    let (words, change) = (request.words, request.get(request.path, "").await?);
+pub(super) async fn show(request: &PageRequest<'_>, id: &str) -> PageResult {
+    let words = request.words;
+    let change = request.call(&GetChange { id: id.to_owned() }).await?;
+    let entry = &change.entry;
     let mut page = PageContent::new(&format!(
         "{}: {}",
-        words.label(&plain(&change["action"])),
-        plain(&change["subject"]).trim_end_matches(':')
+        words.label(&entry.action),
+        short_name(&entry.subject)
     ));
-    page.summary = ["result", "at", "user", "reason"]
-        .map(|field| cell(words, field, &change))
-        .concat();
+    page.summary = vec![state(words, entry.result), time(entry.at)];
+    page.summary.extend(author(&entry.user, &entry.frontend, &entry.client));
+    page.summary.extend(Cell::from(&entry.reason).into_items("reason"));
+    let undo = UndoChange {
+        id: id.to_owned(),
+        ..UndoChange::default()
+    };
     if request.action() == "undo" {
-        match request
-            .call("POST", &format!("{}/undo", request.path), Value::Null)
-            .await
-        {
-            Ok(undone) => return PageContent::redirect(path_of("changes", &undone["id"])),
-            Err(error) => page.fail(&error),
+        match request.call(&undo).await {
+            Ok(undone) => return PageContent::redirect(path_of("changes", undone.id.as_deref().unwrap_or(id))),
+            Err(problem) => page.fail(&problem),
         }
+    } else {
+        request.record(&undo);
     }
-    request.record("POST", &format!("/v1{}/undo", request.path), &Value::Null);
-    page.actions.extend(
-        request
-            .may_operate()
-            .then(|| InlineItem::Post(request.path.to_owned(), "undo", words.undo)),
-    );
-    page.blocks.extend(change["revert_at"].as_i64().map(|_| {
-        PageBlock::Notice(
-            "warn",
-            [vec![text(words.revert_at)], cell(words, "revert_at", &change)].concat(),
-        )
-    }));
-    page.add(PageBlock::Group("card", differences(request, &change)));
+    if request.may_operate() {
+        page.actions
+            .push(InlineItem::Post(request.path.to_owned(), "undo", words.undo));
+    }
+    if let Some(revert_at) = change.revert_at {
+        page.add(PageBlock::Notice("warn", vec![text(words.revert_at), time(revert_at)]));
+    }
+    page.add(PageBlock::Group("card", differences(words, &change.writes)));
     Ok(page)
 }

@@ -4,17 +4,21 @@ mod addresses;
 mod applications;
 mod centre;
 mod changes;
+mod configurations;
+mod editor;
+mod intents;
 mod login;
 mod monitor;
 mod now;
 mod service;
 mod services;
-mod texts;
+mod test_call;
 
-use orana_operations::ApiError;
+use orana_api::configs::ConfigPath;
+use orana_api::{Problem, ProblemCode};
 
 use crate::blocks::PageResult;
-use crate::request::PageRequest;
+use crate::request::{PageRequest, decode_segment};
 
 /// The entry of the navigation to which a path belongs; `None` if it is no page.
 pub(crate) fn section_of(path: &str) -> Option<&str> {
@@ -29,22 +33,28 @@ pub(crate) fn section_of(path: &str) -> Option<&str> {
 }
 
 pub(crate) async fn open(request: &PageRequest<'_>) -> PageResult {
-    match request.path.split('/').skip(1).collect::<Vec<_>>()[..] {
+    let segments = request.path.split('/').skip(1).map(decode_segment);
+    let segments = segments.collect::<Result<Vec<_>, _>>()?;
+    match segments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [""] => now::overview(request).await,
         ["search"] => now::search(request).await,
         ["services"] => services::list(request).await,
-        ["services", _] => service::show(request).await,
+        ["services", id] if !id.is_empty() => service::show(request, id).await,
         ["applications"] => applications::list(request).await,
-        ["applications", _] => applications::show(request).await,
-        ["addresses"] | ["addresses", _] => addresses::show(request).await,
-        ["rules"] => texts::list_rules(request).await,
-        ["configs"] => texts::list_configs(request).await,
-        ["rules", _] | ["configs", _, _, _] => texts::show(request).await,
-        ["change"] => changes::plan(request).await,
-        ["changes", _] => changes::show(request).await,
+        ["applications", name] if !name.is_empty() => applications::show(request, name).await,
+        ["addresses"] if !request.value("host").is_empty() => addresses::show(request, request.value("host")).await,
+        ["addresses", host] if !host.is_empty() => addresses::show(request, host).await,
+        ["rules"] => configurations::list_rules(request).await,
+        ["rules", key] if !key.is_empty() => configurations::show(request, ConfigPath::Rule(key.to_owned())).await,
+        ["configs"] => configurations::list(request).await,
+        ["configs", namespace, group, key] => {
+            configurations::show(request, ConfigPath::new(namespace, group, key)).await
+        }
+        ["change"] => intents::plan(request).await,
+        ["changes", id] if !id.is_empty() => changes::show(request, id).await,
         ["monitor"] => monitor::show(request).await,
         ["centre"] => centre::show(request).await,
         ["login" | "setup"] => login::show(request).await,
-        _ => Err(ApiError::not_found("there is no such page")),
+        _ => Err(Problem::new(ProblemCode::NotFound, "there is no such page").into()),
     }
 }

@@ -1,171 +1,205 @@
 //! Charts and top lists of calls.
 
-use orana_operations::ApiError;
-use serde_json::{Value, json};
+use orana_api::monitor::{GetSeries, Grouping, ListTop, Series};
+use orana_api::{PointInTime, Side};
 
 use crate::blocks::{PageBlock, PageContent, PageResult, notice};
-use crate::cells::{InlineItem, items, plain, text};
+use crate::cells::{InlineItem, text, time};
+use crate::charts::ChartGroup;
 use crate::forms::FormBuilder;
-use crate::request::PageRequest;
+use crate::request::{ApiResult, PageRequest};
 use crate::tables::DataTable;
 
 const DAY_MS: i64 = 86_400_000;
-const FILTERS: &str = "service method application host";
+/// The shortest time that zooming in leads to.
+const MIN_SPAN_MS: i64 = 300_000;
+/// The longest time that zooming out leads to.
+const MAX_SPAN_MS: i64 = 30 * DAY_MS;
+const FILTERS: [&str; 4] = ["service", "method", "application", "host"];
+const SPANS: [(&str, &str); 5] = [
+    ("1h", "1 h"),
+    ("6h", "6 h"),
+    ("24h", "24 h"),
+    ("7d", "7 d"),
+    ("30d", "30 d"),
+];
+/// Rows of a top list.
+const PAGE_SIZE: u32 = 20;
 
 pub(super) async fn show(request: &PageRequest<'_>) -> PageResult {
     let mut page = PageContent::new(request.words.monitor);
-    for name in FILTERS.split(' ').filter(|name| !request.value(name).is_empty()) {
-        page.summary.push(InlineItem::Link(
-            request.with(&[(name, "")]),
-            format!("{}: {} ×", request.words.label(name), request.value(name)),
-        ));
+    for name in FILTERS {
+        if let Some(value) = request.text(name) {
+            let label = format!("{}: {value} ×", request.words.label(name));
+            page.summary.push(InlineItem::Link(request.with(&[(name, "")]), label));
+        }
     }
-    add_statistics(request, &mut page, json!({})).await?;
+    add_statistics(request, &mut page, ListTop::default()).await?;
     Ok(page)
 }
 
 /// `None` if there are no calls.
-pub(super) fn charts(request: &PageRequest<'_>, series: &Value, yesterday: &Value) -> Option<PageBlock> {
-    items(&series["points"]).first()?;
-    Some(PageBlock::Live(
-        "charts",
-        false,
-        vec![PageBlock::Charts(crate::charts::ChartGroup::new(
-            request.words,
-            series,
-            yesterday,
-        ))],
-    ))
+pub(super) fn charts(request: &PageRequest<'_>, series: &Series, yesterday: Option<&Series>) -> Option<PageBlock> {
+    if series.points.is_empty() {
+        return None;
+    }
+    let charts = PageBlock::Charts(ChartGroup::new(request.words, series, yesterday));
+    Some(PageBlock::Live("charts", false, vec![charts]))
 }
 
-/// `fields` are the filters of the page. Those of the request are added.
-pub(super) async fn add_statistics(
-    request: &PageRequest<'_>,
-    page: &mut PageContent,
-    mut fields: Value,
-) -> Result<(), ApiError> {
+/// `scope` has the filters of the page. Those of the request replace them.
+pub(super) async fn add_statistics(request: &PageRequest<'_>, page: &mut PageContent, scope: ListTop) -> ApiResult<()> {
     let words = request.words;
-    for (name, value) in request
-        .fields(&format!("{FILTERS} by side from to"))
-        .as_object()
-        .into_iter()
-        .flatten()
-    {
-        fields[name] = value.clone();
-    }
-    let series = request.call("GET", "/monitor/series", fields.clone()).await?;
-    let [from, to] = ["from", "to"].map(|field| series[field].as_i64().unwrap_or_default());
-    let groups = labels!(words; service, method, application, host);
-    let groups = if fields["host"].is_string() {
-        &groups[3..]
-    } else if fields["service"].is_string() {
-        &groups[1..3]
-    } else {
-        groups
+    let top = ListTop {
+        by: request.term("by")?.or(scope.by),
+        side: request.term("side")?,
+        service: request.text("service").or(scope.service),
+        method: request.text("method"),
+        application: request.text("application").or(scope.application),
+        host: request.text("host"),
+        from: request.parsed("from")?,
+        to: request.parsed("to")?,
+        sort: request.text("sort"),
+        page: request.parsed("page")?,
+        size: Some(PAGE_SIZE),
+        ..ListTop::default()
     };
-    let form = FormBuilder::filter(request, words.filter).select(
-        "from",
-        words.from,
-        &[
-            ("1h", "1 h"),
-            ("6h", "6 h"),
-            ("24h", "24 h"),
-            ("7d", "7 d"),
-            ("30d", "30 d"),
-        ],
-    );
-    let form = form
+    let series = request.call(&series_of(&top)).await?;
+    let mut yesterday = None;
+    if request.flag("yesterday") {
+        let query = GetSeries {
+            from: Some(PointInTime::At((series.from - DAY_MS).max(0))),
+            to: Some(PointInTime::At((series.to - 1 - DAY_MS).max(0))),
+            ..series_of(&top)
+        };
+        yesterday = Some(request.call(&query).await?);
+    }
+    page.add(filter_form(request, &top));
+    page.add(charts(request, &series, yesterday.as_ref()).unwrap_or_else(|| instructions(request)));
+    page.add(time_buttons(request, &series));
+    page.add(top_table(request, words.calls, &top).await?);
+    if top.service.is_some() && top.by != Some(Grouping::Application) {
+        let callers = ListTop {
+            by: Some(Grouping::Application),
+            side: Some(Side::Consumer),
+            ..top
+        };
+        page.heading(words.callers);
+        page.add(top_table(request, words.callers, &callers).await?);
+    }
+    let rows = series.points.iter().map(|point| {
+        row!(words, point.at;
+            at: time(point.at),
+            calls_per_minute: point.calls.calls_per_minute,
+            errors: point.calls.errors,
+            average_ms: point.calls.average_ms,
+            slowest_ms: point.calls.slowest_ms,
+        )
+    });
+    let table = DataTable::new(request, words.as_table, rows);
+    page.add(PageBlock::Folded(words.as_table.into(), vec![table.into()]));
+    Ok(())
+}
+
+/// The same calls over time.
+fn series_of(top: &ListTop) -> GetSeries {
+    GetSeries {
+        side: top.side,
+        service: top.service.clone(),
+        method: top.method.clone(),
+        application: top.application.clone(),
+        host: top.host.clone(),
+        from: top.from,
+        to: top.to,
+        ..GetSeries::default()
+    }
+}
+
+fn filter_form(request: &PageRequest<'_>, top: &ListTop) -> PageBlock {
+    let words = request.words;
+    let groupings: &[_] = if top.host.is_some() {
+        labels!(words; host)
+    } else if top.service.is_some() {
+        labels!(words; method, application)
+    } else {
+        labels!(words; service, method, application, host)
+    };
+    let mut form = FormBuilder::filter(request, words.filter)
+        .select("from", words.from, &SPANS)
         .select(
             "side",
             words.side,
             &[("", words.provider), ("consumer", words.consumer)],
         )
-        .select("by", words.by, groups)
+        .select("by", words.by, groupings)
         .check("yesterday", words.yesterday);
-    page.add(
-        FILTERS
-            .split(' ')
-            .fold(form, |form, name| form.hidden(name, request.value(name))),
-    );
-    let mut yesterday = Value::Null;
-    if !request.value("yesterday").is_empty() {
-        let mut earlier = fields.clone();
-        (earlier["from"], earlier["to"]) = ((from - DAY_MS).into(), (to - 1 - DAY_MS).into());
-        yesterday = request.call("GET", "/monitor/series", earlier).await?;
+    for name in FILTERS {
+        form = form.hidden(name, request.value(name));
     }
-    page.add(
-        charts(request, &series, &yesterday)
-            .unwrap_or_else(|| PageBlock::Live("charts", false, vec![instructions(request)])),
-    );
-    let (half, span) = (((to - from) / 2).max(300_000), |from: i64, to: i64, label, key| {
-        InlineItem::Action(
-            request.with(&[("from", &from.to_string()), ("to", &(to - 1).to_string())]),
-            label,
-            key,
-        )
-    });
-    let widest = (to - 4 * half).max(to - 30 * DAY_MS);
-    page.add(PageBlock::Line(vec![
-        span(from - half, to - half, words.earlier, "["),
-        span(from + half, to + half, words.later, "]"),
-        span(widest, to, words.zoom_out, "-"),
-        span(to - half, to, words.zoom_in, "+"),
-    ]));
-    (fields["sort"], fields["page"], fields["size"]) =
-        (request.value("sort").into(), request.value("page").into(), 20.into());
-    page.add(top_table(request, words.calls, fields.clone()).await?);
-    if fields["service"].is_string() && fields["by"] != "application" {
-        (fields["by"], fields["side"]) = ("application".into(), "consumer".into());
-        page.heading(words.callers);
-        page.add(top_table(request, words.callers, fields).await?);
-    }
-    let columns = labels!(words; at, calls_per_minute, errors, average_ms, slowest_ms);
-    page.add(PageBlock::Folded(
-        words.as_table.into(),
-        vec![DataTable::new(request, words.as_table, &series["points"], columns).into()],
-    ));
-    Ok(())
+    form.into()
 }
 
-async fn top_table(request: &PageRequest<'_>, label: &'static str, fields: Value) -> Result<DataTable, ApiError> {
-    let (list, by) = (
-        request.call("GET", "/monitor/top", fields.clone()).await?,
-        fields["by"].as_str().unwrap_or("service"),
-    );
-    // A row narrows the charts to itself.
-    let cells = |field: &str, row: &Value| {
-        let (name, side) = (
-            row["name"].as_str().filter(|_| field == "name")?,
-            plain(&fields["side"]),
-        );
-        let filter = match name.split_once(' ').filter(|_| by == "method") {
-            Some((service, method)) => [("service", service), ("method", method)],
-            None => [(by, name), ("by", if by == "host" { by } else { "method" })],
-        };
-        Some(vec![InlineItem::Link(
-            request.with(&[&filter[..], &[("side", &side), ("page", "")]].concat()),
-            name.replace(":: ", " ").trim_end_matches(':').to_owned(),
-        )])
+fn time_buttons(request: &PageRequest<'_>, series: &Series) -> PageBlock {
+    let words = request.words;
+    let Series { from, to, .. } = *series;
+    let half = ((to - from) / 2).max(MIN_SPAN_MS);
+    let button = |from: i64, to: i64, label, key| {
+        let target = request.with(&[("from", &from.to_string()), ("to", &(to - 1).to_string())]);
+        InlineItem::Action(target, label, key)
     };
-    let columns = labels!(request.words; name, calls, errors, error_share, average_ms, slowest_ms, most_concurrent);
-    Ok(DataTable::with_cells(request, label, &list["rows"], columns, &cells)
-        .paged(request, &list)
+    PageBlock::Line(vec![
+        button(from - half, to - half, words.earlier, "["),
+        button(from + half, to + half, words.later, "]"),
+        button(to - MAX_SPAN_MS.min(4 * half), to, words.zoom_out, "-"),
+        button(to - half, to, words.zoom_in, "+"),
+    ])
+}
+
+async fn top_table(request: &PageRequest<'_>, label: &'static str, query: &ListTop) -> ApiResult<DataTable> {
+    let list = request.call(query).await?;
+    let rows = list.rows.iter().map(|row| {
+        row!(request.words, row.name;
+            name: narrowing_link(request, query, &row.name),
+            calls: row.calls.calls,
+            errors: row.calls.errors,
+            error_share: row.calls.error_share,
+            average_ms: row.calls.average_ms,
+            slowest_ms: row.calls.slowest_ms,
+            most_concurrent: row.calls.most_concurrent,
+        )
+    });
+    Ok(DataTable::new(request, label, rows)
+        .paged(request, &list.page)
         .sorted(request))
 }
 
+/// Narrows the charts to the row with this name.
+fn narrowing_link(request: &PageRequest<'_>, query: &ListTop, name: &str) -> InlineItem {
+    let mut filters = match (query.by.unwrap_or_default(), name.split_once(' ')) {
+        (Grouping::Method, Some((service, method))) => vec![("service", service), ("method", method)],
+        (Grouping::CallerAndService, Some((caller, service))) => vec![("application", caller), ("service", service)],
+        (Grouping::Host, _) => vec![("host", name), ("by", "host")],
+        (Grouping::Application, _) => vec![("application", name), ("by", "method")],
+        _ => vec![("service", name), ("by", "method")],
+    };
+    let side = query.side.as_ref().map(Side::to_string).unwrap_or_default();
+    filters.extend([("side", side.as_str()), ("page", "")]);
+    InlineItem::Link(
+        request.with(&filters),
+        name.replace(":: ", " ").trim_end_matches(':').to_owned(),
+    )
+}
+
+/// Takes the place of the charts while there are no calls.
 fn instructions(request: &PageRequest<'_>) -> PageBlock {
     let words = request.words;
-    PageBlock::Group(
-        "card",
-        vec![
-            notice("idle", words.no_statistics),
-            PageBlock::Line(vec![text(words.monitor_setup)]),
-            PageBlock::Code("dubbo.monitor.protocol=registry".into(), words.copy),
-            PageBlock::Line(vec![text(words.prometheus_setup)]),
-            PageBlock::Code(
-                format!("http_sd_configs: [{{url: '{}/v1/prometheus/targets'}}]", request.origin),
-                words.copy,
-            ),
-        ],
-    )
+    let targets = format!("http_sd_configs: [{{url: '{}/v1/prometheus/targets'}}]", request.origin);
+    let steps = vec![
+        notice("idle", words.no_statistics),
+        PageBlock::Line(vec![text(words.monitor_setup)]),
+        PageBlock::Code("dubbo.monitor.protocol=registry".into(), words.copy),
+        PageBlock::Line(vec![text(words.prometheus_setup)]),
+        PageBlock::Code(targets, words.copy),
+    ];
+    PageBlock::Live("charts", false, vec![PageBlock::Group("card", steps)])
 }

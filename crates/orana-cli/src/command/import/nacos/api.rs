@@ -1,45 +1,60 @@
 //! The HTTP API of Nacos 1 and 2, which r-nacos and Orana serve as well.
 
 use bytes::Bytes;
-use hyper::{Method, StatusCode, header};
+use http::{HeaderValue, Method, header};
+use orana_api::client::{ApiClient, ClientError};
 use orana_core::{ServiceUrl, percent};
-use serde_json::Value;
+use serde::de::DeserializeOwned;
 
-use crate::admin_client::{AdminClient, CHANGE_TIMEOUT, refusal};
+use super::answers::{
+    ConfigurationPage, InstanceRow, InstanceRows, Login, NamespaceList, NamespaceRow, ServiceDetails, ServicePage,
+    ServiceRow,
+};
+use crate::client_failure::foreign_failure;
 use crate::command::import::pipelined_session::credentials;
 use crate::failure::{CommandError, FailureKind};
+use crate::server_args::{CHANGE_TIMEOUT, ServerArgs};
 
-const FORM: &str = "application/x-www-form-urlencoded";
+pub(super) const CONFIGS: &str = "/nacos/v1/cs/configs";
+pub(super) const NAMESPACES: &str = "/nacos/v1/console/namespaces";
+
+const FORM: HeaderValue = HeaderValue::from_static("application/x-www-form-urlencoded");
 /// Services in one answer.
 const SERVICE_PAGE_SIZE: usize = 500;
 
 pub(super) type Fields<'a> = [(&'a str, &'a str)];
 
-pub(super) struct NacosApi<'a> {
-    client: &'a AdminClient,
+pub(super) struct NacosApi {
+    client: ApiClient,
     /// Belongs to the user in the address.
     token: Option<String>,
+    /// The advice in an error depends on the product.
+    to_error: fn(ClientError) -> CommandError,
 }
 
-/// A text in a JSON object; empty if it is missing.
-pub(super) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
-    object.get(name).and_then(Value::as_str).unwrap_or_default()
-}
-
-impl NacosApi<'_> {
+impl NacosApi {
     /// Orana itself.
-    pub(super) fn of_server(client: &AdminClient) -> NacosApi<'_> {
-        NacosApi { client, token: None }
+    pub(super) fn of_server(server: &ServerArgs) -> Result<NacosApi, CommandError> {
+        Ok(NacosApi {
+            client: server.api(CHANGE_TIMEOUT)?.with_header(header::CONTENT_TYPE, FORM),
+            token: None,
+            to_error: CommandError::from,
+        })
     }
 
-    /// Logs in if the address has a user.
-    pub(super) async fn log_in<'a>(client: &'a AdminClient, url: &ServiceUrl) -> Result<NacosApi<'a>, CommandError> {
-        let mut api = NacosApi { client, token: None };
+    /// Another product. Logs in if the address has a user.
+    pub(super) async fn log_in(client: &ApiClient, url: &ServiceUrl) -> Result<NacosApi, CommandError> {
+        let mut api = NacosApi {
+            client: client.clone().with_header(header::CONTENT_TYPE, FORM),
+            token: None,
+            to_error: foreign_failure,
+        };
         if let Some((user, password)) = credentials(url) {
             let fields = [("username", user.as_str()), ("password", password.as_str())];
             let answer = api.send(Method::POST, "/nacos/v1/auth/login", &fields).await?;
-            let answer: Value = serde_json::from_slice(&answer).unwrap_or_default();
-            api.token = Some(text(&answer, "accessToken").to_owned());
+            // A server without users may answer with anything.
+            let login: Login = serde_json::from_slice(&answer).unwrap_or_default();
+            api.token = Some(login.access_token);
         }
         Ok(api)
     }
@@ -54,50 +69,45 @@ impl NacosApi<'_> {
     /// Reads an answer. `None` if the status is 404.
     pub(super) async fn find(&self, path: &str, fields: &Fields<'_>) -> Result<Option<Bytes>, CommandError> {
         let target = format!("{path}?{}", self.encode(fields));
-        let request = self
-            .client
-            .request_with(Method::GET, &target, &[], Bytes::new(), CHANGE_TIMEOUT);
-        match request.await? {
-            (StatusCode::NOT_FOUND, _) => Ok(None),
-            (status, body) if status.is_success() => Ok(Some(body)),
-            (status, body) => Err(refusal(path, status, &body)),
+        match self.client.exchange(Method::GET, &target, Bytes::new()).await {
+            Ok(response) => Ok(Some(response.into_body())),
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) => Err((self.to_error)(error)),
         }
     }
 
     /// Reads a JSON document.
-    pub(super) async fn get(&self, path: &str, fields: &Fields<'_>) -> Result<Value, CommandError> {
+    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str, fields: &Fields<'_>) -> Result<T, CommandError> {
         let body = self.find(path, fields).await?;
-        let body = body.ok_or_else(|| self.unexpected(path))?;
-        serde_json::from_slice(&body).map_err(|_| self.unexpected(path))
+        decode(path, &body.ok_or_else(|| unexpected(path, "not found"))?)
     }
 
     /// Sends a change.
     pub(super) async fn send(&self, method: Method, path: &str, fields: &Fields<'_>) -> Result<Bytes, CommandError> {
-        let headers = [(header::CONTENT_TYPE, FORM)];
-        let encoded = self.encode(fields);
+        let form = self.encode(fields);
         // Servers do not read a form in the body of a DELETE.
-        let (target, body) = match method == Method::DELETE {
-            true => (format!("{path}?{encoded}"), String::new()),
-            false => (path.to_owned(), encoded),
+        let response = if method == Method::DELETE {
+            let target = format!("{path}?{form}");
+            self.client.exchange(method, &target, Bytes::new()).await
+        } else {
+            self.client.exchange(method, path, form.into()).await
         };
-        let request = self
-            .client
-            .request_with(method, &target, &headers, body.into(), CHANGE_TIMEOUT);
-        match request.await? {
-            (status, body) if status.is_success() => Ok(body),
-            (status, body) => Err(refusal(path, status, &body)),
-        }
+        Ok(response.map_err(self.to_error)?.into_body())
     }
 
-    pub(super) fn unexpected(&self, what: &str) -> CommandError {
-        let message = format!("the server does not answer like Nacos 1 or 2: `{what}`");
-        CommandError::new(FailureKind::Failed, message)
+    pub(super) async fn namespaces(&self) -> Result<Vec<NamespaceRow>, CommandError> {
+        Ok(self.get::<NamespaceList>(NAMESPACES, &[]).await?.data)
     }
 
-    /// A page of configurations.
-    pub(super) async fn search(&self, namespace: &str, page: usize, size: usize) -> Result<Value, CommandError> {
-        let path = "/nacos/v1/cs/configs";
-        let (page, size) = (page.to_string(), size.to_string());
+    /// A page of configurations, counted from 1.
+    pub(super) async fn search(
+        &self,
+        namespace: &str,
+        page: usize,
+        size: usize,
+    ) -> Result<ConfigurationPage, CommandError> {
+        let page = page.to_string();
+        let size = size.to_string();
         let mut fields = vec![
             ("search", "accurate"),
             ("pageNo", page.as_str()),
@@ -105,28 +115,40 @@ impl NacosApi<'_> {
             ("tenant", namespace),
         ];
         // r-nacos looks for names that are empty, and Nacos requires them.
-        let all = self.find(path, &fields).await;
-        if let Ok(Some(body)) = &all
-            && let Ok(found) = serde_json::from_slice::<Value>(body)
-            && found.get("pageItems").is_some()
+        if let Ok(found) = self.get::<ConfigurationPage>(CONFIGS, &fields).await
+            && found.page_items.is_some()
         {
             return Ok(found);
         }
         fields.extend([("dataId", ""), ("group", "")]);
-        self.get(path, &fields).await
+        self.get(CONFIGS, &fields).await
     }
 
     /// The names of the clusters of a service. Empty if the server does not report them, like r-nacos.
     pub(super) async fn clusters(&self, namespace: &str, service: &str) -> Result<Vec<String>, CommandError> {
         let fields = [("namespaceId", namespace), ("serviceName", service)];
-        let found = match self.find("/nacos/v1/ns/catalog/service", &fields).await {
-            Err(error @ CommandError::Message(FailureKind::Unreachable, _)) => return Err(error),
+        match self
+            .get::<ServiceDetails>("/nacos/v1/ns/catalog/service", &fields)
+            .await
+        {
+            Ok(found) => Ok(found.clusters.into_iter().map(|cluster| cluster.name).collect()),
+            Err(error @ CommandError::Message(FailureKind::Unreachable, _)) => Err(error),
             // The status for an unknown service depends on the version.
-            found => found.ok().flatten().unwrap_or_default(),
-        };
-        let found: Value = serde_json::from_slice(&found).unwrap_or_default();
-        let clusters = found.get("clusters").and_then(Value::as_array).into_iter().flatten();
-        Ok(clusters.map(|cluster| text(cluster, "name").to_owned()).collect())
+            Err(_) => Ok(Vec::new()),
+        }
+    }
+
+    /// The instances of `GROUP@@NAME` that clients get, healthy or not.
+    pub(super) async fn instances(&self, namespace: &str, service: &str) -> Result<Vec<InstanceRow>, CommandError> {
+        let fields = [
+            ("serviceName", service),
+            ("namespaceId", namespace),
+            ("healthyOnly", "false"),
+        ];
+        Ok(self
+            .get::<InstanceRows>("/nacos/v1/ns/instance/list", &fields)
+            .await?
+            .hosts)
     }
 
     /// The instances that the list of a service leaves out. `count` is the number of all its instances.
@@ -134,9 +156,10 @@ impl NacosApi<'_> {
         &self,
         namespace: &str,
         service: &str,
-        count: u64,
-    ) -> Result<Vec<Value>, CommandError> {
-        let (mut disabled, size) = (Vec::new(), count.to_string());
+        count: usize,
+    ) -> Result<Vec<InstanceRow>, CommandError> {
+        let mut disabled = Vec::new();
+        let size = count.to_string();
         for cluster in self.clusters(namespace, service).await? {
             let fields = [
                 ("namespaceId", namespace),
@@ -145,38 +168,37 @@ impl NacosApi<'_> {
                 ("pageNo", "1"),
                 ("pageSize", &size),
             ];
-            let found = self.get("/nacos/v1/ns/catalog/instances", &fields).await?;
-            let all = found.get("list").and_then(Value::as_array).into_iter().flatten();
-            disabled.extend(
-                all.filter(|one| one.get("enabled") == Some(&Value::Bool(false)))
-                    .cloned(),
-            );
+            let found: InstanceRows = self.get("/nacos/v1/ns/catalog/instances", &fields).await?;
+            let is_disabled = |row: &InstanceRow| matches!(row, InstanceRow::Valid(instance) if !instance.enabled);
+            disabled.extend(found.hosts.into_iter().filter(is_disabled));
         }
         Ok(disabled)
     }
 
-    /// The services of a namespace as `GROUP@@NAME`, each with the number of its instances.
-    pub(super) async fn services(&self, namespace: &str) -> Result<Vec<(String, u64)>, CommandError> {
+    /// The services of a namespace.
+    pub(super) async fn services(&self, namespace: &str) -> Result<Vec<ServiceRow>, CommandError> {
         let mut services = Vec::new();
+        let size = SERVICE_PAGE_SIZE.to_string();
         for page in 1_u32.. {
-            let (number, size) = (page.to_string(), SERVICE_PAGE_SIZE.to_string());
-            let fields = [
-                ("pageNo", number.as_str()),
-                ("pageSize", size.as_str()),
-                ("namespaceId", namespace),
-            ];
-            let found = self.get("/nacos/v1/ns/catalog/services", &fields).await?;
-            let rows = found.get("serviceList").and_then(Value::as_array);
-            let rows = rows.ok_or_else(|| self.unexpected("the list of services"))?;
-            services.extend(rows.iter().map(|row| {
-                let name = format!("{}@@{}", text(row, "groupName"), text(row, "name"));
-                (name, row.get("ipCount").and_then(Value::as_u64).unwrap_or_default())
-            }));
-            let count = found.get("count").and_then(Value::as_u64).unwrap_or_default();
-            if rows.is_empty() || services.len() as u64 >= count {
+            let page = page.to_string();
+            let fields = [("pageNo", &*page), ("pageSize", &*size), ("namespaceId", namespace)];
+            let found: ServicePage = self.get("/nacos/v1/ns/catalog/services", &fields).await?;
+            let is_empty = found.service_list.is_empty();
+            services.extend(found.service_list);
+            if is_empty || services.len() >= found.count.unwrap_or_default() {
                 break;
             }
         }
         Ok(services)
     }
+}
+
+/// Decodes the answer to a request for `path`.
+pub(super) fn decode<T: DeserializeOwned>(path: &str, body: &[u8]) -> Result<T, CommandError> {
+    serde_json::from_slice(body).map_err(|error| unexpected(path, error))
+}
+
+fn unexpected(path: &str, reason: impl std::fmt::Display) -> CommandError {
+    let message = format!("the server does not answer like Nacos 1 or 2: `{path}`: {reason}");
+    CommandError::new(FailureKind::Failed, message)
 }

@@ -3,17 +3,15 @@
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use hyper::Method;
+use http::Method;
 use orana_core::percent;
 use orana_wire::nacos::Instance;
-use serde_json::Value;
 
-use super::api::{NacosApi, text};
+use super::answers::{ConfigurationDetails, ConfigurationRow, NamespaceRow};
+use super::api::{CONFIGS, NAMESPACES, NacosApi, decode};
 use crate::failure::CommandError;
 
-const CONFIGS: &str = "/nacos/v1/cs/configs";
 const INSTANCE: &str = "/nacos/v1/ns/instance";
-const NAMESPACES: &str = "/nacos/v1/console/namespaces";
 
 /// Identifies a document. An empty namespace is the public one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -166,12 +164,11 @@ impl DocumentId {
     }
 
     /// The hash of the content; `None` if the document does not exist.
-    pub(super) async fn read(&self, server: &NacosApi<'_>) -> Result<Option<u64>, CommandError> {
+    pub(super) async fn read(&self, server: &NacosApi) -> Result<Option<u64>, CommandError> {
         if let DocumentId::Namespace(id) = self {
-            let list = server.get(NAMESPACES, &[]).await?;
-            let mut namespaces = list.get("data").and_then(Value::as_array).into_iter().flatten();
-            let found = namespaces.find(|namespace| text(namespace, "namespace") == id);
-            return Ok(found.map(|namespace| hash(text(namespace, "namespaceShowName"))));
+            let namespaces = server.namespaces().await?;
+            let found = namespaces.iter().find(|namespace| namespace.id == *id);
+            return Ok(found.map(|namespace| hash(&namespace.name)));
         }
         let fields = self.fields();
         let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
@@ -185,66 +182,72 @@ impl DocumentId {
         }
         let Some(body) = found else { return Ok(None) };
         Ok(Some(match self {
-            DocumentId::Instance { .. } => {
-                let instance: Value = serde_json::from_slice(&body).unwrap_or_default();
-                instance_content(&instance)
-            }
+            DocumentId::Instance { .. } => instance_content(&decode(INSTANCE, &body)?),
             _ => hash(String::from_utf8_lossy(&body)),
         }))
     }
 
-    pub(super) async fn remove(&self, server: &NacosApi<'_>) -> Result<(), CommandError> {
+    pub(super) async fn remove(&self, server: &NacosApi) -> Result<(), CommandError> {
         let fields = self.fields();
         let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
         server.send(Method::DELETE, self.api_path(), &fields).await.map(drop)
     }
 }
 
-fn instance_content(instance: &Value) -> u64 {
-    let weight = instance.get("weight").and_then(Value::as_f64).unwrap_or(1.0);
-    // The keys of an object are sorted.
-    let metadata = instance.get("metadata").map(Value::to_string).unwrap_or_default();
-    let content = hash((weight.to_bits(), metadata, text(instance, "clusterName")));
+fn instance_content(instance: &Instance) -> u64 {
+    let content = hash((
+        instance.weight.to_bits(),
+        metadata_text(instance),
+        &instance.cluster_name,
+    ));
     // Journals of earlier imports have the hashes of enabled instances without this field.
-    match instance.get("enabled") {
-        Some(Value::Bool(false)) => hash((content, false)),
-        _ => content,
+    if instance.enabled {
+        content
+    } else {
+        hash((content, false))
     }
 }
 
+/// A JSON object with sorted keys.
+fn metadata_text(instance: &Instance) -> String {
+    // Texts can always be encoded.
+    serde_json::to_string(&instance.metadata).unwrap_or_default()
+}
+
+/// The parameters that have a value.
+fn present<const N: usize>(fields: [(&'static str, Option<String>); N]) -> Vec<(&'static str, String)> {
+    let fields = fields.into_iter().filter_map(|(name, value)| Some((name, value?)));
+    fields.filter(|(_, value)| !value.is_empty()).collect()
+}
+
 impl NacosDocument {
-    /// A row of the list. `None` for the public one, which exists everywhere.
-    pub(super) fn namespace(row: &Value) -> Option<NacosDocument> {
-        let (id, name) = (text(row, "namespace"), text(row, "namespaceShowName"));
-        let is_public = id.is_empty() || id == "public";
+    /// `None` for the public namespace, which exists everywhere.
+    pub(super) fn namespace(row: &NamespaceRow) -> Option<NacosDocument> {
+        let is_public = row.id.is_empty() || row.id == "public";
         (!is_public).then(|| NacosDocument {
-            id: DocumentId::Namespace(id.to_owned()),
-            content: hash(name),
+            id: DocumentId::Namespace(row.id.clone()),
+            content: hash(&row.name),
             fields: vec![
-                ("namespaceName", name.to_owned()),
-                ("namespaceDesc", text(row, "namespaceDesc").to_owned()),
+                ("namespaceName", row.name.clone()),
+                ("namespaceDesc", row.description.clone()),
             ],
         })
     }
 
-    /// An item of a search.
-    pub(super) fn configuration(namespace: &str, item: &Value) -> Option<NacosDocument> {
-        let content = item.get("content").and_then(Value::as_str)?;
-        let attributes = [
-            ("type", "type"),
-            ("appName", "appName"),
-            ("encryptedDataKey", "encryptedDataKey"),
-        ];
-        let attributes = attributes
-            .into_iter()
-            .map(|(name, field)| (name, text(item, field).to_owned()));
-        let mut fields: Vec<_> = attributes.filter(|(_, value)| !value.is_empty()).collect();
+    /// `None` if the row has no text.
+    pub(super) fn configuration(namespace: &str, row: &ConfigurationRow) -> Option<NacosDocument> {
+        let content = row.content.as_deref()?;
+        let mut fields = present([
+            ("type", row.format.clone()),
+            ("appName", row.app_name.clone()),
+            ("encryptedDataKey", row.encrypted_data_key.clone()),
+        ]);
         fields.push(("content", content.to_owned()));
         Some(NacosDocument {
             id: DocumentId::Configuration {
                 namespace: namespace.to_owned(),
-                group: text(item, "group").to_owned(),
-                key: text(item, "dataId").to_owned(),
+                group: row.group.clone(),
+                key: row.data_id.clone(),
             },
             content: hash(content),
             fields,
@@ -253,17 +256,15 @@ impl NacosDocument {
 
     /// A persistent instance.
     pub(super) fn instance(namespace: &str, service: &str, instance: &Instance) -> NacosDocument {
-        let value = serde_json::to_value(instance).unwrap_or_default();
-        let metadata = value.get("metadata").map(Value::to_string).unwrap_or_default();
         NacosDocument {
             id: DocumentId::instance(namespace, service, instance),
-            content: instance_content(&value),
+            content: instance_content(instance),
             fields: vec![
                 ("weight", instance.weight.to_string()),
                 ("enabled", instance.enabled.to_string()),
                 ("healthy", instance.healthy.to_string()),
                 ("clusterName", instance.cluster_name.clone()),
-                ("metadata", metadata),
+                ("metadata", metadata_text(instance)),
             ],
         }
     }
@@ -272,8 +273,8 @@ impl NacosDocument {
     /// content that was imported earlier.
     pub(super) async fn copy(
         &self,
-        source: &NacosApi<'_>,
-        destination: &NacosApi<'_>,
+        source: &NacosApi,
+        destination: &NacosApi,
         imported: Option<u64>,
         is_dry_run: bool,
     ) -> Result<DocumentChange, CommandError> {
@@ -305,23 +306,21 @@ impl NacosDocument {
 
     /// The description and the tags of a configuration, which lists leave out. r-nacos does not tell them at
     /// all.
-    async fn read_description(&self, source: &NacosApi<'_>) -> Vec<(&'static str, String)> {
+    async fn read_description(&self, source: &NacosApi) -> Vec<(&'static str, String)> {
         let DocumentId::Configuration { .. } = self.id else {
             return Vec::new();
         };
         let mut fields = self.id.fields();
         fields.push(("show", "all".to_owned()));
         let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        let details = source.get(CONFIGS, &fields).await.unwrap_or_default();
-        // Without this parameter, the answer is the text, which can be JSON as well.
-        if details.get("dataId").is_none() || details.get("md5").is_none() {
+        let Ok(details) = source.get::<ConfigurationDetails>(CONFIGS, &fields).await else {
             return Vec::new();
-        }
-        let attributes = [("desc", "desc"), ("config_tags", "configTags"), ("schema", "schema")];
-        let attributes = attributes
-            .into_iter()
-            .map(|(name, field)| (name, text(&details, field).to_owned()));
-        attributes.filter(|(_, value)| !value.is_empty()).collect()
+        };
+        present([
+            ("desc", details.desc),
+            ("config_tags", details.config_tags),
+            ("schema", details.schema),
+        ])
     }
 }
 
@@ -329,16 +328,17 @@ impl NacosDocument {
 mod tests {
     use std::collections::BTreeMap;
 
-    use serde_json::json;
+    use serde_json::{from_value, json};
 
     use super::*;
 
     #[test]
     fn ids_are_read_from_the_journal() {
         let instance = Instance::new("::1", 80, BTreeMap::new());
-        let configuration = json!({"dataId": "a/b", "group": "G", "content": "1"});
+        let configuration = from_value(json!({"dataId": "a/b", "group": "G", "content": "1", "type": null})).unwrap();
         let configuration = NacosDocument::configuration("dev", &configuration).map(|document| document.id);
-        let namespace = NacosDocument::namespace(&json!({"namespace": "dev", "namespaceShowName": "Dev"}));
+        let namespace = from_value(json!({"namespace": "dev", "namespaceShowName": "Dev", "namespaceDesc": null}));
+        let namespace = NacosDocument::namespace(&namespace.unwrap());
         let ids = [
             configuration,
             namespace.map(|document| document.id),
@@ -363,6 +363,6 @@ mod tests {
         let written = NacosDocument::instance("", "G@@shop", &instance);
         let read = json!({"ip": "10.0.0.1", "port": 80, "clusterName": "DEFAULT", "weight": 1.0,
             "healthy": true, "metadata": {"a": "b"}});
-        assert_eq!(written.content, instance_content(&read));
+        assert_eq!(written.content, instance_content(&from_value(read).unwrap()));
     }
 }

@@ -9,9 +9,9 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use axum::{Json, Router, routing};
 use orana_access::{Caller, Role};
+use orana_api::instances::StoredDocument;
 use orana_member::MemberHandle;
 use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RefusalReason, WriteOp, path};
-use orana_api::instances::StoredDocument;
 use serde::Deserialize;
 
 use super::instances::{InstanceServer, PathName, decode_path};

@@ -6,13 +6,13 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router, routing};
 use futures_util::future::join_all;
+use orana_api::imports::{CopyRequest, CopyResponse, RefusedCopy, RegistrationCopy};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{
     ClientProtocol, CommandAction, LeaseId, RecordWrite, RefusalReason, Registration, RegistrationKey,
     RegistrationOwner, path,
 };
 use orana_wire::eureka::{DocumentFormat, decode_registration};
-use orana_api::imports::{CopyRequest, CopyResponse, RefusedCopy, RegistrationCopy};
 use orana_wire::nacos::Instance;
 use serde::Deserialize;
 

@@ -8,10 +8,10 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use orana_api::instances::{InstanceList, ListedInstance};
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
 use orana_state::{ClientProtocol, InstanceKind, LeaseId};
-use orana_api::instances::{InstanceList, ListedInstance};
 use serde::Deserialize;
 
 use super::instances::{InstanceServer, PathName, decode_path};

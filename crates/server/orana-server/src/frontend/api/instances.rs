@@ -13,13 +13,13 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router, routing};
+use orana_api::encode_segment;
+use orana_api::instances::{InstanceRequest, RegisteredInstance};
 use orana_core::ServiceUrl;
 use orana_member::MemberHandle;
 use orana_state::{
     ClientProtocol, CommandAction, CommandEffect, RefusalReason, Registration, RegistrationKey, RegistrationOwner,
 };
-use orana_api::encode_segment;
-use orana_api::instances::{InstanceRequest, RegisteredInstance};
 use serde::Deserialize;
 use tokio::sync::watch;
 

@@ -4,11 +4,11 @@
 use axum::Json;
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
+use orana_api::instances::InterfaceList;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
 use orana_state::path;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_api::instances::InterfaceList;
 use serde::Deserialize;
 
 use super::instances::InstanceServer;

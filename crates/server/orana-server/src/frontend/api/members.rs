@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use axum::Json;
+use orana_api::instances::HttpMemberList;
 use orana_member::MemberHandle;
 use orana_member::peer::MemberId;
 use orana_state::{Command, CommandAction, RecordWrite, State};
-use orana_api::instances::HttpMemberList;
 use tokio::sync::watch;
 
 use super::instances::InstanceServer;

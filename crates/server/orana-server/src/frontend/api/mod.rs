@@ -15,6 +15,8 @@ mod new_instance;
 mod shared_lease;
 mod status;
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::extract::Request;
 use axum::http::header;
@@ -83,10 +85,30 @@ async fn serve_operator(server: RunningServer, request: Request) -> Result<Respo
         caller.role().map_or(MAX_LOGIN_BODY_BYTES, |_| MAX_OPERATOR_BODY_BYTES),
     )
     .await?;
-    Ok(match head.uri.path().starts_with("/v1/") {
-        true => server.api.serve(caller, &head, &body).await,
-        false => orana_console::serve(&server.api, caller, &head, &body).await,
-    })
+    if head.uri.path().starts_with("/v1/") {
+        return Ok(server.api.serve(caller, &head, &body).await);
+    }
+    let router = Router::new()
+        .fallback(serve_console_call)
+        .with_state(Arc::clone(&server.api));
+    let mut extensions = axum::http::Extensions::new();
+    extensions.insert(caller.clone());
+    let context = orana_console::ConsoleContext {
+        api: orana_api::client::ApiClient::in_process(router, extensions),
+        is_limited: caller.patterns().is_some(),
+        is_encrypted: caller.origin().is_encrypted,
+        revision: server.api.revision(),
+    };
+    Ok(orana_console::serve(context, &head, &body).await)
+}
+
+async fn serve_console_call(
+    axum::extract::State(api): axum::extract::State<Arc<orana_operations::AdminApi>>,
+    axum::Extension(caller): axum::Extension<orana_access::Caller>,
+    head: axum::http::request::Parts,
+    body: bytes::Bytes,
+) -> Response {
+    api.serve(caller, &head, &body).await
 }
 
 #[cfg(test)]

@@ -4,10 +4,10 @@ use std::net::Ipv6Addr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use orana_api::instances::InstanceRequest;
 use orana_core::registry::tree;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{InstanceKind, path};
-use orana_api::instances::InstanceRequest;
 
 use super::shared_lease::LeaseToken;
 use crate::config::parse_duration;

@@ -1,0 +1,72 @@
+//! The messages and exit codes for failed HTTP requests.
+
+use http::StatusCode;
+use orana_api::client::{ClientError, ClientFailure, HttpError, Refusal};
+
+use crate::failure::{CommandError, FailureKind};
+
+/// For a request to `orana server`.
+impl From<ClientError> for CommandError {
+    fn from(error: ClientError) -> CommandError {
+        let ClientFailure::Http(cause) = &error.failure else {
+            return foreign_failure(error);
+        };
+        let advice = match cause {
+            HttpError::NotConnected(_) | HttpError::Closed(_) if error.url.starts_with("https://") => {
+                "; check the certificates, and that `orana server` is running there with TLS"
+            }
+            HttpError::NotConnected(_) | HttpError::Closed(_) => "; check that `orana server` is running there",
+            HttpError::Invalid(_) | HttpError::TimedOut(_) | HttpError::TooLong(_) => "",
+        };
+        let message = format!("cannot reach the admin API at `{}`: {cause}{advice}", error.url);
+        CommandError::new(kind_of(cause), message)
+    }
+}
+
+/// For a request to another product.
+pub(crate) fn foreign_failure(error: ClientError) -> CommandError {
+    let url = &error.url;
+    match &error.failure {
+        ClientFailure::Http(cause) => CommandError::new(kind_of(cause), format!("cannot reach `{url}`: {cause}")),
+        ClientFailure::Refused(refusal) => refused(url, refusal),
+        ClientFailure::Undecodable(reason) => CommandError::new(
+            FailureKind::Failed,
+            format!("unexpected response from `{url}`: {reason}"),
+        ),
+    }
+}
+
+fn kind_of(error: &HttpError) -> FailureKind {
+    match error {
+        HttpError::Invalid(_) => FailureKind::Usage,
+        HttpError::NotConnected(_) | HttpError::Closed(_) | HttpError::TimedOut(_) => FailureKind::Unreachable,
+        HttpError::TooLong(_) => FailureKind::Failed,
+    }
+}
+
+fn refused(url: &str, refusal: &Refusal) -> CommandError {
+    let status = refusal.status;
+    if let Some(problem) = &refusal.problem {
+        let kind = match status {
+            StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY => FailureKind::Usage,
+            StatusCode::NOT_FOUND => FailureKind::NotFound,
+            StatusCode::UNAUTHORIZED => {
+                let message = format!("{}; use `--user NAME` or ORANA_TOKEN", problem.detail);
+                return CommandError::new(FailureKind::Forbidden, message);
+            }
+            StatusCode::FORBIDDEN | StatusCode::TOO_MANY_REQUESTS => FailureKind::Forbidden,
+            StatusCode::SERVICE_UNAVAILABLE => FailureKind::Unreachable,
+            _ => FailureKind::Failed,
+        };
+        return CommandError::new(kind, &problem.detail);
+    }
+    let text = String::from_utf8_lossy(&refusal.body);
+    let kind = match status {
+        // The reason is about the cluster, not about the request.
+        StatusCode::CONFLICT => return CommandError::new(FailureKind::Failed, text.trim()),
+        StatusCode::NOT_FOUND => FailureKind::NotFound,
+        StatusCode::FORBIDDEN => FailureKind::Forbidden,
+        _ => FailureKind::Failed,
+    };
+    CommandError::new(kind, format_args!("`{url}` returned {status}: {}", text.trim()))
+}

@@ -1,0 +1,48 @@
+//! `orana api`: sends any request of the HTTP API, and prints its answer.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use http::Method;
+
+use crate::failure::{CommandError, FailureKind};
+use crate::operator_args::OperatorArgs;
+use crate::print;
+use crate::registry::block_on;
+
+#[derive(Args)]
+pub(crate) struct ApiCommand {
+    /// GET, POST, PUT or DELETE
+    method: Method,
+    /// For example /v1/services?state=no_provider; /v1/openapi.json lists all
+    path: String,
+    /// The body
+    body: Option<String>,
+    /// Read the body from this file
+    #[arg(long, conflicts_with = "body")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+impl ApiCommand {
+    /// Prints JSON indented, and other formats as they are.
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let body = match &self.file {
+            Some(file) => std::fs::read(file).map_err(|error| {
+                CommandError::new(FailureKind::Usage, format!("cannot read `{}`: {error}", file.display()))
+            })?,
+            None => self.body.unwrap_or_default().into(),
+        };
+        let target = format!("/{}", self.path.trim_start_matches('/'));
+        let api = self.client.api()?;
+        let answer = block_on(async { Ok(api.exchange(self.method, &target, body.into()).await?) })?.into_body();
+        // A list in JSON lines is one valid document if it has one row.
+        let is_export = target.contains("format=jsonl") || target.contains("format=csv");
+        let document: &[u8] = if answer.is_empty() { b"null" } else { &answer };
+        match serde_json::from_slice::<serde_json::Value>(document) {
+            Ok(document) if !is_export => print::json(&document),
+            _ => print::bytes(&answer),
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The arguments of the commands for operators. They send a request, and print its answer as text or as JSON.
+
+use std::time::Duration;
+
+use clap::Args;
+use orana_api::Endpoint;
+use orana_api::client::ApiClient;
+use serde::Serialize;
+
+use crate::failure::CommandError;
+use crate::print;
+use crate::server_args::ServerArgs;
+
+/// Longer than the server lets a request wait.
+const TIMEOUT: Duration = Duration::from_secs(150);
+
+#[derive(Args)]
+pub(crate) struct OperatorArgs {
+    #[command(flatten)]
+    server: ServerArgs,
+    /// Print the answer of the server as JSON
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+impl OperatorArgs {
+    pub(crate) fn api(&self) -> Result<ApiClient, CommandError> {
+        self.server.api(TIMEOUT)
+    }
+
+    pub(crate) fn send<E: Endpoint>(&self, request: &E) -> Result<E::Response, CommandError> {
+        self.server.send(request, TIMEOUT)
+    }
+
+    /// Prints the answer, or a message about it.
+    pub(crate) fn report(&self, answer: &impl Serialize, message: &str) -> Result<(), CommandError> {
+        if self.json {
+            print::json(answer)
+        } else {
+            print::text(message)
+        }
+    }
+
+    /// Prints the answer, or its rows. `total` is the number of rows on all pages, if the list has pages.
+    pub(crate) fn print_rows<const N: usize>(
+        &self,
+        answer: &impl Serialize,
+        headings: [&str; N],
+        rows: impl Iterator<Item = [String; N]>,
+        total: Option<usize>,
+    ) -> Result<(), CommandError> {
+        if self.json {
+            return print::json(answer);
+        }
+        let rows: Vec<_> = rows.collect();
+        print::table(&headings, &rows)?;
+        if let Some(total) = total
+            && total > rows.len()
+        {
+            print::note(format_args!("{} of {total} rows are shown", rows.len()));
+        }
+        Ok(())
+    }
+}

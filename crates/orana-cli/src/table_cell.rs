@@ -1,0 +1,71 @@
+//! Shows the values of the API in the cells of tables. A missing or empty value is `-`.
+
+use chrono::DateTime;
+
+/// A value in a table.
+pub(crate) trait TableCell {
+    /// Empty if there is no value.
+    fn text(&self) -> String;
+}
+
+/// Milliseconds since 1970, shown in UTC.
+pub(crate) struct Time(pub(crate) i64);
+
+/// The texts of one row.
+pub(crate) fn row<const N: usize>(cells: [&dyn TableCell; N]) -> [String; N] {
+    cells.map(|cell| match cell.text() {
+        text if text.is_empty() => "-".to_owned(),
+        text => text,
+    })
+}
+
+impl TableCell for Time {
+    fn text(&self) -> String {
+        match DateTime::from_timestamp_millis(self.0) {
+            Some(time) => time.format("%Y-%m-%dT%H:%M:%SZ").to_string(),
+            None => self.0.to_string(),
+        }
+    }
+}
+
+impl<T: TableCell> TableCell for Option<T> {
+    fn text(&self) -> String {
+        self.as_ref().map(T::text).unwrap_or_default()
+    }
+}
+
+impl TableCell for Vec<String> {
+    fn text(&self) -> String {
+        self.join(",")
+    }
+}
+
+macro_rules! displayed_cells {
+    ($($value:ty),*) => {
+        $(impl TableCell for $value {
+            fn text(&self) -> String {
+                self.to_string()
+            }
+        })*
+    };
+}
+displayed_cells!(String, bool, u32, u64, usize, f64);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_and_empty_values_are_a_dash() {
+        let names = vec!["a".to_owned(), "b".to_owned()];
+        let cells = row([
+            &None::<u64>,
+            &String::new(),
+            &Vec::new(),
+            &names,
+            &2.5,
+            &Some(Time(1_000)),
+        ]);
+        assert_eq!(cells, ["-", "-", "-", "a,b", "2.5", "1970-01-01T00:00:01Z"]);
+    }
+}
