@@ -6,9 +6,9 @@ use axum::http::{HeaderMap, Method, Uri, header};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use orana_access::{AccessControl, AccessDenied, Caller, ClientOrigin, Credentials, Frontend};
-use orana_operations::session_cookie;
 
 use super::PathAccess;
+use super::session_cookie::session_cookie;
 
 pub(crate) fn is_read(method: &Method) -> bool {
     method == Method::GET || method == Method::HEAD
@@ -70,9 +70,7 @@ pub(super) async fn admit(
         }
     } else if frontend == Frontend::Http
         && let Some(ticket) = session_cookie(headers, origin.is_encrypted)
-        && let Ok(known) = access
-            .authenticate(origin, Credentials::Bearer(ticket.to_owned()))
-            .await
+        && let Ok(known) = access.authenticate(origin, Credentials::Bearer(ticket)).await
     {
         if !is_read(method) && !is_from_own_page(headers) {
             let reason = "a change with a session cookie must come from a page of this server; scripts use a token";

@@ -1,10 +1,12 @@
 //! The HTTP ports: listener, guard and login. Each front-end brings an [`HttpProtocol`] and its routes.
 
 mod access;
+mod error;
 mod listener;
 mod request_body;
 mod request_guard;
 mod server;
+mod session_cookie;
 
 use std::sync::{Arc, OnceLock};
 
@@ -16,11 +18,13 @@ use orana_member::StartProgress;
 use tokio::sync::watch;
 
 pub(crate) use access::is_read;
+pub(crate) use error::{ApiError, PROBLEM_TYPE};
 pub(crate) use listener::{HttpConnection, HttpListener};
-pub(crate) use orana_operations::{ApiError, shorten};
+pub(crate) use orana_operations::shorten;
 pub(crate) use request_body::{read_body, read_limited_body};
 pub(crate) use request_guard::RequestGuard;
 pub(crate) use server::serve;
+pub(crate) use session_cookie::{session_ticket, set_session_cookie};
 
 /// What an HTTP port must know of a front-end before a request reaches its routes.
 pub(crate) struct HttpProtocol {
@@ -66,7 +70,10 @@ pub(crate) struct SiteRoutes {
 
 impl HttpSite {
     fn protocol_of(&self, path: &str) -> Option<&'static HttpProtocol> {
-        self.protocols.iter().copied().find(|protocol| path.starts_with(protocol.prefix))
+        self.protocols
+            .iter()
+            .copied()
+            .find(|protocol| path.starts_with(protocol.prefix))
     }
 
     /// The routes while the server runs, otherwise the reason why it does not.
@@ -74,7 +81,9 @@ impl HttpSite {
         if *self.stopping.borrow() {
             return Err("stopping".to_owned());
         }
-        self.routes.get().ok_or_else(|| format!("starting: {}", *self.starting.borrow()))
+        self.routes
+            .get()
+            .ok_or_else(|| format!("starting: {}", *self.starting.borrow()))
     }
 }
 

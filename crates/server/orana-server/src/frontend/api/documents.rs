@@ -1,24 +1,26 @@
 //! `/v1/documents`: the texts that Dubbo keeps beside its registrations: configurations, rules, mappings and
-//! metadata. They are nodes of the tree, and their access lists apply as for an anonymous ZooKeeper client.
+//! metadata. They are nodes of the tree, and their access lists apply as for an anonymous ZooKeeper client. The
+//! catalog writes those that are configurations.
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::body::Body;
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
-use axum::{Json, Router, routing};
 use orana_access::{Caller, Role};
-use orana_member::MemberHandle;
-use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RefusalReason, WriteOp, path};
 use orana_api::instances::StoredDocument;
+use orana_catalog::{Author, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Version};
+use orana_member::MemberHandle;
+use orana_state::audit::AuditNote;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RefusalReason, State, WriteOp, path};
 use serde::Deserialize;
 
-use super::instances::{InstanceServer, PathName, decode_path};
-use crate::http::{ApiError, HttpState, read_limited_body};
+use super::instance_server::{InstanceServer, PathName, decode_path};
+use crate::http::{ApiError, read_limited_body};
 
-/// ZooKeeper clients cannot read a larger node.
-const MAX_DOCUMENT_BYTES: usize = 1_000_000;
 /// Limits the number of directories that one request creates.
 const MAX_LEVELS: usize = 16;
 /// The version of a document that does not exist.
@@ -26,23 +28,31 @@ const ABSENT: i32 = -1;
 /// In commands, the version that matches every node.
 const ANY_VERSION: i32 = -1;
 
-pub(super) fn routes() -> Router<HttpState> {
-    Router::new().route("/v1/documents/{*path}", routing::get(get).put(put).delete(delete))
+/// The parameters of a `PUT`.
+#[derive(Deserialize)]
+pub(super) struct WriteCondition {
+    /// The write is refused unless the document has this version.
+    version: Option<i32>,
 }
 
 /// Checks the path of a document. `field` is the part of the request that names it.
-pub(super) fn document_path(field: &str, text: &str) -> Result<Arc<str>, ApiError> {
+pub(super) fn document_path(caller: &Caller, field: &str, text: &str) -> Result<Arc<str>, ApiError> {
     let path = format!("/{}", text.trim_start_matches('/'));
-    Caller::check_current(|caller| caller.check_reading("public", &path))?;
+    caller.check_reading(PUBLIC_NAMESPACE, &path)?;
     let mut directories = path::parent(&path).split('/').skip(2);
     let is_document = directories.any(|name| matches!(name, "config" | "mapping" | "metadata"));
-    match is_document && path::is_valid(&path) && path.matches('/').count() <= MAX_LEVELS {
-        true => Ok(path.into()),
-        false => Err(ApiError::field(
-            field,
-            "expected a path below `/ROOT/config`, `/ROOT/mapping` or `/ROOT/metadata`",
-        )),
+    if is_document && path::is_valid(&path) && path.matches('/').count() <= MAX_LEVELS {
+        return Ok(path.into());
     }
+    Err(ApiError::field(
+        field,
+        "expected a path below `/ROOT/config`, `/ROOT/mapping` or `/ROOT/metadata`",
+    ))
+}
+
+/// The configuration that a document is.
+pub(super) fn config_at(state: &State, path: &str) -> Option<ConfigId> {
+    ConfigId::of_path(path).filter(|id| path.starts_with("/dubbo/config/") && id.history_path(state) == path)
 }
 
 /// The command that has last changed a document; 0 if it does not exist.
@@ -61,88 +71,158 @@ pub(super) fn read(member: &MemberHandle, path: &str) -> StoredDocument {
     })
 }
 
-async fn get(server: InstanceServer, path: PathName) -> Result<Json<StoredDocument>, ApiError> {
-    Ok(Json(read(&server.member, &document_path("path", &decode_path(path)?)?)))
+/// Reads a document.
+pub(super) async fn get(server: InstanceServer, path: PathName) -> Result<Json<StoredDocument>, ApiError> {
+    let path = document_path(&server.caller, "path", &decode_path(path)?)?;
+    Ok(Json(read(server.member(), &path)))
 }
 
-/// The parameters of a `PUT`.
-#[derive(Deserialize)]
-struct WriteCondition {
-    /// The write is refused unless the document has this version.
-    version: Option<i32>,
-}
-
-async fn put(
+/// Writes a document.
+pub(super) async fn put(
     server: InstanceServer,
     path: PathName,
     query: Result<Query<WriteCondition>, QueryRejection>,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let data = Some(read_limited_body(body, MAX_DOCUMENT_BYTES).await?.to_vec());
-    let (path, expected) = (writable_path(path)?, query?.version);
-    let create = || {
-        CommandAction::Write(WriteOp::CreateWithParents {
+    let data = read_limited_body(body, MAX_CONFIG_BYTES).await?.to_vec();
+    let path = writable_path(&server.caller, path)?;
+    let expected = query?.version;
+    match server.member().read(|state| config_at(state, &path)) {
+        Some(id) => {
+            let text = String::from_utf8(data)
+                .map_err(|_| ApiError::new(StatusCode::BAD_REQUEST, "the text is not valid UTF-8"))?;
+            write_config(&server, id, &path, Some(text), expected).await?;
+        }
+        None => write_node(&server, path, data, expected).await?,
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Deletes a document.
+pub(super) async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, ApiError> {
+    let path = writable_path(&server.caller, path)?;
+    match server.member().read(|state| config_at(state, &path)) {
+        Some(id) => write_config(&server, id, &path, None, None).await?,
+        None => delete_node(&server, path).await?,
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Writes or deletes the text of a configuration. Its attributes stay.
+async fn write_config(
+    server: &InstanceServer,
+    id: ConfigId,
+    path: &str,
+    text: Option<String>,
+    expected: Option<i32>,
+) -> Result<(), ApiError> {
+    server.catch_up().await?;
+    let author = Author::Client(&server.caller);
+    let note = AuditNote {
+        action: if text.is_some() { "write" } else { "delete" }.to_owned(),
+        subject: id.shown_key(),
+        ..AuditNote::default()
+    };
+    let mut plan = ConfigPlan::default();
+    {
+        let state = server.member().clone_state();
+        let config = Config::read(&state, &id).map_err(CatalogError::from)?;
+        let attributes = config
+            .version()
+            .map(|version| version.attributes.clone())
+            .unwrap_or_default();
+        let write = ConfigWrite {
+            id,
+            audience: None,
+            version: text.map(|text| Version { text, attributes }),
+            expected: expected.map(|_| config.changed),
+        };
+        plan.add(&state, &[], author, &write)?;
+        let version = state.node(path).map_or(ABSENT, |node| node.stat().version);
+        if expected.is_some_and(|expected| expected != version) {
+            return Err(changed_by_another_client());
+        }
+        if write.version.is_none() && version == ABSENT {
+            return Err(ApiError::not_found(format!("there is no document `{path}`")));
+        }
+    }
+    if plan.is_empty() {
+        return Ok(());
+    }
+    match server.catalog().commit(author, note, plan).await {
+        Err(CatalogError::Replaced(_)) => Err(changed_by_another_client()),
+        committed => Ok(committed.map(drop)?),
+    }
+}
+
+async fn write_node(
+    server: &InstanceServer,
+    path: Arc<str>,
+    data: Vec<u8>,
+    expected: Option<i32>,
+) -> Result<(), ApiError> {
+    let mut written = Err(RefusalReason::NodeExists);
+    if expected.map_or_else(|| revision(server.member(), &path) == 0, |version| version == ABSENT) {
+        let create = WriteOp::CreateWithParents {
             path: path.clone(),
-            data: data.clone(),
+            data: Some(data.clone()),
             acl: vec![AclEntry::open()],
             lifetime: NodeLifetime::Persistent,
             siblings: Vec::new(),
-        })
-    };
-    let mut written = Err(RefusalReason::NodeExists);
-    if expected.map_or_else(|| revision(&server.member, &path) == 0, |version| version == ABSENT) {
-        written = server.propose(create()).await?;
+        };
+        written = server.propose(CommandAction::Write(create)).await?;
     }
     if written == Err(RefusalReason::NodeExists) && expected != Some(ABSENT) {
-        let version = expected.unwrap_or(ANY_VERSION);
-        written = server
-            .propose(CommandAction::Write(WriteOp::SetData { path, data, version }))
-            .await?;
+        let set = WriteOp::SetData {
+            path,
+            data: Some(data),
+            version: expected.unwrap_or(ANY_VERSION),
+        };
+        written = server.propose(CommandAction::Write(set)).await?;
     }
     match written {
-        Ok(_) => Ok(StatusCode::NO_CONTENT),
-        Err(RefusalReason::NodeExists | RefusalReason::NoNode | RefusalReason::BadVersion) => Err(ApiError::new(
-            StatusCode::PRECONDITION_FAILED,
-            "another client has changed the document; read it again",
-        )),
+        Ok(_) => Ok(()),
+        Err(RefusalReason::NodeExists | RefusalReason::NoNode | RefusalReason::BadVersion) => {
+            Err(changed_by_another_client())
+        }
         Err(reason) => Err(reason.into()),
     }
 }
 
-async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, ApiError> {
-    let (path, version) = (writable_path(path)?, ANY_VERSION);
+async fn delete_node(server: &InstanceServer, path: Arc<str>) -> Result<(), ApiError> {
     let delete = WriteOp::Delete {
         path: path.clone(),
-        version,
+        version: ANY_VERSION,
     };
-    match server.propose(CommandAction::Write(delete)).await? {
-        // Other documents lie below it. For Dubbo, an empty text does not exist.
-        Err(RefusalReason::NotEmpty) => {
-            server
-                .propose(CommandAction::Write(WriteOp::SetData {
-                    path,
-                    data: None,
-                    version,
-                }))
-                .await??
-        }
-        deleted => deleted?,
-    };
-    Ok(StatusCode::NO_CONTENT)
+    let mut deleted = server.propose(CommandAction::Write(delete)).await?;
+    // Other documents lie below it. For Dubbo, an empty text does not exist.
+    if deleted == Err(RefusalReason::NotEmpty) {
+        let clear = WriteOp::SetData {
+            path,
+            data: None,
+            version: ANY_VERSION,
+        };
+        deleted = server.propose(CommandAction::Write(clear)).await?;
+    }
+    Ok(deleted.map(drop)?)
+}
+
+fn changed_by_another_client() -> ApiError {
+    ApiError::new(
+        StatusCode::PRECONDITION_FAILED,
+        "another client has changed the document; read it again",
+    )
 }
 
 /// Applications write their mappings and metadata. Rules and configurations need an operator.
-fn writable_path(path: PathName) -> Result<Arc<str>, ApiError> {
-    let path = document_path("path", &decode_path(path)?)?;
+fn writable_path(caller: &Caller, path: PathName) -> Result<Arc<str>, ApiError> {
+    let path = document_path(caller, "path", &decode_path(path)?)?;
     let role = if path.contains("/config/") {
         Role::Operator
     } else {
         Role::Client
     };
-    Caller::check_current(|caller| {
-        caller
-            .require(role, "write", &path)
-            .and_then(|()| caller.check_path("public", &path))
-    })?;
+    caller.require(role, "write", &path)?;
+    caller.check_path(PUBLIC_NAMESPACE, &path)?;
     Ok(path)
 }

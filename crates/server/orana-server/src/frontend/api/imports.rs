@@ -1,81 +1,65 @@
 //! `/v1/imports`: what `orana import` needs besides the ports of the clients: copies of live registrations in
 //! another registry, and a journal of what it has written, which this server does not interpret.
 
+use axum::Json;
 use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::{Json, Router, routing};
 use futures_util::future::join_all;
+use orana_api::imports::{CopyRequest, CopyResponse, RefusedCopy, RegistrationCopy};
+use orana_catalog::{Author, CatalogError, NewRegistration, copied_node_details, read_tree_node};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{
-    ClientProtocol, CommandAction, LeaseId, RecordWrite, RefusalReason, Registration, RegistrationKey,
-    RegistrationOwner, path,
+    ClientProtocol, CommandAction, LeaseId, RecordWrite, RefusalReason, RegistrationKey, RegistrationOwner, path,
 };
-use orana_wire::eureka::{DocumentFormat, decode_registration};
-use orana_api::imports::{CopyRequest, CopyResponse, RefusedCopy, RegistrationCopy};
+use orana_wire::eureka::{DocumentFormat, InstanceInfo, decode_registration};
 use orana_wire::nacos::Instance;
 use serde::Deserialize;
 
-use super::instances::{InstanceServer, PathName, decode_path};
+use super::instance_server::{InstanceServer, PathName, decode_path};
 use super::shared_lease::LeaseToken;
-use crate::app::RunningServer;
-use crate::frontend::nacos::naming::{NamingService, ServiceId};
-use crate::http::{ApiError, HttpState, read_body, read_limited_body};
-use crate::instances::{copied_node_details, read_tree_node};
+use crate::http::{ApiError, read_body, read_limited_body};
 
 /// The area of the journals in the system part of the state.
 const AREA: &str = "imports";
 const MAX_JOURNAL_BYTES: usize = 4 << 20;
 const MAX_SOURCE_CHARS: usize = 1000;
 
-/// The routes for imports.
-pub(super) fn routes() -> Router<HttpState> {
-    Router::new().route("/v1/imports/copies", routing::post(copy)).route(
-        "/v1/imports/journals/{source}",
-        routing::get(read_journal).put(write_journal),
-    )
+/// How the front-ends of other protocols make a registration of an instance in another registry.
+pub(crate) struct CopyTranslators {
+    /// Takes namespace and service.
+    pub(crate) nacos: fn(&str, &str, Instance, LeaseId) -> Result<NewRegistration, String>,
+    pub(crate) eureka: fn(&InstanceInfo, LeaseId) -> NewRegistration,
 }
 
-/// `POST /v1/imports/copies`
-async fn copy(server: InstanceServer, running: RunningServer, body: Body) -> Result<Json<CopyResponse>, ApiError> {
+/// What has become of one copy.
+enum CopyOutcome {
+    Registered,
+    /// Its client has registered the instance here.
+    NotNeeded,
+    Refused(String),
+}
+
+/// Registers and removes copies of the instances in another registry.
+pub(super) async fn copy(server: InstanceServer, body: Body) -> Result<Json<CopyResponse>, ApiError> {
     let request: CopyRequest = serde_json::from_slice(&read_body(body).await?).map_err(|error| {
         let detail = format!("the body is no list of copies: {error}");
         ApiError::new(StatusCode::BAD_REQUEST, detail)
     })?;
-    let lease = LeaseToken::from_path(&request.lease)
-        .ok_or_else(|| ApiError::field("lease", "expected the path of a lease from `POST /v1/leases`"))?;
-    let lease = lease.find(&server).await?;
+    let lease = LeaseToken::from_field(&request.lease)?.find(&server).await?;
     let removed = request.removed.iter();
-    let removed = removed.filter_map(|copy| registration(&running, copy, lease).ok());
-    let removals = removed.map(|registration| {
-        server.propose(CommandAction::Deregister {
-            key: registration.key,
-            ends_lease: false,
-        })
-    });
-    for removed in join_all(removals).await {
-        match removed? {
-            // Its client has registered the instance here.
-            Ok(_) | Err(RefusalReason::NoNode) => {}
-            Err(reason) => return Err(reason.into()),
-        }
+    let removed = removed.filter_map(|copy| server.api.translators.translate(copy, lease).ok());
+    let author = Author::Client(&server.caller);
+    for removal in join_all(removed.map(|copy| server.catalog().deregister(author, copy.key, false))).await {
+        removal?;
     }
     let mut response = CopyResponse::default();
-    let registered = join_all(request.copies.iter().map(async |copy| {
-        Ok::<_, ApiError>(match registration(&running, copy, lease) {
-            Ok(registration) => match server.propose(CommandAction::Register(registration)).await? {
-                Ok(_) => Ok(true),
-                // Its client has registered it here.
-                Err(RefusalReason::NodeExists) => Ok(false),
-                Err(reason) => Err(reason.to_string()),
-            },
-            Err(reason) => Err(reason),
-        })
-    }));
-    for (copy, registered) in request.copies.iter().zip(registered.await) {
-        match registered? {
-            Ok(is_copied) => response.copied += usize::from(is_copied),
-            Err(reason) => response.refused.push(RefusedCopy {
+    let outcomes = join_all(request.copies.iter().map(|copy| register_copy(&server, copy, lease))).await;
+    for (copy, outcome) in request.copies.iter().zip(outcomes) {
+        match outcome? {
+            CopyOutcome::Registered => response.copied += 1,
+            CopyOutcome::NotNeeded => {}
+            CopyOutcome::Refused(reason) => response.refused.push(RefusedCopy {
                 name: copy.name(),
                 reason,
             }),
@@ -84,63 +68,79 @@ async fn copy(server: InstanceServer, running: RunningServer, body: Body) -> Res
     Ok(Json(response))
 }
 
-/// The copy as a registration here, or the reason why there can be none.
-fn registration(server: &RunningServer, copy: &RegistrationCopy, lease: LeaseId) -> Result<Registration, String> {
-    match copy {
-        RegistrationCopy::ZooKeeper { path, data } => {
-            node_registration(path, data, lease).ok_or_else(|| "the node is no registration of an instance".to_owned())
+async fn register_copy(
+    server: &InstanceServer,
+    copy: &RegistrationCopy,
+    lease: LeaseId,
+) -> Result<CopyOutcome, CatalogError> {
+    let registration = match server.api.translators.translate(copy, lease) {
+        Ok(registration) => registration,
+        Err(reason) => return Ok(CopyOutcome::Refused(reason)),
+    };
+    match server.catalog().register(&server.caller, registration).await {
+        Ok(_) => Ok(CopyOutcome::Registered),
+        Err(CatalogError::Refused(RefusalReason::NodeExists)) => Ok(CopyOutcome::NotNeeded),
+        Err(error @ (CatalogError::Refused(_) | CatalogError::Protected(_))) => {
+            Ok(CopyOutcome::Refused(error.to_string()))
         }
-        RegistrationCopy::Nacos {
-            namespace,
-            service,
-            instance,
-        } => {
-            let instance = Instance::deserialize(instance).map_err(|error| error.to_string())?;
-            let service = ServiceId::new(namespace, "", service).map_err(|error| error.to_string())?;
-            NamingService::copy(&service, &instance, lease).map_err(|error| error.to_string())
-        }
-        RegistrationCopy::Eureka { registration, .. } => {
-            let instance = decode_registration(DocumentFormat::Json, registration.as_bytes());
-            let instance = instance.map_err(|error| error.to_string())?;
-            Ok(server.eureka.copy(&instance, lease))
+        Err(error) => Err(error),
+    }
+}
+
+impl CopyTranslators {
+    /// The copy as a registration here, or the reason why there can be none.
+    fn translate(&self, copy: &RegistrationCopy, lease: LeaseId) -> Result<NewRegistration, String> {
+        match copy {
+            RegistrationCopy::ZooKeeper { path, data } => node_registration(path, data, lease)
+                .ok_or_else(|| "the node is no registration of an instance".to_owned()),
+            RegistrationCopy::Nacos {
+                namespace,
+                service,
+                instance,
+            } => {
+                let instance = Instance::deserialize(instance).map_err(|error| error.to_string())?;
+                (self.nacos)(namespace, service, instance, lease)
+            }
+            RegistrationCopy::Eureka { registration, .. } => {
+                let instance = decode_registration(DocumentFormat::Json, registration.as_bytes());
+                Ok((self.eureka)(&instance.map_err(|error| error.to_string())?, lease))
+            }
         }
     }
 }
 
-fn node_registration(node: &str, data: &str, lease: LeaseId) -> Option<Registration> {
+fn node_registration(node: &str, data: &str, lease: LeaseId) -> Option<NewRegistration> {
     let (directory, name) = path::split(node)?;
     let (kind, mut record) = read_tree_node(directory, name, Some(data.as_bytes()))?;
     record.details = Some(copied_node_details(data));
-    Some(Registration {
+    Some(NewRegistration {
         key: RegistrationKey {
             namespace: PUBLIC_NAMESPACE.into(),
             directory: directory.into(),
             name: name.into(),
             protocol: ClientProtocol::Import,
+            client: None,
         },
         kind,
-        record: record.encode(),
+        record,
         owner: RegistrationOwner::Lease(lease),
     })
 }
 
 fn journal_source(source: PathName) -> Result<String, ApiError> {
     let source = decode_path(source)?;
-    match source.is_empty() || source.chars().count() > MAX_SOURCE_CHARS {
-        true => Err(ApiError::field("source", "expected the address of a registry")),
-        false => Ok(source),
+    if source.is_empty() || source.chars().count() > MAX_SOURCE_CHARS {
+        return Err(ApiError::field("source", "expected the address of a registry"));
     }
+    Ok(source)
 }
 
-/// `GET /v1/imports/journals/{source}`
-async fn read_journal(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
+/// Reads what `orana import` has noted about a registry.
+pub(super) async fn read_journal(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
     let source = journal_source(source)?;
-    // Another member may have written it a moment ago.
-    if server.member.has_other_members() {
-        server.member.catch_up().await?;
-    }
+    server.catch_up().await?;
     let journal = server
-        .member
+        .member()
         .read(|state| state.record(&[AREA, &source]).map(|record| record.data.to_vec()));
     let journal = journal.ok_or_else(|| {
         let detail = format!("nothing was imported from `{source}`");
@@ -149,8 +149,12 @@ async fn read_journal(server: InstanceServer, source: PathName) -> Result<Respon
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], journal).into_response())
 }
 
-/// `PUT /v1/imports/journals/{source}`. An empty body removes the journal.
-async fn write_journal(server: InstanceServer, source: PathName, body: Body) -> Result<StatusCode, ApiError> {
+/// Replaces the journal of an import. An empty body removes it.
+pub(super) async fn write_journal(
+    server: InstanceServer,
+    source: PathName,
+    body: Body,
+) -> Result<StatusCode, ApiError> {
     let source = journal_source(source)?;
     let journal = read_limited_body(body, MAX_JOURNAL_BYTES).await?;
     let write = RecordWrite {

@@ -1,5 +1,6 @@
 //! `GET /v1/instances/{service}`: the instances of a service, immediately or at the next change.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
@@ -8,20 +9,22 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use orana_core::registry::tree;
-use orana_member::MemberHandle;
-use orana_state::{ClientProtocol, InstanceKind, LeaseId};
 use orana_api::instances::{InstanceList, ListedInstance};
+use orana_catalog::{Catalog, ListReader, ListedEntry, Listing};
+use orana_core::registry::tree;
+use orana_state::{InstanceKind, LeaseId, ServiceDirectory};
 use serde::Deserialize;
 
-use super::instances::{InstanceServer, PathName, decode_path};
-use super::new_instance::service_path;
+use super::instance_server::{InstanceServer, PathName, decode_path};
+use super::new_instance::service_directory;
 use crate::config::parse_duration;
 use crate::http::ApiError;
-use crate::instances::{Instance, ServiceInstances, ServicePath};
 
 /// Maximum time for which a request waits. Connections without traffic are closed later.
 const MAX_WAIT: Duration = Duration::from_secs(120);
+
+/// A client that waits stays a subscriber, although it sends nothing.
+const PRESENCE_INTERVAL: Duration = Duration::from_secs(20);
 
 /// The parameters of the request.
 #[derive(Deserialize)]
@@ -37,7 +40,7 @@ pub(super) async fn list(
     query: Result<Query<ListQuery>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let path = service_path("service", &decode_path(service)?)?;
+    let directory = service_directory("service", &decode_path(service)?)?;
     let Query(query) = query?;
     let wait = match &query.wait {
         Some(wait) => parse_duration(wait, &(Duration::ZERO..=MAX_WAIT))
@@ -52,45 +55,43 @@ pub(super) async fn list(
         ),
         None => known_revision(&headers),
     };
-    let mut instances = server.catalog.instances(&path);
+    let catalog = server.catalog();
     // The client has asked another member before, which is ahead of this one.
-    if known.is_some_and(|known| known > instances.revision) {
-        server.member.catch_up().await?;
-        instances = server.catalog.instances(&path);
+    if known.is_some_and(|known| known > catalog.revision()) {
+        server.member().catch_up().await?;
     }
+    let complete = catalog.revision();
+    let listing = catalog.listing(&server.caller, &directory)?;
     // A single request without a revision does not make the client a subscriber.
     if known.is_some() || !wait.is_zero() {
-        server.record_read(0, &path, server.api.revision());
-        instances = server.catalog.instances(&path);
+        server.record_read(0, &directory, complete, None);
     }
-    if known != Some(instances.revision) {
-        return Ok(answer(&server.member, &path, &instances));
+    if known != Some(listing.revision) {
+        return Ok(answer(catalog, &listing));
     }
-    let unchanged = (StatusCode::NOT_MODIFIED, [(header::ETAG, tag(instances.revision))]).into_response();
+    let unchanged = (StatusCode::NOT_MODIFIED, [(header::ETAG, tag(listing.revision))]).into_response();
     if wait.is_zero() {
         return Ok(unchanged);
     }
-    let mut subscription = server.catalog.subscribe(&path).ok_or_else(too_many_services)?;
+    let mut subscription = catalog.subscribe(&server.caller, &directory)?;
     let changed = async {
         loop {
-            server.record_read(0, &path, server.api.revision());
-            let instances = subscription.instances();
-            if Some(instances.revision) != known {
-                return instances;
+            server.record_read(0, &directory, catalog.revision(), None);
+            let listing = subscription.listing();
+            if Some(listing.revision) != known {
+                return listing;
             }
-            subscription.changed().await;
+            tokio::select! {
+                () = subscription.changed() => {}
+                () = tokio::time::sleep(PRESENCE_INTERVAL) => {}
+            }
         }
     };
-    let mut stopping = server.stopping.clone();
     tokio::select! {
-        instances = changed => Ok(answer(&server.member, &path, &instances)),
+        listing = changed => Ok(answer(catalog, &listing)),
         () = tokio::time::sleep(wait) => Ok(unchanged),
-        _ = stopping.wait_for(|stopping| *stopping) => Err(ApiError::unavailable("stopping")),
+        () = server.stopped() => Err(ApiError::unavailable("stopping")),
     }
-}
-
-pub(super) fn too_many_services() -> ApiError {
-    ApiError::unavailable("this server watches too many services")
 }
 
 /// The revision in the header `If-None-Match`.
@@ -104,64 +105,81 @@ fn tag(revision: i64) -> String {
     format!("W/\"{revision}\"")
 }
 
-fn answer(member: &MemberHandle, path: &ServicePath, instances: &ServiceInstances) -> Response {
+fn answer(catalog: &Catalog, listing: &Listing) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "application/json".to_owned()),
-        (header::ETAG, tag(instances.revision)),
+        (header::ETAG, tag(listing.revision)),
     ];
-    (headers, encode(member, path, instances)).into_response()
+    (headers, encode(catalog, listing)).into_response()
 }
 
 /// The [`InstanceList`] as JSON. All of it but the remaining times is encoded once per revision.
-pub(super) fn encode(member: &MemberHandle, path: &ServicePath, instances: &ServiceInstances) -> Vec<u8> {
-    let template = instances.encoded("http", |instances| encode_template(service_name(path), instances));
+pub(super) fn encode(catalog: &Catalog, listing: &Listing) -> Vec<u8> {
+    let template = catalog.encoded(listing, "http", || encode_template(listing));
     let now = Instant::now();
-    fill_template(&template, |lease| member.lease_remaining(lease, now))
+    fill_template(&template, |lease| catalog.member().lease_remaining(lease, now))
 }
-
-/// Selects the instances of a list.
-pub(super) type InstanceSelector = fn(&ServiceInstances) -> Vec<&Instance>;
 
 /// The [`InstanceList`] without remaining times; a delta if the client has the list `before`.
 pub(super) fn encode_since(
-    path: &ServicePath,
-    before: Option<&ServiceInstances>,
-    instances: &ServiceInstances,
-    select: InstanceSelector,
+    catalog: &Catalog,
+    before: Option<&Listing>,
+    listing: &Listing,
+    reader: ListReader,
 ) -> Bytes {
-    // Two protocols can use the same id, so all instances with one id change together.
-    fn by_id(instances: Vec<&Instance>) -> HashMap<&str, Vec<&Instance>, ahash::RandomState> {
-        let mut groups = HashMap::<_, Vec<_>, _>::default();
-        for instance in instances {
-            groups.entry(&*instance.id).or_default().push(instance);
-        }
-        groups
-    }
-    let mut selected = select(instances);
-    let removed = before.map(|before| {
-        let (old, new) = (by_id(select(before)), by_id(selected.clone()));
-        let has_changed = |id: &str| old.get(id) != new.get(id);
-        selected.retain(|instance| has_changed(&instance.id));
-        old.keys()
-            .filter(|id| has_changed(id))
-            .map(|id| (*id).to_owned())
-            .collect()
-    });
-    let list = InstanceList {
-        service: service_name(path).to_owned(),
-        revision: instances.revision,
-        known: instances.is_known,
-        removed,
-        instances: selected.into_iter().map(listed).collect(),
+    let encode = || to_json(&changes_since(before, listing, reader));
+    let Some(before) = before else {
+        return catalog.encoded(listing, &format!("http {reader:?}"), encode);
     };
-    to_json(&list).into()
+    // Most clients have the previous list, so the cache keeps one delta of each service.
+    let name = format!("http delta {reader:?} {}", listing.directory.path);
+    catalog.encoded_document(&name, before.serial.rotate_left(32) ^ listing.serial, encode)
+}
+
+fn changes_since(before: Option<&Listing>, listing: &Listing, reader: ListReader) -> InstanceList {
+    let mut list = empty_list(listing);
+    let mut entries = listing.listed(reader);
+    if let Some(before) = before {
+        let old = by_id(&before.listed(reader));
+        let new = by_id(&entries);
+        let has_changed = |id: &str| old.get(id) != new.get(id);
+        entries.retain(|entry| has_changed(&entry.registration.id()));
+        list.removed = Some(
+            old.keys()
+                .filter(|id| has_changed(id))
+                .map(|id| id.to_string())
+                .collect(),
+        );
+    }
+    list.instances = entries.iter().map(to_listed).collect();
+    list
+}
+
+/// Two protocols can use the same id, so all instances with one id change together.
+fn by_id<'l>(entries: &[ListedEntry<'l>]) -> HashMap<Cow<'l, str>, Vec<ListedEntry<'l>>, ahash::RandomState> {
+    let mut groups = HashMap::<_, Vec<_>, _>::default();
+    for entry in entries {
+        groups.entry(entry.registration.id()).or_default().push(*entry);
+    }
+    groups
+}
+
+fn empty_list(listing: &Listing) -> InstanceList {
+    InstanceList {
+        service: service_name(&listing.directory).to_owned(),
+        revision: listing.revision,
+        known: listing.is_known,
+        removed: None,
+        instances: Vec::new(),
+    }
 }
 
 /// As in requests: the name, or the directory of a Dubbo registry.
-fn service_name(path: &ServicePath) -> &str {
-    match tree::is_application_directory(&path.directory) {
-        true => path.service(),
-        false => &path.directory,
+fn service_name(directory: &ServiceDirectory) -> &str {
+    if tree::is_application_directory(&directory.path) {
+        directory.path.rsplit('/').next().unwrap_or_default()
+    } else {
+        &directory.path
     }
 }
 
@@ -169,25 +187,18 @@ fn service_name(path: &ServicePath) -> &str {
 /// byte.
 const LEASE_MARK: u8 = 0;
 
-fn encode_template(service: &str, instances: &ServiceInstances) -> Bytes {
-    let head = InstanceList {
-        service: service.to_owned(),
-        revision: instances.revision,
-        known: instances.is_known,
-        removed: None,
-        instances: Vec::new(),
-    };
-    let mut template = to_json(&head);
+fn encode_template(listing: &Listing) -> Vec<u8> {
+    let mut template = to_json(&empty_list(listing));
     // The end of the empty list and of the object.
     template.truncate(template.len().saturating_sub(2));
-    for (index, instance) in instances.visible_to(ClientProtocol::Http).enumerate() {
+    for (index, entry) in listing.listed(ListReader::Http).iter().enumerate() {
         if index > 0 {
             template.push(b',');
         }
-        template.extend(to_json(&listed(instance)));
+        template.extend(to_json(&to_listed(entry)));
         template.pop();
         template.extend(b",\"expires_in_ms\":");
-        match instance.lease.filter(|_| !instance.is_suspect) {
+        match entry.registration.lease.filter(|_| !entry.is_suspect()) {
             Some(LeaseId(lease)) => {
                 template.push(LEASE_MARK);
                 template.extend(lease.to_string().bytes());
@@ -198,7 +209,7 @@ fn encode_template(service: &str, instances: &ServiceInstances) -> Bytes {
         template.push(b'}');
     }
     template.extend(b"]}");
-    template.into()
+    template
 }
 
 pub(super) fn to_json(document: &impl serde::Serialize) -> Vec<u8> {
@@ -206,21 +217,22 @@ pub(super) fn to_json(document: &impl serde::Serialize) -> Vec<u8> {
     serde_json::to_vec(document).unwrap_or_default()
 }
 
-fn listed(instance: &Instance) -> ListedInstance {
-    let record = &instance.record;
+fn to_listed(entry: &ListedEntry<'_>) -> ListedInstance {
+    let registration = entry.registration;
+    let record = entry.record();
     ListedInstance {
-        tls_port: None,
-        id: instance.id.to_string(),
+        id: registration.id().into_owned(),
         address: record.address(),
+        tls_port: record.tls_port,
         weight: record.weight,
-        healthy: record.healthy && record.enabled,
-        suspect: instance.is_suspect,
-        metadata: match instance.kind {
+        healthy: entry.is_healthy() && entry.is_enabled(),
+        suspect: entry.is_suspect(),
+        metadata: match registration.kind {
             // The id contains it, and there may be thousands of providers.
             InstanceKind::DubboProvider => BTreeMap::new(),
-            _ => record.metadata.clone(),
+            _ => record.metadata,
         },
-        registered_through: instance.registered_through().to_owned(),
+        registered_through: registration.registered_through().to_owned(),
         expires_in_ms: None,
     }
 }
@@ -243,43 +255,78 @@ fn fill_template(template: &[u8], remaining: impl Fn(LeaseId) -> Option<Duration
 
 #[cfg(test)]
 mod tests {
-    use orana_state::State;
+    use orana_catalog::application_directory;
+    use orana_state::{
+        ClientProtocol, Command, CommandAction, InstanceRecord, Registration, RegistrationKey, RegistrationOwner, State,
+    };
 
     use super::*;
-    use crate::instances::InstanceRecord;
+
+    fn register(state: &mut State, port: u16, weight: f64, owner: RegistrationOwner) {
+        let record = InstanceRecord {
+            weight,
+            ..InstanceRecord::new("h", port, BTreeMap::from([("a\0".to_owned(), "\"".to_owned())]))
+        };
+        let registration = Registration {
+            key: RegistrationKey {
+                namespace: "public".into(),
+                directory: "/services/shop".into(),
+                name: port.to_string().into(),
+                protocol: ClientProtocol::Http,
+                client: None,
+            },
+            kind: InstanceKind::Plain,
+            record: record.encode(),
+            owner,
+        };
+        let command = Command::of_server(CommandAction::Register(registration));
+        state
+            .apply_command(&command, &mut Vec::new())
+            .result
+            .expect("a registration");
+    }
+
+    fn listing(state: &State) -> Listing {
+        Listing::read(state, &application_directory("shop"), None)
+    }
 
     #[test]
     fn remaining_times_are_added_to_the_shared_encoding() {
-        let instance = |id: &str, port, lease| Instance {
-            id: id.into(),
-            kind: InstanceKind::Plain,
-            protocol: Some(ClientProtocol::Http),
-            record: InstanceRecord::new("h", port, BTreeMap::from([("a\0".to_owned(), "\"".to_owned())])),
-            lease,
-            is_silent: false,
-            is_suspect: false,
-            registered_at: 0,
-            changed_at: 0,
-        };
-        let mut instances = ServiceInstances::read(&State::new(), &ServicePath::public("shop"));
-        (instances.revision, instances.is_known) = (7, true);
-        instances.instances = vec![
-            instance("a", 1, Some(LeaseId(-5))),
-            instance("b", 2, None),
-            instance("c", 3, Some(LeaseId(6))),
-        ];
-        let template = encode_template("shop", &instances);
-        let remaining = |lease| (lease == LeaseId(-5)).then_some(Duration::from_millis(1500));
-        let list: InstanceList = serde_json::from_slice(&fill_template(&template, remaining)).expect("a list");
-        assert_eq!((list.service.as_str(), list.revision, list.known), ("shop", 7, true));
-        let times: Vec<_> = list.instances.iter().map(|instance| instance.expires_in_ms).collect();
-        assert_eq!(times, [Some(1500), None, None]);
-        let mut expected = listed(&instances.instances[0]);
-        expected.expires_in_ms = Some(1500);
-        assert_eq!(list.instances[0], expected);
-        let empty = fill_template(&encode_template("a", &ServiceInstances::default()), |_| None);
-        let expected = r#"{"service":"a","revision":0,"known":false,"instances":[]}"#;
+        let mut state = State::new();
+        let empty = fill_template(&encode_template(&listing(&state)), |_| None);
+        let expected = r#"{"service":"shop","revision":0,"known":false,"instances":[]}"#;
         assert_eq!(String::from_utf8(empty).expect("text"), expected);
+
+        let leased = RegistrationOwner::OwnLease {
+            period_ms: 2000,
+            secret: [0; 16],
+        };
+        register(&mut state, 1, 100.0, leased);
+        register(&mut state, 2, 100.0, RegistrationOwner::Persistent);
+        let listing = listing(&state);
+        let filled = fill_template(&encode_template(&listing), |_| Some(Duration::from_millis(1500)));
+        let mut list: InstanceList = serde_json::from_slice(&filled).expect("a list");
+        let times: Vec<_> = list
+            .instances
+            .iter_mut()
+            .map(|instance| instance.expires_in_ms.take())
+            .collect();
+        assert_eq!(times, [Some(1500), None]);
+        assert_eq!(list, changes_since(None, &listing, ListReader::Http));
+    }
+
+    #[test]
+    fn a_delta_has_only_the_changed_instances() {
+        let mut state = State::new();
+        register(&mut state, 1, 100.0, RegistrationOwner::Persistent);
+        register(&mut state, 2, 100.0, RegistrationOwner::Persistent);
+        let before = listing(&state);
+        register(&mut state, 2, 50.0, RegistrationOwner::Persistent);
+        register(&mut state, 3, 100.0, RegistrationOwner::Persistent);
+        let delta = changes_since(Some(&before), &listing(&state), ListReader::Http);
+        let ids: Vec<_> = delta.instances.iter().map(|instance| &*instance.id).collect();
+        assert_eq!(ids, ["2", "3"]);
+        assert_eq!(delta.removed, Some(vec!["2".to_owned()]));
     }
 
     #[test]

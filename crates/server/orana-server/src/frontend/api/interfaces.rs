@@ -4,16 +4,16 @@
 use axum::Json;
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
+use orana_access::Caller;
+use orana_api::instances::InterfaceList;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
 use orana_state::path;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_api::instances::InterfaceList;
 use serde::Deserialize;
 
-use super::instances::InstanceServer;
+use super::instance_server::InstanceServer;
 use crate::http::ApiError;
-use crate::instances::ServicePath;
 
 /// The parameters of the request.
 #[derive(Deserialize)]
@@ -22,31 +22,35 @@ pub(super) struct InterfaceQuery {
     root: Option<String>,
 }
 
+/// Lists the interfaces of a Dubbo registry.
 pub(super) async fn list(
     server: InstanceServer,
     query: Result<Query<InterfaceQuery>, QueryRejection>,
 ) -> Result<Json<InterfaceList>, ApiError> {
     let Query(query) = query?;
-    let root = root_path("root", query.root.as_deref().unwrap_or(tree::DEFAULT_ROOT))?;
-    Ok(Json(read(&server.member, &root)))
+    let root = query.root.as_deref().unwrap_or(tree::DEFAULT_ROOT);
+    check_root(&server.caller, "root", root)?;
+    Ok(Json(read(server.member(), root)))
 }
 
-/// The directory of a registry. The catalog follows its children like the instances of a service.
-pub(super) fn root_path(field: &str, root: &str) -> Result<ServicePath, ApiError> {
-    orana_access::Caller::check_current(|caller| caller.check_reading(PUBLIC_NAMESPACE, root))?;
-    match root.len() > 1 && path::is_valid(root) {
-        true => Ok(ServicePath {
-            namespace: PUBLIC_NAMESPACE.into(),
-            directory: root.into(),
-        }),
-        false => Err(ApiError::field(field, "expected a directory such as `/dubbo`")),
+/// Checks the directory of a registry. `field` is the part of the request that names it.
+pub(super) fn check_root(caller: &Caller, field: &str, root: &str) -> Result<(), ApiError> {
+    caller.check_reading(PUBLIC_NAMESPACE, root)?;
+    if root.len() > 1 && path::is_valid(root) {
+        return Ok(());
     }
+    Err(ApiError::field(field, "expected a directory such as `/dubbo`"))
+}
+
+/// The command that has last added or removed a name; 0 if the directory does not exist.
+pub(super) fn revision(member: &MemberHandle, root: &str) -> i64 {
+    member.read(|state| state.node(root).map_or(0, |node| node.stat().pzxid.0))
 }
 
 /// Reads the names. An interface can be listed before it has a provider.
-pub(super) fn read(member: &MemberHandle, root: &ServicePath) -> InterfaceList {
+pub(super) fn read(member: &MemberHandle, root: &str) -> InterfaceList {
     let mut interfaces: Vec<String> = member.read(|state| {
-        let root = state.node(&root.directory);
+        let root = state.node(root);
         let children = root.iter().flat_map(|root| root.children());
         children
             .filter_map(|child| tree::interface_of_node(&child.name()))
@@ -54,7 +58,7 @@ pub(super) fn read(member: &MemberHandle, root: &ServicePath) -> InterfaceList {
     });
     interfaces.sort_unstable();
     InterfaceList {
-        root: root.directory.to_string(),
+        root: root.to_owned(),
         interfaces,
     }
 }

@@ -117,7 +117,13 @@ impl ApplicationList {
         });
     }
 
-    fn replace_application(&mut self, name: Arc<str>, listings: Vec<Arc<Listing>>, previous: Option<&Application>, now: i64) {
+    fn replace_application(
+        &mut self,
+        name: Arc<str>,
+        listings: Vec<Arc<Listing>>,
+        previous: Option<&Application>,
+        now: i64,
+    ) {
         let mut application = Application {
             name: name.clone(),
             serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
@@ -138,7 +144,7 @@ impl ApplicationList {
                 at: now,
             };
             changes.push(match known.remove(&*id) {
-                Some((before, change)) if before.is_same(&entry) => change,
+                Some((before, change)) if before.listed == entry.listed => change,
                 Some(_) => change(ActionType::Modified),
                 None => {
                     removed.retain(|removed| removed.info.instance_id != id);
@@ -172,7 +178,11 @@ impl ApplicationList {
     }
 
     /// Some of the instances, as a document. `select` returns the wanted ones.
-    pub(super) fn encode_selected(&self, style: DocumentStyle, select: impl Fn(&ApplicationEntry<'_>) -> Option<InstanceInfo>) -> String {
+    pub(super) fn encode_selected(
+        &self,
+        style: DocumentStyle,
+        select: impl Fn(&ApplicationEntry<'_>) -> Option<InstanceInfo>,
+    ) -> String {
         let mut statuses = Vec::new();
         let mut applications = Vec::new();
         for application in self.applications() {
@@ -184,13 +194,20 @@ impl ApplicationList {
             }
         }
         let hash_code = hash_code(statuses.into_iter());
-        style.format.applications(self.head(&hash_code), applications.iter().map(String::as_str))
+        style
+            .format
+            .applications(self.head(&hash_code), applications.iter().map(String::as_str))
     }
 
     /// All applications, as a document.
     pub(super) fn encode_all(&self, catalog: &Catalog, style: DocumentStyle) -> String {
-        let parts: Vec<Bytes> = self.applications().map(|application| application.encoded(catalog, style)).collect();
-        style.format.applications(self.head(&self.hash_code()), parts.iter().map(|part| as_text(part)))
+        let parts: Vec<Bytes> = self
+            .applications()
+            .map(|application| application.encoded(catalog, style))
+            .collect();
+        style
+            .format
+            .applications(self.head(&self.hash_code()), parts.iter().map(|part| as_text(part)))
     }
 
     /// The instances that have changed, as a document.
@@ -198,18 +215,25 @@ impl ApplicationList {
         let since = retained_since(now);
         let names: BTreeSet<&Arc<str>> = self.applications.keys().chain(self.removed.keys()).collect();
         let encoded = names.into_iter().filter_map(|name| {
-            let changed = self.applications.get(name).map_or(Vec::new(), |application| application.changed_since(since));
+            let changed = self
+                .applications
+                .get(name)
+                .map_or(Vec::new(), |application| application.changed_since(since));
             let changed = changed.iter().map(|(info, action)| (info, *action));
             // Java clients add an application that they do not know with all its entries, deleted ones
             // included, at the first entry that was not deleted. They remove only those that follow.
             let removed = self.removed.get(name).into_iter().flatten();
             let removed = removed.filter(|removed| removed.removed_at >= since);
-            let mut entries = changed.chain(removed.map(|removed| (&*removed.info, ActionType::Deleted))).peekable();
+            let mut entries = changed
+                .chain(removed.map(|removed| (&*removed.info, ActionType::Deleted)))
+                .peekable();
             entries.peek()?;
             Some(style.format.encode_application(style.detail, name, entries))
         });
         let encoded: Vec<String> = encoded.collect();
-        style.format.applications(self.head(&self.hash_code()), encoded.iter().map(String::as_str))
+        style
+            .format
+            .applications(self.head(&self.hash_code()), encoded.iter().map(String::as_str))
     }
 
     fn head<'a>(&self, hash_code: &'a str) -> ApplicationsHead<'a> {
@@ -240,11 +264,16 @@ impl Application {
     pub(super) fn entries(&self) -> Vec<ApplicationEntry<'_>> {
         let mut entries = Vec::new();
         for listing in &self.listings {
-            entries.extend(listing.listed(ListReader::Eureka).into_iter().map(|listed| ApplicationEntry {
-                app: &self.name,
-                directory: &listing.directory,
-                listed,
-            }));
+            entries.extend(
+                listing
+                    .listed(ListReader::Eureka)
+                    .into_iter()
+                    .map(|listed| ApplicationEntry {
+                        app: &self.name,
+                        directory: &listing.directory,
+                        listed,
+                    }),
+            );
         }
         entries.sort_by_key(|entry| entry.listed.registration.protocol != Some(ClientProtocol::Eureka));
         let mut seen = HashSet::<_, RandomState>::default();
@@ -254,7 +283,9 @@ impl Application {
 
     /// The instance with this id.
     pub(super) fn entry(&self, id: &str) -> Option<ApplicationEntry<'_>> {
-        self.entries().into_iter().find(|entry| entry.listed.registration.id() == id)
+        self.entries()
+            .into_iter()
+            .find(|entry| entry.listed.registration.id() == id)
     }
 
     fn entries_with_changes(&self) -> impl Iterator<Item = (ApplicationEntry<'_>, LastChange)> {
@@ -274,7 +305,10 @@ impl Application {
         catalog.encoded_document(&format!("eureka {style:?} {}", self.name), self.serial, || {
             let instances = self.changed_since(i64::MIN);
             let instances = instances.iter().map(|(info, action)| (info, *action));
-            style.format.encode_application(style.detail, &self.name, instances).into_bytes()
+            style
+                .format
+                .encode_application(style.detail, &self.name, instances)
+                .into_bytes()
         })
     }
 }
@@ -283,11 +317,6 @@ impl ApplicationEntry<'_> {
     /// The instance in the form of Eureka. It is decoded at each call.
     pub(super) fn info(&self) -> InstanceInfo {
         to_listed(self.app, service_name(self.directory), &self.listed)
-    }
-
-    fn is_same(&self, other: &ApplicationEntry<'_>) -> bool {
-        self.listed.registration.version == other.listed.registration.version
-            && self.listed.instance.setting == other.listed.instance.setting
     }
 }
 
@@ -324,7 +353,10 @@ mod tests {
                 record: InstanceRecord::new(id, 80, BTreeMap::new()).encode(),
                 owner: RegistrationOwner::Persistent,
             };
-            state.apply_command(&Command::of_server(CommandAction::Register(registration)), &mut Vec::new());
+            state.apply_command(
+                &Command::of_server(CommandAction::Register(registration)),
+                &mut Vec::new(),
+            );
         }
         vec![Arc::new(Listing::read(&state, &directory, None))]
     }
@@ -336,7 +368,8 @@ mod tests {
         };
         let document: serde_json::Value = serde_json::from_str(&list.encode_changes(style, now)).unwrap();
         let instances = document["applications"]["application"][0]["instance"].as_array();
-        let describe = |one: &serde_json::Value| format!("{} {}", one["actionType"], one["instanceId"]).replace('"', "");
+        let describe =
+            |one: &serde_json::Value| format!("{} {}", one["actionType"], one["instanceId"]).replace('"', "");
         instances.into_iter().flatten().map(describe).collect()
     }
 

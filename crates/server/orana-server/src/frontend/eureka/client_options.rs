@@ -28,13 +28,29 @@ pub(super) struct ClientOptions {
 impl ClientOptions {
     pub(super) fn new(head: &Parts) -> ClientOptions {
         let contains = |name, word: &str| {
-            let mut values = head.headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
+            let mut values = head
+                .headers
+                .get_all(name)
+                .iter()
+                .filter_map(|value| value.to_str().ok());
             values.any(|value| value.to_ascii_lowercase().contains(word))
         };
         // Browsers, scripts and the Python client do not name a format, and get XML.
-        let format = if contains(header::ACCEPT, "json") { DocumentFormat::Json } else { DocumentFormat::Xml };
-        let detail = if contains(EUREKA_ACCEPT, "compact") { InstanceDetail::Compact } else { InstanceDetail::Full };
-        let sends = if contains(header::CONTENT_TYPE, "xml") { DocumentFormat::Xml } else { DocumentFormat::Json };
+        let format = if contains(header::ACCEPT, "json") {
+            DocumentFormat::Json
+        } else {
+            DocumentFormat::Xml
+        };
+        let detail = if contains(EUREKA_ACCEPT, "compact") {
+            InstanceDetail::Compact
+        } else {
+            InstanceDetail::Full
+        };
+        let sends = if contains(header::CONTENT_TYPE, "xml") {
+            DocumentFormat::Xml
+        } else {
+            DocumentFormat::Json
+        };
         ClientOptions {
             style: DocumentStyle { format, detail },
             accepts_gzip: gzip::is_accepted(&head.headers),
@@ -84,4 +100,3 @@ impl ClientOptions {
         }
     }
 }
-

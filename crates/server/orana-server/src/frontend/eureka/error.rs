@@ -52,7 +52,9 @@ impl From<CatalogError> for EurekaError {
             CatalogError::Denied(denial) => EurekaError::Denied(denial),
             CatalogError::Protected(_) => EurekaError::Denied(AccessDenied::Forbidden(reason)),
             CatalogError::NotFound(_) => EurekaError::NotFound,
-            CatalogError::Invalid(_) | CatalogError::TooLarge(_) | CatalogError::Conflict(_) => EurekaError::Invalid(reason),
+            CatalogError::Invalid(_) | CatalogError::TooLarge(_) | CatalogError::Conflict(_) => {
+                EurekaError::Invalid(reason)
+            }
             CatalogError::Replaced(_)
             | CatalogError::Contested(_)
             | CatalogError::Unavailable(_)

@@ -62,7 +62,9 @@ impl<'r> RequestHandler<'r> {
                 // Its handler checks the names in the body.
                 EurekaRequest::Register { .. } => {}
                 EurekaRequest::ListApplications => {
-                    return self.list_selected(|entry| self.sees(entry.directory).then(|| entry.info())).await;
+                    return self
+                        .list_selected(|entry| self.sees(entry.directory).then(|| entry.info()))
+                        .await;
                 }
                 // As with Eureka's `disableDelta`, the client then asks for the whole list.
                 EurekaRequest::ListChanges => return Ok(StatusCode::FORBIDDEN.into_response()),
@@ -79,7 +81,8 @@ impl<'r> RequestHandler<'r> {
             EurekaRequest::GetInstance(name) => self.get_instance(&name).await,
             EurekaRequest::FindInstance { id } => self.find_instance(&id).await,
             EurekaRequest::ListVip { name, is_secure } => {
-                self.list_selected(|entry| Some(entry.info()).filter(|info| has_vip(info, &name, is_secure))).await
+                self.list_selected(|entry| Some(entry.info()).filter(|info| has_vip(info, &name, is_secure)))
+                    .await
             }
             EurekaRequest::Register { app } => self.register(&app, body).await,
             EurekaRequest::Renew(name) => self.renew(&name).await,
@@ -90,7 +93,9 @@ impl<'r> RequestHandler<'r> {
             EurekaRequest::ReplicateBatch => self.replicate(body).await,
             EurekaRequest::ListStatusOverrides => self.list_status_overrides().await,
             EurekaRequest::GetServerStatus => Ok(self.server_status()),
-            EurekaRequest::SetAsgStatus => Err(EurekaError::Invalid("auto-scaling groups exist at Amazon only".to_owned())),
+            EurekaRequest::SetAsgStatus => Err(EurekaError::Invalid(
+                "auto-scaling groups exist at Amazon only".to_owned(),
+            )),
         }
     }
 
@@ -123,7 +128,9 @@ impl<'r> RequestHandler<'r> {
         self.record_poll(list.revision);
         let mut response = self.client.document(list.bytes);
         if key.is_compressed {
-            response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+            response
+                .headers_mut()
+                .insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         }
         Ok(response)
     }
@@ -162,20 +169,27 @@ impl<'r> RequestHandler<'r> {
     }
 
     fn get_visible_part(&self, application: &Application) -> Answer {
-        let visible = application.entries().into_iter().filter(|entry| self.sees(entry.directory));
+        let visible = application
+            .entries()
+            .into_iter()
+            .filter(|entry| self.sees(entry.directory));
         let visible: Vec<_> = visible.map(|entry| entry.info()).collect();
         if visible.is_empty() {
             return Err(EurekaError::NotFound);
         }
         let style = self.client.style;
         let instances = visible.iter().map(|instance| (instance, instance.action));
-        let encoded = style.format.encode_application(style.detail, application.name(), instances);
+        let encoded = style
+            .format
+            .encode_application(style.detail, application.name(), instances);
         Ok(self.client.document(style.format.application(&encoded)))
     }
 
     async fn get_instance(&self, name: &InstanceName) -> Answer {
         let list = self.frontend.lists.current().await?;
-        let listed = list.application(&name.app).and_then(|application| application.entry(&name.id));
+        let listed = list
+            .application(&name.app)
+            .and_then(|application| application.entry(&name.id));
         let instance = match listed.filter(|entry| self.sees(entry.directory)) {
             Some(entry) => entry.info(),
             None => self.registrar.instance(name)?.ok_or(EurekaError::NotFound)?,
@@ -236,18 +250,30 @@ impl<'r> RequestHandler<'r> {
 
     async fn delete_status(&self, name: &InstanceName) -> Result<(), EurekaError> {
         let status = self.client.status("value")?;
-        match self.registrar.delete_status(name, status, self.client.last_dirty()?).await {
+        match self
+            .registrar
+            .delete_status(name, status, self.client.last_dirty()?)
+            .await
+        {
             Err(EurekaError::NotFound) => self.switch_other_protocol(name, None).await,
             result => result,
         }
     }
 
     /// Tools that take instances out of service find those of all protocols in the lists.
-    async fn switch_other_protocol(&self, name: &InstanceName, status: Option<InstanceStatus>) -> Result<(), EurekaError> {
+    async fn switch_other_protocol(
+        &self,
+        name: &InstanceName,
+        status: Option<InstanceStatus>,
+    ) -> Result<(), EurekaError> {
         let list = self.frontend.lists.current().await?;
-        let entry = list.application(&name.app).and_then(|application| application.entry(&name.id));
+        let entry = list
+            .application(&name.app)
+            .and_then(|application| application.entry(&name.id));
         let entry = entry.ok_or(EurekaError::NotFound)?;
-        self.registrar.write_status(entry.directory, &entry.listed.instance.key(), status, None).await
+        self.registrar
+            .write_status(entry.directory, &entry.listed.instance.key(), status, None)
+            .await
     }
 
     async fn set_metadata(&self, name: &InstanceName) -> Result<(), EurekaError> {
@@ -300,7 +326,11 @@ fn done((): ()) -> Response {
 
 /// Whether callers find an instance under this name.
 fn has_vip(instance: &InstanceInfo, name: &str, is_secure: bool) -> bool {
-    let names = if is_secure { &instance.secure_vip_address } else { &instance.vip_address };
+    let names = if is_secure {
+        &instance.secure_vip_address
+    } else {
+        &instance.vip_address
+    };
     let mut names = names.iter().flat_map(|names| names.split(','));
     names.any(|vip| vip.trim().to_uppercase() == name.to_uppercase())
 }

@@ -178,7 +178,10 @@ mod tests {
         let t0 = Instant::now();
         let key = |only_changes| ListKey {
             only_changes,
-            style: DocumentStyle { format: DocumentFormat::Json, detail: InstanceDetail::Full },
+            style: DocumentStyle {
+                format: DocumentFormat::Json,
+                detail: InstanceDetail::Full,
+            },
             is_compressed: true,
         };
         let encoded = |cost| EncodedList {

@@ -56,7 +56,10 @@ pub(crate) struct EurekaFrontend {
 
 impl EurekaFrontend {
     /// Returns the front-end and its task, which runs until the server stops.
-    pub(crate) fn start(catalog: Arc<Catalog>, stopping: watch::Receiver<bool>) -> (Arc<EurekaFrontend>, impl Future<Output = ()>) {
+    pub(crate) fn start(
+        catalog: Arc<Catalog>,
+        stopping: watch::Receiver<bool>,
+    ) -> (Arc<EurekaFrontend>, impl Future<Output = ()>) {
         let frontend = Arc::new(EurekaFrontend {
             lists: ListCache::new(catalog.clone()),
             catalog,
@@ -66,7 +69,9 @@ impl EurekaFrontend {
     }
 
     pub(crate) fn routes(self: &Arc<Self>) -> Router {
-        Router::new().route("/eureka/{*path}", any(serve)).with_state(self.clone())
+        Router::new()
+            .route("/eureka/{*path}", any(serve))
+            .with_state(self.clone())
     }
 }
 
@@ -80,5 +85,7 @@ async fn serve(
     }
     let (head, body) = request.into_parts();
     let request = EurekaRequest::parse(&head.method, head.uri.path())?;
-    RequestHandler::new(&frontend, &caller, &head).answer(request, body).await
+    RequestHandler::new(&frontend, &caller, &head)
+        .answer(request, body)
+        .await
 }

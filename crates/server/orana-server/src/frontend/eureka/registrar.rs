@@ -121,7 +121,9 @@ impl EurekaRegistrar<'_> {
         let directory = directory_of(&instance);
         let id = instance.instance_id.clone();
         let key = self.store(&directory, instance).await?;
-        let has_moved = existing.as_ref().is_some_and(|old| old.directory != directory || old.key != key);
+        let has_moved = existing
+            .as_ref()
+            .is_some_and(|old| old.directory != directory || old.key != key);
         if overridden.is_some() && (kept.is_none() || has_moved) {
             self.write_status(&directory, &key, overridden, Some(&id)).await?;
         }
@@ -146,9 +148,12 @@ impl EurekaRegistrar<'_> {
             stored = self.require(name).await?;
         }
         if is_newer(&stored) {
-            let brought = renewal.overridden_status.filter(|status| *status != InstanceStatus::Unknown);
+            let brought = renewal
+                .overridden_status
+                .filter(|status| *status != InstanceStatus::Unknown);
             if renewal.is_replicated && brought.is_some() {
-                self.write_status(&stored.directory, &stored.key, brought, Some(&name.id)).await?;
+                self.write_status(&stored.directory, &stored.key, brought, Some(&name.id))
+                    .await?;
             }
             return Err(EurekaError::NotFound);
         }
@@ -188,9 +193,15 @@ impl EurekaRegistrar<'_> {
     }
 
     /// Sets the status for all clients, whatever the application reports.
-    pub(super) async fn set_status(&self, name: &InstanceName, status: InstanceStatus, last_dirty: Option<u64>) -> Result<(), EurekaError> {
+    pub(super) async fn set_status(
+        &self,
+        name: &InstanceName,
+        status: InstanceStatus,
+        last_dirty: Option<u64>,
+    ) -> Result<(), EurekaError> {
         let stored = self.require(name).await?;
-        self.write_status(&stored.directory, &stored.key, Some(status), Some(&name.id)).await?;
+        self.write_status(&stored.directory, &stored.key, Some(status), Some(&name.id))
+            .await?;
         let instance = InstanceInfo {
             status,
             overridden_status: status,
@@ -201,7 +212,12 @@ impl EurekaRegistrar<'_> {
     }
 
     /// Gives up a status that was set. Until the application registers again, `status` takes its place.
-    pub(super) async fn delete_status(&self, name: &InstanceName, status: Option<InstanceStatus>, last_dirty: Option<u64>) -> Result<(), EurekaError> {
+    pub(super) async fn delete_status(
+        &self,
+        name: &InstanceName,
+        status: Option<InstanceStatus>,
+        last_dirty: Option<u64>,
+    ) -> Result<(), EurekaError> {
         let stored = self.require(name).await?;
         if stored.switch.is_none() {
             return Ok(());
@@ -226,7 +242,10 @@ impl EurekaRegistrar<'_> {
     /// An instance that was registered through Eureka, also if it is drained.
     pub(super) fn instance(&self, name: &InstanceName) -> Result<Option<InstanceInfo>, EurekaError> {
         Ok(self.find(name)?.map(|mut stored| {
-            lay_status_over(&mut stored.instance, stored.switch.map(|switch| to_eureka_status(switch.status)));
+            lay_status_over(
+                &mut stored.instance,
+                stored.switch.map(|switch| to_eureka_status(switch.status)),
+            );
             stored.instance
         }))
     }
@@ -245,15 +264,21 @@ impl EurekaRegistrar<'_> {
             ..SettingChange::default()
         };
         let service = ServiceId::of_directory(directory, None);
-        self.catalog.change_setting(self.caller, &service, instance, &change).await?;
+        self.catalog
+            .change_setting(self.caller, &service, instance, &change)
+            .await?;
         Ok(())
     }
 
     fn find(&self, name: &InstanceName) -> Result<Option<StoredInstance>, EurekaError> {
         for directory in self.catalog.applications_named(&name.app) {
-            let stored = self.catalog.member().read(|state| StoredInstance::read(state, directory, name));
+            let stored = self
+                .catalog
+                .member()
+                .read(|state| StoredInstance::read(state, directory, name));
             if let Some(stored) = stored.map_err(|error| EurekaError::Failed(error.to_string()))? {
-                self.caller.check_path(&stored.directory.namespace, &stored.directory.path)?;
+                self.caller
+                    .check_path(&stored.directory.namespace, &stored.directory.path)?;
                 return Ok(Some(stored));
             }
         }
@@ -271,7 +296,11 @@ impl EurekaRegistrar<'_> {
         self.find(name)?.ok_or(EurekaError::NotFound)
     }
 
-    async fn store(&self, directory: &ServiceDirectory, mut instance: InstanceInfo) -> Result<InstanceKey, EurekaError> {
+    async fn store(
+        &self,
+        directory: &ServiceDirectory,
+        mut instance: InstanceInfo,
+    ) -> Result<InstanceKey, EurekaError> {
         if instance.status == InstanceStatus::Up && instance.lease.up_since == 0 {
             instance.lease.up_since = unix_ms().unsigned_abs();
         }

@@ -126,7 +126,11 @@ mod tests {
             (Method::GET, "/nacos/v1/new", PathAccess::Role(Role::Viewer)),
             (Method::POST, LONG_POLL, PathAccess::Role(Role::Viewer)),
             (Method::POST, "/nacos/v1/cs/configs", PathAccess::Role(Role::Client)),
-            (Method::POST, "/nacos/v1/console/namespaces", PathAccess::Role(Role::Operator)),
+            (
+                Method::POST,
+                "/nacos/v1/console/namespaces",
+                PathAccess::Role(Role::Operator),
+            ),
         ] {
             assert_eq!(access(&method, path), expected, "{method} {path}");
         }

@@ -144,7 +144,9 @@ impl ReadContext<'_> {
         };
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
         if let Some(data) = registration_data(self.state, path, &node) {
-            return queue.reply(xid, zxid, |body| data_body(body, Some(&data), &node_stat(self.state, path, &node)));
+            return queue.reply(xid, zxid, |body| {
+                data_body(body, Some(&data), &node_stat(self.state, path, &node))
+            });
         }
         let encode = |body: &mut BytesMut| data_body(body, node.data(), &wire_stat(&node.stat()));
         if node.data().map_or(0, <[u8]>::len) < MIN_SHARED_DATA_BYTES {
@@ -244,8 +246,13 @@ impl ReadContext<'_> {
             let result = match op {
                 MultiOp::GetData(request) => {
                     let path = request.path.as_deref().unwrap_or_default();
-                    let node = self.read_part(request, WatchKind::Data).and_then(|node| self.check_size(node));
-                    registered = node.as_ref().ok().and_then(|node| registration_data(self.state, path, node));
+                    let node = self
+                        .read_part(request, WatchKind::Data)
+                        .and_then(|node| self.check_size(node));
+                    registered = node
+                        .as_ref()
+                        .ok()
+                        .and_then(|node| registration_data(self.state, path, node));
                     node.map(|node| MultiResult::GetData {
                         data: registered.as_deref().or(node.data()),
                         stat: node_stat(self.state, path, &node),

@@ -88,7 +88,9 @@ impl SubscriberSource for ZooKeeperFrontend {
     fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
         let now = Instant::now();
         let in_tree = directories.iter().enumerate();
-        let in_tree: Vec<_> = in_tree.filter(|(_, directory)| *directory.namespace == *PUBLIC_NAMESPACE).collect();
+        let in_tree: Vec<_> = in_tree
+            .filter(|(_, directory)| *directory.namespace == *PUBLIC_NAMESPACE)
+            .collect();
         let mut found = Vec::new();
         for connection in self.all_connections() {
             if connection.follows_nothing() {

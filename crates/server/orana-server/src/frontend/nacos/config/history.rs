@@ -34,13 +34,19 @@ pub(super) fn entries(history: &[HistoryEntry]) -> Vec<NacosHistoryEntry<'_>> {
         };
         let audit = change.audit.as_ref();
         // Writes of other protocols keep the attributes, and with them the name that a Nacos client has given.
-        let of_nacos = change.version.as_ref().filter(|_| audit.is_some_and(|audit| audit.frontend == "nacos"));
+        let of_nacos = change
+            .version
+            .as_ref()
+            .filter(|_| audit.is_some_and(|audit| audit.frontend == "nacos"));
         let claimed = of_nacos.map_or("", |version| &version.attributes.claimed_user);
         entries.push(NacosHistoryEntry {
             number: change.zxid.0,
             operation,
             version,
-            user: audit.map(|audit| &*audit.user).filter(|user| !user.is_empty()).unwrap_or(claimed),
+            user: audit
+                .map(|audit| &*audit.user)
+                .filter(|user| !user.is_empty())
+                .unwrap_or(claimed),
             address: audit.map_or("", |audit| &audit.address),
             at: change.at,
         });

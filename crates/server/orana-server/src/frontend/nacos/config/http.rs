@@ -140,7 +140,8 @@ fn get_beta(request: &ConfigRequest) -> Result<Response, ConfigError> {
             return None;
         };
         let mut item = describe(&config.id, release.stored);
-        item.as_object_mut()?.insert("betaIps".into(), addresses.join(",").into());
+        item.as_object_mut()?
+            .insert("betaIps".into(), addresses.join(",").into());
         Some(item)
     });
     Ok(axum::Json(json!({"code": 200, "message": "query beta ok", "data": data})).into_response())

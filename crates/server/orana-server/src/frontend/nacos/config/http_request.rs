@@ -89,7 +89,11 @@ impl FromRequest<Arc<NacosFrontend>> for ConfigRequest {
             None => parts.headers.contains_key(header::TRANSFER_ENCODING),
         };
         // The semaphore is never closed.
-        let permit = if is_large { LARGE_FORMS.acquire().await.ok() } else { None };
+        let permit = if is_large {
+            LARGE_FORMS.acquire().await.ok()
+        } else {
+            None
+        };
         let parameters = RequestParameters::read(Request::from_parts(parts, body), MAX_FORM_BYTES).await;
         let parameters = parameters.map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()).into_response())?;
         Ok(ConfigRequest {

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use orana_access::Caller;
-use orana_catalog::{Audience, Catalog, Config, ConfigAttributes, ConfigClient, ConfigId, Publication, Release, Version};
+use orana_catalog::{
+    Audience, Catalog, Config, ConfigAttributes, ConfigClient, ConfigId, Publication, Release, Version,
+};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::nacos::ConfigPublication;
 use orana_wire::nacos::config::NacosConfigKey;
@@ -103,7 +105,10 @@ pub(crate) async fn remove(
 
 fn audience(parameters: &BTreeMap<String, String>) -> Option<Audience> {
     let text = |name: &str| parameters.get(name).map_or("", |text| text.trim());
-    let addresses = text("betaIps").split(',').map(str::trim).filter(|address| !address.is_empty());
+    let addresses = text("betaIps")
+        .split(',')
+        .map(str::trim)
+        .filter(|address| !address.is_empty());
     let addresses: Vec<String> = addresses.map(str::to_owned).collect();
     match text("tag") {
         _ if !addresses.is_empty() => Some(Audience::Addresses(addresses)),
@@ -139,7 +144,10 @@ mod tests {
     #[test]
     fn an_empty_tenant_is_the_public_namespace() {
         for tenant in ["", " ", "public", "null"] {
-            assert_eq!(config_id(tenant, "g", "d").map(|id| id.namespace), Ok(PUBLIC_NAMESPACE.into()));
+            assert_eq!(
+                config_id(tenant, "g", "d").map(|id| id.namespace),
+                Ok(PUBLIC_NAMESPACE.into())
+            );
         }
         for (group, data_id) in [("", "d"), ("g", ""), ("g", "a/b"), ("g", "\u{6e2c}"), ("a b", "d")] {
             assert!(config_id("", group, data_id).is_err(), "{group} {data_id}");

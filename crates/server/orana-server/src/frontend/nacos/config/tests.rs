@@ -59,7 +59,10 @@ fn change(content: &str, replaced_md5: Option<&str>, attributes: &[(&str, &str)]
 }
 
 fn text(service: &TestService, id: &ConfigId) -> Option<String> {
-    let config = service.catalog.read_config(&service.caller, id).expect("a configuration");
+    let config = service
+        .catalog
+        .read_config(&service.caller, id)
+        .expect("a configuration");
     config.version().map(|version| version.text.clone())
 }
 
@@ -136,13 +139,13 @@ async fn zookeeper_and_nacos_clients_share_configurations() {
         .await
         .expect("published");
     assert_eq!(text(&service, &metadata).as_deref(), Some("no document"));
-    assert!(data("/dubbo/metadata/shop/1a").is_some(), "Dubbo's ZooKeeper clients still need it");
+    assert!(
+        data("/dubbo/metadata/shop/1a").is_some(),
+        "Dubbo's ZooKeeper clients still need it"
+    );
 
     service.remove(&rule, None).await.expect("removed");
-    service
-        .remove(&rule, None)
-        .await
-        .expect("it is gone already");
+    service.remove(&rule, None).await.expect("it is gone already");
     assert_eq!(
         (text(&service, &rule), data("/dubbo/config/dubbo/shop.condition-router")),
         (None, None)
@@ -199,7 +202,10 @@ async fn attributes_releases_and_history_belong_to_a_configuration() {
                 address: address.into(),
                 tag: tag.into(),
             };
-            let config = service.catalog.read_config(&service.caller, &id).expect("a configuration");
+            let config = service
+                .catalog
+                .read_config(&service.caller, &id)
+                .expect("a configuration");
             let version = &config.release_for(&client)?.stored.version;
             Some((version.text.clone(), version.attributes.format.clone()))
         };
@@ -213,13 +219,15 @@ async fn attributes_releases_and_history_belong_to_a_configuration() {
         assert_eq!(for_client("10.0.0.9", ""), text("2"));
 
         let found = ConfigSearch {
-                tenant: id.namespace.to_string(),
-                data_id: "d*".to_owned(),
-                config_tags: "b".to_owned(),
-                has_wildcards: true,
-                ..ConfigSearch::default()
-            }
-.run(&service.catalog, &service.caller).await.expect("a page");
+            tenant: id.namespace.to_string(),
+            data_id: "d*".to_owned(),
+            config_tags: "b".to_owned(),
+            has_wildcards: true,
+            ..ConfigSearch::default()
+        }
+        .run(&service.catalog, &service.caller)
+        .await
+        .expect("a page");
         assert_eq!(found.items.iter().map(|(id, _)| id).collect::<Vec<_>>(), [&id]);
 
         service.remove(&id, None).await.expect("removed");
@@ -242,7 +250,10 @@ async fn listeners_hear_of_changes_of_all_protocols() {
     let listen = |id: &ConfigId, heard: &Arc<AtomicUsize>| {
         let heard = heard.clone();
         let on_change = move || _ = heard.fetch_add(1, Ordering::Relaxed);
-        service.catalog.listen(&service.caller, id, None, on_change).expect("a subscription")
+        service
+            .catalog
+            .listen(&service.caller, id, None, on_change)
+            .expect("a subscription")
     };
     let subscriptions = [listen(&public, &heard[0]), listen(&other, &heard[1])];
     let client = ConfigClient::default();

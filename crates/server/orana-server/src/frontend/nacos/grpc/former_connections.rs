@@ -48,12 +48,20 @@ pub(super) async fn remove_repeated_registrations(frontend: &NacosGrpcFrontend) 
         // A list of numbers cannot fail.
         let question = serde_json::to_vec(&leases).unwrap_or_default();
         // A member that does not answer sends its clients away.
-        for answer in frontend.member.query_members(TOPIC, &question).await.into_iter().flatten() {
+        for answer in frontend
+            .member
+            .query_members(TOPIC, &question)
+            .await
+            .into_iter()
+            .flatten()
+        {
             for connected in serde_json::from_slice::<Vec<LeaseId>>(&answer).into_iter().flatten() {
                 leases.remove(&connected);
             }
         }
-        let repeated = leases.iter().flat_map(|lease| frontend.member.read(|state| repeated_keys(state, *lease)));
+        let repeated = leases
+            .iter()
+            .flat_map(|lease| frontend.member.read(|state| repeated_keys(state, *lease)));
         let removals = repeated.map(|key| frontend.catalog.deregister(Author::Server, key, false));
         if let Err(error) = futures_util::future::try_join_all(removals.collect::<Vec<_>>()).await {
             tracing::debug!(%error, "the registrations of a former connection end with their lease");

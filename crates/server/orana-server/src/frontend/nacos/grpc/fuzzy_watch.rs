@@ -282,7 +282,11 @@ async fn select(pattern: &FuzzyPattern, names: Arc<[ListedName]>) -> MatchingNam
     selected.await.unwrap_or_default()
 }
 
-async fn list_names(frontend: &NacosGrpcFrontend, target: FuzzyTarget, namespace: &str) -> Result<Arc<[ListedName]>, NamingError> {
+async fn list_names(
+    frontend: &NacosGrpcFrontend,
+    target: FuzzyTarget,
+    namespace: &str,
+) -> Result<Arc<[ListedName]>, NamingError> {
     match target {
         FuzzyTarget::Services => {
             let services = frontend.naming.all_services(namespace).await?.into_iter();
@@ -295,7 +299,9 @@ async fn list_names(frontend: &NacosGrpcFrontend, target: FuzzyTarget, namespace
         }
         FuzzyTarget::Configs => {
             let namespace = namespace.to_owned();
-            let ids = frontend.catalog.blocking(move |catalog| config_ids(&catalog.member().clone_state(), Some(&namespace)));
+            let ids = frontend
+                .catalog
+                .blocking(move |catalog| config_ids(&catalog.member().clone_state(), Some(&namespace)));
             let listed = ids.await?.into_iter().map(|id| ListedName {
                 access_path: [id.namespace.clone(), id.path().into()],
                 group: id.group,

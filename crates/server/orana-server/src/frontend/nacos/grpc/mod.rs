@@ -44,8 +44,8 @@ use super::naming::NamingService;
 use crate::config::ServerConfig;
 use connection_table::ConnectionTable;
 use former_connections::FormerConnections;
-use push_queue::Push;
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
+use push_queue::Push;
 pub(crate) use push_queue::push_counts;
 pub(crate) use request::connection_id;
 use service_topics::ServiceTopics;
@@ -96,7 +96,9 @@ impl NacosGrpcFrontend {
         });
         let weak = Arc::downgrade(&frontend);
         frontend.catalog.add_source(weak.clone() as Weak<dyn SubscriberSource>);
-        frontend.member.set_query_handler(former_connections::TOPIC, weak as Weak<dyn MemberQueryHandler>);
+        frontend
+            .member
+            .set_query_handler(former_connections::TOPIC, weak as Weak<dyn MemberQueryHandler>);
         frontend
     }
 
@@ -136,7 +138,11 @@ impl SubscriberSource for NacosGrpcFrontend {
         for connection in self.connections.all() {
             let mut followed: BTreeMap<ServiceId, &Vec<usize>> = BTreeMap::new();
             for topic in connection.services.lock().keys() {
-                followed.extend(positions.get(topic.service.directory()).map(|at| (topic.service.clone(), at)));
+                followed.extend(
+                    positions
+                        .get(topic.service.directory())
+                        .map(|at| (topic.service.clone(), at)),
+                );
             }
             for (service, directories) in followed {
                 let is_of_service = |push: &Push| matches!(push, Push::Service(topic) if topic.id.service == service);

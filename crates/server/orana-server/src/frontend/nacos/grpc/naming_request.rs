@@ -91,13 +91,24 @@ pub(super) async fn answer(context: &RequestContext<'_>, request: ClientRequest)
         ClientRequest::ListServices { service, page, size } => {
             let number = |number| u64::try_from(number).unwrap_or_default();
             let naming = &context.frontend.naming;
-            let page = naming.services(&context.caller, &service.namespace, &service.group_name, number(page), number(size));
+            let page = naming.services(
+                &context.caller,
+                &service.namespace,
+                &service.group_name,
+                number(page),
+                number(size),
+            );
             let fields = page.await.map(|page| ListedServices {
                 count: page.count,
                 service_names: page.names,
             });
             let kind = "ServiceListResponse";
-            (kind, fields.map(|fields| encode_success(kind, fields)).map_err(RequestFailure::from))
+            (
+                kind,
+                fields
+                    .map(|fields| encode_success(kind, fields))
+                    .map_err(RequestFailure::from),
+            )
         }
         _ => ("ErrorResponse", Ok(encode_success("ErrorResponse", NoFields {}))),
     };
@@ -151,10 +162,12 @@ fn query(
     filter: &InstanceFilter,
     kind: &str,
 ) -> Result<Payload, RequestFailure> {
-    let list = context
-        .frontend
-        .naming
-        .query(&context.caller, &permitted_service(context, service)?, filter, NameStyle::Plain)?;
+    let list = context.frontend.naming.query(
+        &context.caller,
+        &permitted_service(context, service)?,
+        filter,
+        NameStyle::Plain,
+    )?;
     let fields = EncodedService::new(&list).map_err(|error| RequestFailure {
         code: FAILURE,
         message: error.to_string(),

@@ -16,9 +16,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep_until};
 
 use super::push_queue::{Push, PushMessage, PushQueue};
-use crate::frontend::nacos::naming::{
-    InstanceFilter, NameStyle, NamingError, NamingService, NamingSubscription,
-};
+use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingError, NamingService, NamingSubscription};
 
 /// Minimum time between two messages about a service. Further changes are merged. The first one is sent at
 /// once.

@@ -39,7 +39,9 @@ async fn frontend_with(dir: &Path, config: ServerConfig) -> Arc<NacosGrpcFronten
 
 fn caller(frontend: &NacosGrpcFrontend) -> orana_access::Caller {
     let peer = SocketAddr::from(([127, 0, 0, 1], 1));
-    frontend.access.anonymous(frontend.config.origin(orana_access::Frontend::Nacos, peer, false))
+    frontend
+        .access
+        .anonymous(frontend.config.origin(orana_access::Frontend::Nacos, peer, false))
 }
 
 /// A client with its connection.
@@ -202,9 +204,14 @@ async fn a_registration_gets_the_weight_that_was_set_before() {
     let key = service.instance_key(&orana_state::InstanceAddress::parse("h:1"));
     let changed = frontend.catalog.change_setting(&caller, &service, &key, &change).await;
     changed.expect("a setting");
-    let registration = frontend.naming.register(&caller, &service, Instance::new("h", 1, BTreeMap::new()));
+    let registration = frontend
+        .naming
+        .register(&caller, &service, Instance::new("h", 1, BTreeMap::new()));
     registration.await.expect("registered");
-    assert_eq!(frontend.naming.instances(&caller, &service).expect("a list")[0].weight, 3.0);
+    assert_eq!(
+        frontend.naming.instances(&caller, &service).expect("a list")[0].weight,
+        3.0
+    );
 }
 
 #[tokio::test]

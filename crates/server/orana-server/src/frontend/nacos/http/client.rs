@@ -49,7 +49,9 @@ async fn select_instances<T: Send + 'static>(
         let snapshot = catalog.snapshot_blocking();
         let services = snapshot.services.iter();
         let instances = services.flat_map(|service| PublishedInstance::of_service(&service.id, &service.instances));
-        instances.filter_map(|instance| select(ids.client_of(&instance), instance)).collect()
+        instances
+            .filter_map(|instance| select(ids.client_of(&instance), instance))
+            .collect()
     });
     Ok((clients, selected.await?))
 }
@@ -153,7 +155,10 @@ pub(super) async fn publishers(request: NamingRequest) -> Answered {
 
 /// The Nacos clients of all members that follow a service.
 async fn nacos_subscribers(request: &NamingRequest, service: &ServiceId) -> Vec<Arc<Subscriber>> {
-    let report = request.catalog().subscribers(std::slice::from_ref(service.directory()), 0).await;
+    let report = request
+        .catalog()
+        .subscribers(std::slice::from_ref(service.directory()), 0)
+        .await;
     let subscribers = report.by_directory.into_iter().flatten();
     subscribers
         .filter(|subscriber| subscriber.frontend == Frontend::Nacos && subscriber.follows(service))

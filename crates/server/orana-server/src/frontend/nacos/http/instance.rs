@@ -14,7 +14,9 @@ use serde_json::{Value, json};
 use super::answer::{Answer, Answered, NamingRequest, compressed, plain};
 use super::parameters::RequestParameters;
 use crate::frontend::gzip;
-use crate::frontend::nacos::naming::{BeatSchedule, InstanceFilter, NameStyle, NamedInstance, NamingError, instance_id, service_id};
+use crate::frontend::nacos::naming::{
+    BeatSchedule, InstanceFilter, NameStyle, NamedInstance, NamingError, instance_id, service_id,
+};
 
 /// The answers to a beat.
 const BEAT_ACCEPTED: u32 = 10200;
@@ -32,7 +34,10 @@ pub(super) async fn register(request: NamingRequest) -> Answered {
 pub(super) async fn deregister(request: NamingRequest) -> Answered {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
-    request.naming().deregister(&request.caller, &service, &instance).await?;
+    request
+        .naming()
+        .deregister(&request.caller, &service, &instance)
+        .await?;
     Ok(Answer::Done)
 }
 
@@ -103,7 +108,12 @@ pub(super) fn list_v1(request: &NamingRequest) -> Response {
         {
             return Ok(compressed(list));
         }
-        Ok(plain(Ok(Answer::Encoded(naming.query(&request.caller, &service, &filter, style)?))))
+        Ok(plain(Ok(Answer::Encoded(naming.query(
+            &request.caller,
+            &service,
+            &filter,
+            style,
+        )?))))
     };
     answer().unwrap_or_else(|error| plain(Err(error)))
 }
@@ -111,7 +121,12 @@ pub(super) fn list_v1(request: &NamingRequest) -> Response {
 /// The object `ServiceInfo`.
 pub(super) async fn list(request: NamingRequest) -> Answered {
     let (service, filter, style) = list_query(&request)?;
-    Ok(Answer::Encoded(request.naming().query(&request.caller, &service, &filter, style)?))
+    Ok(Answer::Encoded(request.naming().query(
+        &request.caller,
+        &service,
+        &filter,
+        style,
+    )?))
 }
 
 /// Reads the request for a list, and subscribes its client to pushes if it asks for them.
@@ -132,7 +147,10 @@ fn list_query(request: &NamingRequest) -> Result<(ServiceId, InstanceFilter, Nam
         let label = || ClientLabel::new(request.parameters.text("app"), agent);
         request.catalog().list_reads.record(&read, Instant::now(), label);
     }
-    let gets_pushes = request.frontend.udp_pushes.subscribe(&request.caller, &service, &filter, port, agent);
+    let gets_pushes = request
+        .frontend
+        .udp_pushes
+        .subscribe(&request.caller, &service, &filter, port, agent);
     let style = if gets_pushes {
         NameStyle::GroupedWithPushes
     } else {
@@ -145,7 +163,9 @@ fn list_query(request: &NamingRequest) -> Result<(ServiceId, InstanceFilter, Nam
 pub(super) async fn list_array(request: NamingRequest) -> Answered {
     let service = request.service()?;
     let filter = filter(&request.parameters);
-    let info = request.naming().query(&request.caller, &service, &filter, NameStyle::Grouped)?;
+    let info = request
+        .naming()
+        .query(&request.caller, &service, &filter, NameStyle::Grouped)?;
     let mut info: Value = serde_json::from_slice(&info).map_err(|error| NamingError::Failed(error.to_string()))?;
     Ok(Answer::Json(info.get_mut("hosts").map(Value::take).unwrap_or_default()))
 }
@@ -165,28 +185,31 @@ pub(super) async fn get(request: NamingRequest) -> Answered {
     let wanted = instance(&request.parameters)?;
     let cluster = cluster_or_default(&wanted.cluster_name);
     let instances = request.instances(&service)?;
-        let mut of_cluster = instances
-            .iter()
-            .filter(|instance| instance.cluster == cluster)
-            .peekable();
-        if of_cluster.peek().is_none() {
-            let what = format!("no ips found for cluster {cluster} in service {}", service.grouped_name());
-            return Err(NamingError::UnknownInstance(what));
-        }
-        let found = of_cluster.find(|instance| instance.ip == wanted.ip && instance.port == wanted.port);
-        let found = found.ok_or_else(|| NamingError::UnknownInstance("no matched ip found!".to_owned()))?;
-        Ok(Answer::Json(json!({
-            "service": service.grouped_name(),
-            "ip": found.ip,
-            "port": found.port,
-            "clusterName": found.cluster,
-            "weight": found.weight,
-            "healthy": found.healthy,
-            // Nacos lacks this field; `orana import` compares it.
-            "enabled": found.enabled,
-            "instanceId": instance_id(found, &service.grouped_name()),
-            "metadata": found.metadata,
-        })))
+    let mut of_cluster = instances
+        .iter()
+        .filter(|instance| instance.cluster == cluster)
+        .peekable();
+    if of_cluster.peek().is_none() {
+        let what = format!(
+            "no ips found for cluster {cluster} in service {}",
+            service.grouped_name()
+        );
+        return Err(NamingError::UnknownInstance(what));
+    }
+    let found = of_cluster.find(|instance| instance.ip == wanted.ip && instance.port == wanted.port);
+    let found = found.ok_or_else(|| NamingError::UnknownInstance("no matched ip found!".to_owned()))?;
+    Ok(Answer::Json(json!({
+        "service": service.grouped_name(),
+        "ip": found.ip,
+        "port": found.port,
+        "clusterName": found.cluster,
+        "weight": found.weight,
+        "healthy": found.healthy,
+        // Nacos lacks this field; `orana import` compares it.
+        "enabled": found.enabled,
+        "instanceId": instance_id(found, &service.grouped_name()),
+        "metadata": found.metadata,
+    })))
 }
 
 /// `PUT`: an operator replaces weight, state and metadata. Missing ones have their defaults.
@@ -211,7 +234,11 @@ pub(super) async fn update(request: NamingRequest) -> Answered {
 pub(super) async fn patch(request: NamingRequest) -> Answered {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
-    if !request.instances(&service)?.iter().any(|named| is_same(named, &instance)) {
+    if !request
+        .instances(&service)?
+        .iter()
+        .any(|named| is_same(named, &instance))
+    {
         return Err(NamingError::UnknownInstance("no matched ip found!".to_owned()));
     }
     let has = |names: &[&str]| request.parameters.find(names).is_some();
@@ -237,7 +264,9 @@ pub(super) async fn add_metadata(request: NamingRequest) -> Answered {
 /// `DELETE …/metadata/batch`: removes metadata that were added.
 pub(super) async fn remove_metadata(request: NamingRequest) -> Answered {
     let change = SettingChange {
-        removed_metadata: metadata(request.parameters.required("metadata")?)?.into_keys().collect(),
+        removed_metadata: metadata(request.parameters.required("metadata")?)?
+            .into_keys()
+            .collect(),
         ..SettingChange::default()
     };
     change_selected(&request, &change).await
@@ -250,7 +279,9 @@ async fn change_selected(request: &NamingRequest, change: &SettingChange) -> Ans
     if !list.is_empty() {
         let wanted: Vec<Instance> =
             serde_json::from_str(list).map_err(|error| NamingError::illegal("instances", &error.to_string()))?;
-        let wanted = wanted.iter().map(|one| (&*one.ip, one.port, cluster_or_default(&one.cluster_name)));
+        let wanted = wanted
+            .iter()
+            .map(|one| (&*one.ip, one.port, cluster_or_default(&one.cluster_name)));
         let wanted: BTreeSet<_> = wanted.collect();
         selected.retain(|named| wanted.contains(&(&*named.ip, named.port, &*named.cluster)));
     }
@@ -263,7 +294,10 @@ async fn change_selected(request: &NamingRequest, change: &SettingChange) -> Ans
     for named in &selected {
         change_instance(request, &service, &named.ip, named.port, change).await?;
         let consistency = if named.ephemeral { "ephemeral" } else { "persist" };
-        updated.push(format!("{}:{}:unknown:{}:{consistency}", named.ip, named.port, named.cluster));
+        updated.push(format!(
+            "{}:{}:unknown:{}:{consistency}",
+            named.ip, named.port, named.cluster
+        ));
     }
     Ok(Answer::Json(json!({"updated": updated})))
 }
@@ -274,7 +308,9 @@ pub(super) async fn statuses(request: NamingRequest) -> Answered {
     let (namespace, name) = key.split_once("##").unwrap_or((request.namespace(), key));
     let instances = request.instances(&service_id(namespace, "", name)?)?;
     let status = |instance: &NamedInstance| format!("{}:{}_{}", instance.ip, instance.port, instance.healthy);
-    Ok(Answer::Json(json!({"ips": instances.iter().map(status).collect::<Vec<_>>()})))
+    Ok(Answer::Json(
+        json!({"ips": instances.iter().map(status).collect::<Vec<_>>()}),
+    ))
 }
 
 pub(super) async fn change_instance(
@@ -285,10 +321,16 @@ pub(super) async fn change_instance(
     change: &SettingChange,
 ) -> Result<(), NamingError> {
     if ip.len() > 128 || ip.contains(char::is_whitespace) {
-        return Err(NamingError::illegal("ip", "illegal characters should not appear in the param."));
+        return Err(NamingError::illegal(
+            "ip",
+            "illegal characters should not appear in the param.",
+        ));
     }
     let instance = service.instance_key(&InstanceAddress { host: ip.into(), port });
-    request.catalog().change_setting(&request.caller, service, &instance, change).await?;
+    request
+        .catalog()
+        .change_setting(&request.caller, service, &instance, change)
+        .await?;
     Ok(())
 }
 

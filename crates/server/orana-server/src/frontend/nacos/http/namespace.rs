@@ -119,7 +119,10 @@ pub(super) async fn update(request: NamingRequest) -> Answered {
         name: name.to_owned(),
         description: parameters.text("namespaceDesc").to_owned(),
     };
-    request.catalog().label_namespace(&request.caller, check_namespace(id)?, &label).await?;
+    request
+        .catalog()
+        .label_namespace(&request.caller, check_namespace(id)?, &label)
+        .await?;
     Ok(Answer::Json(true.into()))
 }
 

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::change_instance;
-use crate::member_addresses::http_address;
 use crate::frontend::nacos::grpc::push_counts;
 use crate::frontend::nacos::naming::{BeatSchedule, NamingError};
+use crate::member_addresses::http_address;
 
 /// The version of Nacos whose behaviour clients can expect.
 const NACOS_VERSION: &str = "2.5.1";
@@ -156,7 +156,10 @@ pub(super) async fn set_health(request: NamingRequest) -> Answered {
         return Err(NamingError::InvalidParameter(reason));
     }
     let instances = request.instances(&service)?;
-    if !instances.iter().any(|one| one.ip == ip && one.port == port && !one.ephemeral) {
+    if !instances
+        .iter()
+        .any(|one| one.ip == ip && one.port == port && !one.ephemeral)
+    {
         return Err(NamingError::UnknownInstance("no matched ip found!".to_owned()));
     }
     let change = SettingChange {

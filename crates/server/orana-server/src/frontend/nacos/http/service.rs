@@ -38,11 +38,17 @@ fn json_parameter<T: DeserializeOwned>(request: &NamingRequest, name: &'static s
 
 /// The instances and the settings of a service.
 fn read(request: &NamingRequest, service: &ServiceId) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
-    Ok((request.instances(service)?, request.catalog().service_settings(service)?))
+    Ok((
+        request.instances(service)?,
+        request.catalog().service_settings(service)?,
+    ))
 }
 
 /// As [`read`], for a service that must exist.
-fn read_existing(request: &NamingRequest, service: &ServiceId) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
+fn read_existing(
+    request: &NamingRequest,
+    service: &ServiceId,
+) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
     let (instances, settings) = read(request, service)?;
     if instances.is_empty() && settings.service.is_none() {
         return Err(NamingError::UnknownService(service.grouped_name()));
@@ -55,7 +61,10 @@ async fn change_settings(
     service: &ServiceId,
     change: impl FnMut(&mut ServiceSettings) -> Result<(), NamingError>,
 ) -> Answered {
-    request.catalog().change_service_settings(&request.caller, service, change).await?;
+    request
+        .catalog()
+        .change_service_settings(&request.caller, service, change)
+        .await?;
     Ok(Answer::Done)
 }
 
@@ -167,7 +176,10 @@ pub(super) async fn list(request: NamingRequest) -> Answered {
     let [page, size] = [number("pageNo")?, number("pageSize")?].map(|number| u64::try_from(number).unwrap_or(0));
     let group = request.parameters.text("groupName");
     check_group(group)?;
-    let page = request.naming().services(&request.caller, request.namespace(), group, page, size).await?;
+    let page = request
+        .naming()
+        .services(&request.caller, request.namespace(), group, page, size)
+        .await?;
     Ok(Answer::Json(json!({"count": page.count, "doms": page.names})))
 }
 
@@ -177,7 +189,10 @@ pub(super) async fn list_v2(request: NamingRequest) -> Answered {
     let (page, size) = (number("pageNo", 1)?, number("pageSize", 20)?.min(MAX_PAGE_SIZE));
     let group = request.parameters.text("groupName");
     check_group(group)?;
-    let page = request.naming().services(&request.caller, request.namespace(), group, page, size).await?;
+    let page = request
+        .naming()
+        .services(&request.caller, request.namespace(), group, page, size)
+        .await?;
     Ok(Answer::Json(json!({"count": page.count, "services": page.names})))
 }
 
@@ -243,9 +258,14 @@ pub(super) async fn catalog(request: NamingRequest) -> Answered {
 fn service_with_instances(service: &ServiceId, instances: &[NamedInstance], settings: ServiceSettings) -> Value {
     let mut clusters = BTreeMap::<&str, Vec<Value>>::new();
     for instance in instances {
-        clusters.entry(&instance.cluster).or_default().push(instance_json(service, instance));
+        clusters
+            .entry(&instance.cluster)
+            .or_default()
+            .push(instance_json(service, instance));
     }
-    let clusters = clusters.into_iter().map(|(name, hosts)| (name, json!({"hosts": hosts})));
+    let clusters = clusters
+        .into_iter()
+        .map(|(name, hosts)| (name, json!({"hosts": hosts})));
     json!({
         "serviceName": &*service.name,
         "groupName": &*service.group,

@@ -106,7 +106,11 @@ impl UdpPushes {
             clusters: filter.clusters.clone(),
         };
         self.subscriptions
-            .try_send(PushRequest { topic, caller: caller.clone(), port })
+            .try_send(PushRequest {
+                topic,
+                caller: caller.clone(),
+                port,
+            })
             .is_ok()
     }
 }

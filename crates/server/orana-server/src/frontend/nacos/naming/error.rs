@@ -78,9 +78,7 @@ impl NamingError {
             NamingError::UnknownInstance(_) | NamingError::UnknownClient(_) | NamingError::UnknownNamespace(_) => {
                 StatusCode::NOT_FOUND
             }
-            NamingError::Failed(_) | NamingError::Contested(_) => {
-                StatusCode::INTERNAL_SERVER_ERROR
-            }
+            NamingError::Failed(_) | NamingError::Contested(_) => StatusCode::INTERNAL_SERVER_ERROR,
             NamingError::Denied(_) => StatusCode::FORBIDDEN,
             NamingError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
         }

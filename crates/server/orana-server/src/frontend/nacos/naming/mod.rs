@@ -19,8 +19,8 @@ use orana_wire::nacos::Instance;
 
 use crate::frontend::gzip;
 
-pub(crate) use beat::beat_interval;
 pub(super) use beat::BeatSchedule;
+pub(crate) use beat::beat_interval;
 pub(super) use error::NamingError;
 pub(super) use names::{check_group, check_namespace, service_id};
 pub(super) use publication::PublishedInstance;
@@ -61,7 +61,12 @@ impl NamingService {
 
     /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client
     /// sends beats. For instances without a connection: those of HTTP clients, and persistent ones.
-    pub(super) async fn register(&self, caller: &Caller, service: &ServiceId, instance: Instance) -> Result<(), NamingError> {
+    pub(super) async fn register(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: Instance,
+    ) -> Result<(), NamingError> {
         let lifetime = if instance.ephemeral {
             InstanceLifetime::Beats
         } else {
@@ -79,7 +84,12 @@ impl NamingService {
     }
 
     /// Removes an instance that was registered with [`NamingService::register`]. An unknown one is no error.
-    pub(super) async fn deregister(&self, caller: &Caller, service: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
+    pub(super) async fn deregister(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: &Instance,
+    ) -> Result<(), NamingError> {
         if let Some(key) = self.find(caller, service, instance) {
             self.catalog.deregister(Author::Client(caller), key, true).await?;
         }
@@ -126,7 +136,10 @@ impl NamingService {
             removed?;
         }
         let alike = keys.iter().flat_map(|key| self.catalog.registrations_like(key));
-        Ok(alike.filter_map(|key| key.client).filter(|other| *other != lease).collect())
+        Ok(alike
+            .filter_map(|key| key.client)
+            .filter(|other| *other != lease)
+            .collect())
     }
 
     /// The instances of a service, as the JSON object `ServiceInfo`. An unknown service has no instances.
@@ -154,19 +167,26 @@ impl NamingService {
             return Ok(None);
         }
         let compress = || gzip::compress(&self.encode(service, &listing, filter, style));
-        Ok(Some(self.catalog.encoded(&listing, &filter.format_name(service, style, "gzip"), compress)))
+        Ok(Some(self.catalog.encoded(
+            &listing,
+            &filter.format_name(service, style, "gzip"),
+            compress,
+        )))
     }
 
     fn encoded(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Bytes {
         let format = filter.format_name(service, style, "json");
-        self.catalog.encoded(listing, &format, || self.encode(service, listing, filter, style))
+        self.catalog
+            .encoded(listing, &format, || self.encode(service, listing, filter, style))
     }
 
     fn encode(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Vec<u8> {
         // Clients need their list more than its protection.
         let settings = self.catalog.service_settings(service);
         let settings = settings.inspect_err(|error| tracing::error!(%error, "a list has no protect threshold"));
-        let threshold = settings.ok().and_then(|settings| Some(settings.service?.protect_threshold));
+        let threshold = settings
+            .ok()
+            .and_then(|settings| Some(settings.service?.protect_threshold));
         let list = service_list::ServiceList {
             service,
             instances: service_list::instances(service, listing),
@@ -183,7 +203,11 @@ impl NamingService {
     }
 
     /// Follows a service.
-    pub(super) fn subscribe(self: &Arc<Self>, caller: &Caller, service: &ServiceId) -> Result<NamingSubscription, NamingError> {
+    pub(super) fn subscribe(
+        self: &Arc<Self>,
+        caller: &Caller,
+        service: &ServiceId,
+    ) -> Result<NamingSubscription, NamingError> {
         Ok(NamingSubscription {
             naming: self.clone(),
             service: service.clone(),
@@ -203,11 +227,19 @@ impl NamingService {
     ) -> Result<ServicePage, NamingError> {
         let mut services = self.visible_services(caller, namespace).await?;
         services.retain(|service| *service.group == *group_or_default(group));
-        Ok(ServicePage::select(services.iter().map(|service| service.name.to_string()), page, size))
+        Ok(ServicePage::select(
+            services.iter().map(|service| service.name.to_string()),
+            page,
+            size,
+        ))
     }
 
     /// The part of [`NamingService::all_services`] that the patterns of the caller include.
-    pub(super) async fn visible_services(&self, caller: &Caller, namespace: &str) -> Result<Vec<ServiceId>, NamingError> {
+    pub(super) async fn visible_services(
+        &self,
+        caller: &Caller,
+        namespace: &str,
+    ) -> Result<Vec<ServiceId>, NamingError> {
         let mut services = self.all_services(namespace).await?;
         services.retain(|service| caller.sees(&service.directory().namespace, &service.directory().path));
         Ok(services)
@@ -222,7 +254,11 @@ impl NamingService {
         let listing = self.catalog.blocking(move |catalog| {
             let snapshot = catalog.snapshot_blocking();
             let mut ids = Vec::new();
-            for service in snapshot.services.iter().filter(|service| *service.id.namespace == *namespace) {
+            for service in snapshot
+                .services
+                .iter()
+                .filter(|service| *service.id.namespace == *namespace)
+            {
                 let id = &service.id;
                 if !service_id(&namespace, &id.group, &id.name).is_ok_and(|named| named == *id) {
                     continue;
@@ -231,7 +267,11 @@ impl NamingService {
                     ids.push(id.clone());
                 }
                 if service.registered_consumers.iter().any(is_of_nacos_client) {
-                    ids.push(ServiceId::new(&namespace, &id.group, &id.name.replacen("providers", "consumers", 1)));
+                    ids.push(ServiceId::new(
+                        &namespace,
+                        &id.group,
+                        &id.name.replacen("providers", "consumers", 1),
+                    ));
                 }
             }
             ids.sort_unstable();
@@ -254,7 +294,8 @@ impl NamingSubscription {
 
     /// As [`NamingService::query`].
     pub(super) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> Bytes {
-        self.naming.encoded(&self.service, &self.listings.listing(), filter, style)
+        self.naming
+            .encoded(&self.service, &self.listings.listing(), filter, style)
     }
 }
 

@@ -10,33 +10,33 @@ const SEPARATOR: &str = "@@";
 
 /// An empty namespace is `public`, an empty group [`DEFAULT_GROUP`]. `GROUP@@NAME` in `name` names the group.
 pub(crate) fn service_id(namespace: &str, group: &str, name: &str) -> Result<ServiceId, NamingError> {
-        let namespace = check_namespace(namespace)?;
-        let name = name.trim();
-        let (group, name) = match split_group(name) {
-            Some((group, name)) if !group.is_empty() => (group, name),
-            Some(_) => {
-                return Err(NamingError::illegal(
-                    "serviceName",
-                    "it should be groupName@@serviceName",
-                ));
-            }
-            None => (group_or_default(group), name),
-        };
-        check_group(group)?;
-        if name.is_empty() {
-            return Err(NamingError::MissingParameter("serviceName"));
-        }
-        let is_legal = |letter: char| !(letter.is_whitespace() || letter.is_control() || is_ideograph(letter));
-        if name.starts_with('@') || split_group(name).is_some() || !name.chars().all(is_legal) {
-            let reason = "illegal characters should not appear in the param.";
-            return Err(NamingError::illegal("serviceName", reason));
-        }
-        if name.len() > 512 {
+    let namespace = check_namespace(namespace)?;
+    let name = name.trim();
+    let (group, name) = match split_group(name) {
+        Some((group, name)) if !group.is_empty() => (group, name),
+        Some(_) => {
             return Err(NamingError::illegal(
                 "serviceName",
-                "the param length should not exceed 512.",
+                "it should be groupName@@serviceName",
             ));
         }
+        None => (group_or_default(group), name),
+    };
+    check_group(group)?;
+    if name.is_empty() {
+        return Err(NamingError::MissingParameter("serviceName"));
+    }
+    let is_legal = |letter: char| !(letter.is_whitespace() || letter.is_control() || is_ideograph(letter));
+    if name.starts_with('@') || split_group(name).is_some() || !name.chars().all(is_legal) {
+        let reason = "illegal characters should not appear in the param.";
+        return Err(NamingError::illegal("serviceName", reason));
+    }
+    if name.len() > 512 {
+        return Err(NamingError::illegal(
+            "serviceName",
+            "the param length should not exceed 512.",
+        ));
+    }
     Ok(ServiceId::new(namespace, group, name))
 }
 
@@ -89,7 +89,10 @@ mod tests {
 
     #[test]
     fn the_name_can_have_the_group() {
-        assert_eq!(service_id("", "east", "west@@shop").ok(), Some(ServiceId::new("public", "west", "shop")));
+        assert_eq!(
+            service_id("", "east", "west@@shop").ok(),
+            Some(ServiceId::new("public", "west", "shop"))
+        );
     }
 
     #[test]
@@ -112,5 +115,4 @@ mod tests {
             assert!(service_id(namespace, group, "a").is_err(), "{namespace} {group}");
         }
     }
-
 }

@@ -57,10 +57,7 @@ pub(super) fn registration(
             InstanceKind::DubboProvider,
             dubbo_url(service, interface, &instance)?.to_node_name(),
         ),
-        None => (
-            kind_of_metadata(&instance.metadata),
-            instance_name(&instance),
-        ),
+        None => (kind_of_metadata(&instance.metadata), instance_name(&instance)),
     };
     if !path::is_valid_name(&id) {
         return Err(NamingError::illegal(

@@ -73,7 +73,17 @@ impl InstanceFilter {
             NameStyle::Plain => "p",
         };
         let healthy = if self.healthy_only { "h" } else { "a" };
-        ["nacos ", format, style, healthy, " ", &service.name, " ", &self.clusters].concat()
+        [
+            "nacos ",
+            format,
+            style,
+            healthy,
+            " ",
+            &service.name,
+            " ",
+            &self.clusters,
+        ]
+        .concat()
     }
 }
 

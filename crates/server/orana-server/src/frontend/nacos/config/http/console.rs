@@ -105,7 +105,13 @@ pub(super) async fn remove_by_ids(request: ConfigRequest) -> Response {
         let mut configs = search::list(request.catalog(), &request.caller, None).await?;
         configs.retain(|(_, stored)| ids.contains(&stored.created.0));
         // One transaction of a ZooKeeper client gives all its nodes the same id.
-        if configs.iter().map(|(_, stored)| stored.created).collect::<BTreeSet<_>>().len() < configs.len() {
+        if configs
+            .iter()
+            .map(|(_, stored)| stored.created)
+            .collect::<BTreeSet<_>>()
+            .len()
+            < configs.len()
+        {
             let reason = "several configurations have one of these ids; remove them by `dataId` and `group`";
             return Err(ConfigError::Invalid(reason.to_owned()));
         }

@@ -10,10 +10,10 @@ use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
 
 use super::{ApiVersion, failure, success, tenant};
+use crate::frontend::nacos::NacosFrontend;
 use crate::frontend::nacos::config::error::ConfigError;
 use crate::frontend::nacos::config::history::{NacosHistoryEntry, entries};
 use crate::frontend::nacos::config::http_request::ConfigRequest;
-use crate::frontend::nacos::NacosFrontend;
 
 pub(super) fn routes() -> Router<Arc<NacosFrontend>> {
     Router::new()

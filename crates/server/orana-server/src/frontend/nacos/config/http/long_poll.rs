@@ -87,7 +87,9 @@ fn subscribe(request: &ConfigRequest, changed: &Arc<Notify>) -> Result<Vec<Polle
         Ok(PolledConfig {
             key: context.key,
             md5: context.md5,
-            subscription: request.catalog().listen(&request.caller, &id, Some(listener.clone()), on_change)?,
+            subscription: request
+                .catalog()
+                .listen(&request.caller, &id, Some(listener.clone()), on_change)?,
         })
     });
     polled.collect()

@@ -1,0 +1,47 @@
+//! The certificates of this server, and how each port uses them.
+
+use std::sync::Arc;
+
+use orana_tls::{TlsError, TlsIdentity, TlsPolicy};
+use tokio::sync::watch;
+
+use super::ServerError;
+use crate::config::{ServerConfig, TlsMode};
+
+/// Loads the certificates, if there are any, and keeps them up to date until the server stops.
+pub(super) fn load_identity(
+    config: &ServerConfig,
+    tasks: &mut tokio::task::JoinSet<()>,
+    mut stopping: watch::Receiver<bool>,
+) -> Result<Option<Arc<TlsIdentity>>, TlsError> {
+    let Some(directory) = &config.certificates else {
+        return Ok(None);
+    };
+    let identity = Arc::new(TlsIdentity::load(directory)?);
+    let reloading = identity.clone();
+    tasks.spawn(async move {
+        tokio::select! {
+            () = reloading.reload_changes() => {}
+            _ = stopping.wait_for(|stopping| *stopping) => {}
+        }
+    });
+    Ok(Some(identity))
+}
+
+/// How a port for clients uses TLS; `None` if it does not.
+pub(super) fn tls_policy(
+    mode: TlsMode,
+    identity: Option<&Arc<TlsIdentity>>,
+    config: &ServerConfig,
+) -> Result<Option<Arc<TlsPolicy>>, ServerError> {
+    match (mode, identity) {
+        (TlsMode::Off, _) => Ok(None),
+        (_, None) => Err(ServerError::NoCertificates),
+        (mode, Some(identity)) => Ok(Some(Arc::new(TlsPolicy {
+            identity: identity.clone(),
+            accepts_plain_text: mode == TlsMode::Optional,
+            authentication: config.client_certificates,
+            timeout: config.handshake_timeout,
+        }))),
+    }
+}

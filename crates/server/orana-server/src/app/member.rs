@@ -1,0 +1,132 @@
+//! Starts the member of this server: its thread, its port for the other members, and its settings.
+
+use std::sync::Arc;
+
+use orana_catalog::full_record;
+use orana_member::peer::{PeerTransport, TcpTransport};
+use orana_member::{
+    ClientDescription, ClusterConfig, EventWindows, MassExpiryConfig, MemberConfig, MemberHandle, StartError,
+    StartProgress,
+};
+use orana_state::{ClientProtocol, RegistrationRef};
+use orana_tls::TlsIdentity;
+use tokio::sync::watch;
+
+use super::ServerError;
+use super::ports::{ACCEPT_BACKLOG, bind, bind_socket};
+use crate::config::ServerConfig;
+use crate::frontend::{eureka, nacos};
+use crate::peer_transport::{TlsPeerListener, TlsTransport};
+
+/// The thread for the engine of a cluster and its peer connections. Heartbeats must not wait behind the
+/// requests of clients. A cluster of one has no heartbeats, and no such thread.
+#[derive(Default)]
+pub(super) struct MemberRuntime(Option<tokio::runtime::Runtime>);
+
+impl MemberRuntime {
+    pub(super) async fn start_member(
+        &mut self,
+        config: MemberConfig,
+        cluster: Option<ClusterConfig>,
+        progress: watch::Sender<StartProgress>,
+    ) -> Result<MemberHandle, StartError> {
+        let Some(cluster) = cluster else {
+            return MemberHandle::start(config, progress).await;
+        };
+        // A second worker would move the entries and the tree between the caches of two processors. During a
+        // long command, the member passes the other tasks to a new thread.
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime = builder
+            .worker_threads(1)
+            .thread_name("orana-member")
+            .enable_all()
+            .build();
+        let runtime = self.0.insert(runtime.map_err(StartError::Threads)?);
+        let started = runtime
+            .spawn(MemberHandle::start_member(config, cluster, progress))
+            .await;
+        started.map_err(|error| StartError::Raft(error.to_string()))?
+    }
+}
+
+impl Drop for MemberRuntime {
+    fn drop(&mut self) {
+        // A task of another runtime must not wait for threads.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// Reserves the port for the other members of a cluster, if there are any.
+pub(super) async fn cluster_config(
+    config: &ServerConfig,
+    identity: Option<&Arc<TlsIdentity>>,
+) -> Result<Option<ClusterConfig>, ServerError> {
+    let Some((socket, _)) = bind("peer", config.peer, async |address| bind_socket(address)).await? else {
+        return Ok(None);
+    };
+    let bound = socket.local_addr().ok().filter(|_| config.peers.is_empty());
+    let identity = identity.cloned();
+    let transport: Arc<dyn PeerTransport> = match &identity {
+        Some(identity) => Arc::new(TlsTransport(identity.clone())),
+        None => Arc::new(TcpTransport),
+    };
+    Ok(Some(ClusterConfig {
+        listen: Box::new(|| {
+            let listener = socket.listen(ACCEPT_BACKLOG)?;
+            Ok(match identity {
+                Some(identity) => Box::new(TlsPeerListener { listener, identity }),
+                None => Box::new(listener),
+            })
+        }),
+        transport,
+        peers: config.peers.clone(),
+        join: config.join.clone(),
+        peer_address: config.peer_address.clone().or(bound.map(|address| address.to_string())),
+        client_address: config.client_address.clone(),
+        claimed_log_format: u32::try_from(config.test_upgrade_format)
+            .ok()
+            .filter(|format| *format > 0),
+    }))
+}
+
+pub(super) fn member_config(config: &ServerConfig) -> MemberConfig {
+    MemberConfig {
+        dir: config.data.clone(),
+        // The shortest session must get several confirmations from the leader within its time-out.
+        tick: config.tick_time.min(config.min_session_timeout() / 2),
+        event_windows: EventWindows {
+            normal: config.event_window,
+            storm: config.event_storm_window,
+        },
+        max_outstanding_bytes: config.max_outstanding_bytes,
+        disk_reserve: config.disk_reserve as u64,
+        snapshot_log_bytes: config.snapshot_log_bytes as u64,
+        snapshot_log_entries: config.snapshot_log_entries as u64,
+        write_timeout: config.write_timeout,
+        reap_interval: config.reap_interval,
+        mass_expiry: MassExpiryConfig {
+            min_clients: config.mass_expiry_clients,
+            percent: config.mass_expiry_percent,
+            interval: config.mass_expiry_interval,
+            hold: config.mass_expiry_hold,
+            describe_client,
+        },
+        lost_connection_grace: config.lost_connection_grace,
+        maintenance_runtime: Some(tokio::runtime::Handle::current()),
+    }
+}
+
+/// The client of a registration, for the detection of a mass expiry.
+fn describe_client(registration: &RegistrationRef<'_>) -> Option<ClientDescription> {
+    let record = full_record(registration)?;
+    Some(ClientDescription {
+        address: record.address(),
+        renewal_interval: match registration.protocol {
+            ClientProtocol::Nacos => nacos::beat_interval(&record),
+            ClientProtocol::Eureka => eureka::renewal_interval(&record),
+            ClientProtocol::Http | ClientProtocol::Import => None,
+        },
+    })
+}

@@ -1,0 +1,134 @@
+//! What the requests of applications use of the server.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::extract::path::ErrorKind;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{ConnectInfo, FromRequestParts, Path};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, header};
+use orana_access::{AccessDenied, Caller, Role};
+use orana_catalog::{Catalog, ClientLabel, ListRead};
+use orana_member::MemberHandle;
+use orana_operations::Operations;
+use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, ServiceDirectory};
+use tokio::sync::watch;
+
+use super::imports::CopyTranslators;
+use crate::http::{ApiError, HttpConnection};
+
+/// The state of the routes for applications.
+pub(crate) struct InstanceApi {
+    pub(crate) catalog: Arc<Catalog>,
+    /// For the topics of operators in `/v1/events`.
+    pub(crate) operations: Arc<Operations>,
+    pub(crate) translators: CopyTranslators,
+    pub(crate) stopping: watch::Receiver<bool>,
+}
+
+/// The server for one request. It answers while it is a member of its cluster.
+pub(super) struct InstanceServer {
+    pub(super) api: Arc<InstanceApi>,
+    pub(super) caller: Caller,
+    pub(super) client: SocketAddr,
+    user_agent: Option<HeaderValue>,
+}
+
+impl FromRequestParts<Arc<InstanceApi>> for InstanceServer {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, api: &Arc<InstanceApi>) -> Result<InstanceServer, ApiError> {
+        if let Some(removal) = api.catalog.member().removal() {
+            return Err(ApiError::unavailable(removal));
+        }
+        let caller = parts
+            .extensions
+            .get::<Caller>()
+            .ok_or(AccessDenied::Anonymous(Role::Viewer))?;
+        let connection = parts.extensions.get::<ConnectInfo<HttpConnection>>();
+        let client = connection.map_or((caller.origin().address, 0).into(), |connection| connection.client);
+        Ok(InstanceServer {
+            api: api.clone(),
+            caller: caller.clone(),
+            client,
+            user_agent: parts.headers.get(header::USER_AGENT).cloned(),
+        })
+    }
+}
+
+impl InstanceServer {
+    pub(super) fn catalog(&self) -> &Arc<Catalog> {
+        &self.api.catalog
+    }
+
+    pub(super) fn member(&self) -> &MemberHandle {
+        self.api.catalog.member()
+    }
+
+    /// Completes when the server stops.
+    pub(super) async fn stopped(&self) {
+        // An error means that the server has stopped, too.
+        let _ = self.api.stopping.clone().wait_for(|stopping| *stopping).await;
+    }
+
+    pub(super) fn label(&self) -> ClientLabel {
+        let agent = self.user_agent.as_ref().and_then(|agent| agent.to_str().ok());
+        ClientLabel::new("", agent.unwrap_or_default())
+    }
+
+    /// Records that the client has the list of this revision. `port` is 0 if it polls.
+    pub(super) fn record_read(&self, port: u16, directory: &ServiceDirectory, revision: i64, lease: Option<LeaseId>) {
+        let read = ListRead {
+            caller: &self.caller,
+            port,
+            directory: Some(directory),
+            revision,
+            lease,
+        };
+        self.catalog().list_reads.record(&read, Instant::now(), || self.label());
+    }
+
+    /// Executes a command that concerns no instance and no configuration.
+    pub(super) async fn propose(
+        &self,
+        action: CommandAction,
+    ) -> Result<Result<CommandEffect, RefusalReason>, ApiError> {
+        self.member().wait_for_capacity().await;
+        Ok(self.member().propose(self.caller.command(action)).await?.result)
+    }
+
+    /// Applies what another member may have acknowledged a moment ago.
+    pub(super) async fn catch_up(&self) -> Result<(), ApiError> {
+        if self.member().has_other_members() {
+            self.member().catch_up().await?;
+        }
+        Ok(())
+    }
+
+    /// Only a leader with a majority receives renewals from this member.
+    pub(super) fn check_majority(&self) -> Result<(), ApiError> {
+        if self.member().has_majority() {
+            return Ok(());
+        }
+        Err(ApiError::unavailable(
+            "no majority of the members is connected, so the leader does not learn of the renewal; send it to another \
+             member",
+        ))
+    }
+}
+
+/// The service in the path of a request.
+pub(super) type PathName = Result<Path<String>, PathRejection>;
+
+/// The names in the path of a request.
+pub(super) fn decode_path<T>(path: Result<Path<T>, PathRejection>) -> Result<T, ApiError> {
+    path.map(|Path(names)| names).map_err(|rejection| match &rejection {
+        PathRejection::FailedToDeserializePathParams(error) => match error.kind() {
+            ErrorKind::InvalidUtf8InPathParam { key } => ApiError::field(key, "the decoded name is not valid UTF-8"),
+            _ => ApiError::new(rejection.status(), rejection.body_text()),
+        },
+        _ => ApiError::new(rejection.status(), rejection.body_text()),
+    })
+}
