@@ -1,5 +1,6 @@
 //! All scenarios, by topic. Each one names its tier with [`orana_tests::tier`].
 
+mod catalog;
 mod clients;
 mod cluster;
 mod operator;

@@ -143,7 +143,14 @@ impl Catalog {
                     "`{subject}` is no persistent instance; the renewals of its client show its health"
                 )));
             }
-            let registered = instance.map(|instance| instance.primary().record(&instance.address));
+            let registered = instance.map(|instance| InstanceRecord {
+                // Switching it on must reach the readers of each registration.
+                enabled: instance
+                    .registrations
+                    .iter()
+                    .all(|registration| registration.is_enabled),
+                ..instance.primary().record(&instance.address)
+            });
             let (before, expected) = self.read_setting(directory, key)?;
             let after = change.apply(&before, registered.as_ref(), caller.name(), unix_ms());
             if after == before {

@@ -1,0 +1,315 @@
+//! The reference: what all views must show after a sequence of operations. It shares no code with the server.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+/// A setting outlives its instance by a minute. In this range of ages, the test cannot know whether it has.
+const UNCERTAIN_AGES: Range<Duration> = Duration::from_secs(30)..Duration::from_secs(90);
+
+/// Namespace, group and name of a service, or of a configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FullName {
+    pub namespace: &'static str,
+    pub group: &'static str,
+    pub name: &'static str,
+}
+
+/// One address of one service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct InstanceId {
+    pub service: FullName,
+    pub port: u16,
+}
+
+/// A client that registers instances. The numbers tell sessions, connections and leases apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Client {
+    ZooKeeper(usize),
+    NacosGrpc(usize),
+    NacosHttp,
+    Eureka,
+    Http(usize),
+}
+
+/// The way by which an operator or a script makes a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Channel {
+    Api,
+    Nacos,
+    Eureka,
+    ZooKeeper,
+    Document,
+}
+
+/// One step. Each `mark` is a number that no other step has; it goes into the metadata or the text.
+#[derive(Clone, Copy, Debug)]
+pub enum Operation {
+    /// Also updates what the client has registered.
+    Register {
+        instance: InstanceId,
+        client: Client,
+        mark: usize,
+    },
+    Deregister {
+        instance: InstanceId,
+        client: Client,
+    },
+    /// The client registers with the shortest lease, and does not renew it.
+    Expire {
+        instance: InstanceId,
+        client: Client,
+        mark: usize,
+    },
+    /// The session, connection or lease ends, and a new one takes its place.
+    EndClient(Client),
+    Switch {
+        instance: InstanceId,
+        is_on: bool,
+        channel: Channel,
+    },
+    /// In the unit of Nacos.
+    SetWeight {
+        instance: InstanceId,
+        weight: f64,
+    },
+    Drain {
+        port: u16,
+    },
+    EndDrain {
+        port: u16,
+    },
+    Publish {
+        config: FullName,
+        channel: Channel,
+        mark: usize,
+    },
+    Delete {
+        config: FullName,
+        channel: Channel,
+    },
+    /// Undoes the latest change.
+    Undo {
+        config: FullName,
+    },
+    StartGray {
+        config: FullName,
+        channel: Channel,
+        mark: usize,
+        includes_reader: bool,
+    },
+    EndGray {
+        config: FullName,
+        channel: Channel,
+    },
+    Restart {
+        member: usize,
+    },
+}
+
+#[derive(Default)]
+pub struct Model {
+    pub instances: BTreeMap<InstanceId, ModelInstance>,
+    pub drained: BTreeSet<u16>,
+    pub configs: BTreeMap<FullName, ModelConfig>,
+}
+
+/// Also an instance that has gone, while its setting may remain.
+#[derive(Debug, Default)]
+pub struct ModelInstance {
+    /// The mark of each client.
+    pub registrations: BTreeMap<Client, usize>,
+    /// How it was switched off.
+    pub switched_off: Option<Channel>,
+    pub weight: Option<f64>,
+    vacant_since: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+pub struct ModelConfig {
+    /// The oldest change first; `None` for a deletion.
+    pub history: Vec<Option<ModelVersion>>,
+    pub gray: Option<ModelGray>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ModelVersion {
+    pub text: String,
+    pub description: String,
+}
+
+#[derive(Debug)]
+pub struct ModelGray {
+    pub text: String,
+    pub includes_reader: bool,
+}
+
+/// Valid as YAML and as properties.
+pub fn text_of(mark: usize) -> String {
+    format!("mark: {mark} 日本 & %41+")
+}
+
+pub fn description_of(mark: usize) -> String {
+    format!("step {mark}")
+}
+
+impl FullName {
+    /// Only Nacos clients and operators reach other services.
+    pub fn is_shared(&self) -> bool {
+        self.namespace == "public" && self.group == "DEFAULT_GROUP"
+    }
+}
+
+impl Client {
+    pub fn protocol(self) -> &'static str {
+        match self {
+            Client::ZooKeeper(_) => "zookeeper",
+            Client::NacosGrpc(_) | Client::NacosHttp => "nacos",
+            Client::Eureka => "eureka",
+            Client::Http(_) => "http",
+        }
+    }
+}
+
+impl ModelInstance {
+    fn remove(&mut self, client: Client, now: Instant) {
+        if self.registrations.remove(&client).is_none() {
+            return;
+        }
+        if client == Client::Eureka && self.switched_off == Some(Channel::Eureka) {
+            self.switched_off = None;
+        }
+        if self.registrations.is_empty() {
+            self.vacant_since = Some(now);
+        }
+    }
+
+    /// A reader gets the metadata of a client of its own protocol, if there is one.
+    pub fn marks_for(&self, protocol: &str) -> Vec<usize> {
+        let has_own = self.registrations.keys().any(|client| client.protocol() == protocol);
+        let visible = self
+            .registrations
+            .iter()
+            .filter(|(client, _)| !has_own || client.protocol() == protocol);
+        visible.map(|(_, mark)| *mark).collect()
+    }
+}
+
+impl ModelConfig {
+    pub fn current(&self) -> Option<&ModelVersion> {
+        self.history.last()?.as_ref()
+    }
+}
+
+impl Model {
+    /// The registered instances of a service.
+    pub fn instances_of(&self, service: FullName) -> impl Iterator<Item = (u16, &ModelInstance)> {
+        let of_service = self.instances.iter().filter(move |(id, _)| id.service == service);
+        let registered = of_service.filter(|(_, instance)| !instance.registrations.is_empty());
+        registered.map(|(id, instance)| (id.port, instance))
+    }
+
+    pub fn registrations(&self) -> impl Iterator<Item = (InstanceId, Client, usize)> {
+        self.instances.iter().flat_map(|(id, instance)| {
+            let registrations = instance.registrations.iter();
+            registrations.map(|(client, mark)| (*id, *client, *mark))
+        })
+    }
+
+    /// Whether the test can know which setting a new registration finds.
+    pub fn is_predictable(&self, instance: InstanceId, now: Instant) -> bool {
+        let Some(instance) = self.instances.get(&instance) else {
+            return true;
+        };
+        let has_setting = instance.switched_off.is_some() || instance.weight.is_some();
+        !has_setting
+            || instance
+                .vacant_since
+                .is_none_or(|since| !UNCERTAIN_AGES.contains(&(now - since)))
+    }
+
+    pub fn apply(&mut self, operation: Operation, now: Instant) {
+        match operation {
+            Operation::Register { instance, client, mark } => self.register(instance, client, mark, now),
+            Operation::Deregister { instance, client } => self.instance(instance).remove(client, now),
+            Operation::Expire { instance, client, mark } => {
+                self.register(instance, client, mark, now);
+                self.instance(instance).remove(client, now);
+            }
+            Operation::EndClient(client) => self
+                .instances
+                .values_mut()
+                .for_each(|instance| instance.remove(client, now)),
+            Operation::Switch {
+                instance,
+                is_on,
+                channel,
+            } => self.instance(instance).switched_off = (!is_on).then_some(channel),
+            Operation::SetWeight { instance, weight } => self.instance(instance).weight = Some(weight),
+            Operation::Drain { port } => _ = self.drained.insert(port),
+            Operation::EndDrain { port } => _ = self.drained.remove(&port),
+            Operation::Publish { config, channel, mark } => {
+                let config = self.config(config);
+                let description = match channel {
+                    Channel::Api | Channel::Nacos => description_of(mark),
+                    // These clients know only the text.
+                    _ => config
+                        .current()
+                        .map(|version| version.description.clone())
+                        .unwrap_or_default(),
+                };
+                config.history.push(Some(ModelVersion {
+                    text: text_of(mark),
+                    description,
+                }));
+            }
+            Operation::Delete { config, .. } => self.config(config).history.push(None),
+            Operation::Undo { config } => {
+                let history = &mut self.config(config).history;
+                let before = history.iter().nth_back(1).cloned().flatten();
+                history.push(before);
+            }
+            Operation::StartGray {
+                config,
+                mark,
+                includes_reader,
+                ..
+            } => {
+                self.config(config).gray = Some(ModelGray {
+                    text: text_of(mark),
+                    includes_reader,
+                });
+            }
+            Operation::EndGray { config, .. } => self.config(config).gray = None,
+            Operation::Restart { .. } => {}
+        }
+    }
+
+    fn register(&mut self, id: InstanceId, client: Client, mark: usize, now: Instant) {
+        // A connection of Nacos has one instance of each service.
+        if matches!(client, Client::NacosGrpc(_)) {
+            let others = self
+                .instances
+                .iter_mut()
+                .filter(|(other, _)| other.service == id.service && **other != id);
+            others.for_each(|(_, other)| other.remove(client, now));
+        }
+        let instance = self.instance(id);
+        if instance
+            .vacant_since
+            .take()
+            .is_some_and(|since| now - since >= UNCERTAIN_AGES.end)
+        {
+            *instance = ModelInstance::default();
+        }
+        instance.registrations.insert(client, mark);
+    }
+
+    fn instance(&mut self, id: InstanceId) -> &mut ModelInstance {
+        self.instances.entry(id).or_default()
+    }
+
+    fn config(&mut self, name: FullName) -> &mut ModelConfig {
+        self.configs.entry(name).or_default()
+    }
+}

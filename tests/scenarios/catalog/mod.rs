@@ -1,0 +1,5 @@
+//! Clients of all protocols and operators see the same instances and configurations.
+
+mod agreement;
+mod configs;
+mod instances;

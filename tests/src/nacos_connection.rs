@@ -1,0 +1,113 @@
+//! One gRPC connection of a Nacos client. It sends what the test says, acknowledges pushes, and never reconnects.
+
+use std::collections::HashMap;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use h2::RecvStream;
+use h2::client::SendRequest;
+use orana_wire::nacos::setup::{ConnectionPurpose, ConnectionSetupRequest, HealthCheckRequest};
+use orana_wire::nacos::{NacosRequest, Payload, PushRequest, acknowledge, decode_response, encode_request};
+use tokio::net::TcpStream;
+use tokio::runtime::{Builder, Runtime};
+
+use crate::nacos_server::GRPC_PORT_OFFSET;
+use crate::scenario::eventually;
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+/// The flag for compression and the length.
+const MESSAGE_HEAD_BYTES: usize = 5;
+
+/// Dropping it closes the connection.
+pub struct NacosConnection {
+    requests: SendRequest<Bytes>,
+    runtime: Runtime,
+}
+
+impl NacosConnection {
+    /// Connects to the server with this HTTP port, and waits until it knows the connection.
+    pub fn open(http_port: u16) -> Result<NacosConnection> {
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+        let requests = runtime.block_on(set_up(http_port + GRPC_PORT_OFFSET))?;
+        let connection = NacosConnection { requests, runtime };
+        eventually(TIMEOUT, || connection.call(&HealthCheckRequest {}))?;
+        Ok(connection)
+    }
+
+    /// Sends a request, and fails unless the server accepts it.
+    pub fn call<R: NacosRequest>(&self, request: &R) -> Result<R::Response> {
+        let payload = encode_request(request, HashMap::new()).map_err(anyhow::Error::msg)?;
+        let exchange = async {
+            let mut requests = self.requests.clone().ready().await?;
+            let (response, mut body) = requests.send_request(head("/Request/request")?, false)?;
+            body.send_data(frame(&payload), true)?;
+            let mut messages = response.await?.into_body();
+            next_message(&mut messages, &mut BytesMut::new()).await
+        };
+        let answer = self
+            .runtime
+            .block_on(async { tokio::time::timeout(TIMEOUT, exchange).await })??;
+        decode_response(&answer).map_err(|error| anyhow::anyhow!("{}: {error:?}", R::KIND))
+    }
+}
+
+async fn set_up(port: u16) -> Result<SendRequest<Bytes>> {
+    let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
+    socket.set_nodelay(true)?;
+    let (requests, connection) = h2::client::handshake(socket).await?;
+    tokio::spawn(connection);
+    let mut requests = requests.ready().await?;
+    let (response, mut stream) = requests.send_request(head("/BiRequestStream/requestBiStream")?, false)?;
+    let setup = serde_json::to_vec(&ConnectionSetupRequest::new(ConnectionPurpose::Naming, ""))?;
+    stream.send_data(
+        frame(&Payload::new(ConnectionSetupRequest::KIND, setup, HashMap::new())),
+        false,
+    )?;
+    let acknowledge_pushes = async move {
+        let mut pushes = response.await?.into_body();
+        let mut buffer = BytesMut::new();
+        while let Ok(payload) = next_message(&mut pushes, &mut buffer).await {
+            let push = PushRequest::read(&payload).map_err(anyhow::Error::msg)?;
+            if let Some(answer) = push.and_then(|push| acknowledge(payload.kind(), &push.request_id)) {
+                stream.send_data(frame(&answer), false)?;
+            }
+        }
+        anyhow::Ok(())
+    };
+    tokio::spawn(acknowledge_pushes);
+    Ok(requests)
+}
+
+fn head(path: &str) -> Result<http::Request<()>> {
+    let request = http::Request::post(format!("http://localhost{path}"));
+    Ok(request
+        .header("content-type", "application/grpc")
+        .header("te", "trailers")
+        .body(())?)
+}
+
+fn frame(payload: &Payload) -> Bytes {
+    let message = payload.write();
+    let mut frame = BytesMut::new();
+    frame.put_u8(0);
+    frame.put_u32(message.len() as u32);
+    frame.put_slice(&message);
+    frame.freeze()
+}
+
+async fn next_message(stream: &mut RecvStream, buffer: &mut BytesMut) -> Result<Payload> {
+    loop {
+        let length = buffer
+            .get(1..MESSAGE_HEAD_BYTES)
+            .map(|mut length| length.get_u32() as usize);
+        if let Some(length) = length.filter(|length| buffer.len() >= MESSAGE_HEAD_BYTES + length) {
+            let frame = buffer.split_to(MESSAGE_HEAD_BYTES + length);
+            return Payload::read(&frame[MESSAGE_HEAD_BYTES..]).map_err(anyhow::Error::msg);
+        }
+        let part = stream.data().await.context("the server has ended the call")??;
+        stream.flow_control().release_capacity(part.len())?;
+        buffer.extend_from_slice(&part);
+    }
+}
