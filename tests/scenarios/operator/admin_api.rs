@@ -318,7 +318,7 @@ fn check_drain(api: &AdminClient, tree: &TreeClient, ports: FrontendPorts) -> Re
     subscriber.call(&read)?;
     let drain = api.expect(201, "POST /v1/drains", json!({"address": "10.0.0.1", "wait": "1s"}))?;
     ensure_fields(&drain, json!({"safe": false, "consumers": {"total": 1, "told": 0}}))?;
-    ensure!(drain["calls_last_minute"] == "unknown", "{drain}");
+    ensure!(drain["calls_last_minute"].is_null(), "{drain}");
     ensure!(subscriber.next_event(TIMEOUT)?.kind == EventKind::NodeChildrenChanged);
     subscriber.call(&read)?;
     ensure_fields(

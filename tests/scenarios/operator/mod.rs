@@ -9,3 +9,5 @@ mod dubbo_intents;
 mod dubbo_monitor;
 mod governance_explain;
 mod import;
+mod one_truth;
+mod openapi;
