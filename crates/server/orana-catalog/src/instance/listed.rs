@@ -103,6 +103,16 @@ impl ListReader {
     }
 }
 
+/// Entries of two listings of one directory are equal if their reader sees no difference. Nothing is decoded.
+impl PartialEq for ListedEntry<'_> {
+    fn eq(&self, other: &ListedEntry<'_>) -> bool {
+        self.registration.version == other.registration.version
+            && self.instance.setting == other.instance.setting
+            && self.is_healthy() == other.is_healthy()
+            && self.is_suspect() == other.is_suspect()
+    }
+}
+
 impl ListedEntry<'_> {
     /// Whether the instance shall get calls.
     pub fn is_enabled(&self) -> bool {

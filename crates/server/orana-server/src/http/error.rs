@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Response};
 use orana_access::AccessDenied;
 use orana_api::Problem;
 use orana_api::instances::InstanceRequestError;
+use orana_catalog::CatalogError;
 use orana_member::MemberError;
 use orana_operations::{OperationError, shorten};
 use orana_state::RefusalReason;
@@ -71,6 +72,12 @@ impl From<OperationError> for ApiError {
 impl From<AccessDenied> for ApiError {
     fn from(denial: AccessDenied) -> ApiError {
         OperationError::from(denial).into()
+    }
+}
+
+impl From<CatalogError> for ApiError {
+    fn from(error: CatalogError) -> ApiError {
+        OperationError::from(error).into()
     }
 }
 

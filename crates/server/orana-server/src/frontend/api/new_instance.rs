@@ -5,14 +5,14 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use orana_api::instances::InstanceRequest;
+use orana_catalog::{application_directory, read_tree_node};
 use orana_core::registry::tree;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{InstanceKind, path};
+use orana_state::{InstanceKind, InstanceRecord, ServiceDirectory, kind_of_metadata, path};
 
 use super::shared_lease::LeaseToken;
 use crate::config::parse_duration;
 use crate::http::ApiError;
-use crate::instances::{InstanceRecord, ServicePath, kind_of_metadata, read_tree_node};
 
 const DEFAULT_TTL: Duration = Duration::from_secs(15);
 const TTL_LIMITS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
@@ -21,18 +21,17 @@ const WEIGHT_LIMITS: RangeInclusive<f64> = 0.0..=1_000_000.0;
 /// Maximum length of the names of services and instances.
 const MAX_NAME_CHARS: usize = 1000;
 
-/// The place of a service. `field` is the part of the request that names it.
-pub(super) fn service_path(field: &str, service: &str) -> Result<ServicePath, ApiError> {
-    let path = match service.starts_with('/') {
-        true => directory_path(field, service)?,
-        false => check_name(field, service).map(|()| ServicePath::public(service))?,
-    };
-    path.check_access()?;
-    Ok(path)
+/// The directory of a service. `field` is the part of the request that names it.
+pub(super) fn service_directory(field: &str, service: &str) -> Result<ServiceDirectory, ApiError> {
+    if service.starts_with('/') {
+        return dubbo_directory(field, service);
+    }
+    check_name(field, service)?;
+    Ok(application_directory(service))
 }
 
 /// A directory of a Dubbo registry: a category of an interface, or `/GROUP/APPLICATION`.
-fn directory_path(field: &str, directory: &str) -> Result<ServicePath, ApiError> {
+fn dubbo_directory(field: &str, directory: &str) -> Result<ServiceDirectory, ApiError> {
     let is_application = directory.matches('/').count() == 2
         && !["/dubbo/", "/zookeeper/"]
             .iter()
@@ -40,16 +39,11 @@ fn directory_path(field: &str, directory: &str) -> Result<ServicePath, ApiError>
     let is_valid = (is_application || tree::category_of_directory(directory).is_some())
         && path::is_valid(directory)
         && directory.len() <= 4 * MAX_NAME_CHARS;
-    match is_valid {
-        true => Ok(ServicePath {
-            namespace: PUBLIC_NAMESPACE.into(),
-            directory: directory.into(),
-        }),
-        false => {
-            let expected = "expected a name without `/`, or a directory such as `/dubbo/INTERFACE/providers`";
-            Err(ApiError::field(field, expected))
-        }
+    if !is_valid {
+        let expected = "expected a name without `/`, or a directory such as `/dubbo/INTERFACE/providers`";
+        return Err(ApiError::field(field, expected));
     }
+    Ok(ServiceDirectory::new(PUBLIC_NAMESPACE, directory))
 }
 
 /// Names are parts of paths that ZooKeeper clients can read.
@@ -70,7 +64,7 @@ pub(super) fn check_name(field: &str, name: &str) -> Result<(), ApiError> {
 pub(super) struct NewInstance {
     /// As in the request.
     pub(super) service_name: String,
-    pub(super) service: ServicePath,
+    pub(super) directory: ServiceDirectory,
     pub(super) id: String,
     pub(super) kind: InstanceKind,
     pub(super) record: InstanceRecord,
@@ -87,25 +81,25 @@ pub(super) enum InstanceOwner {
 
 impl NewInstance {
     pub(super) fn new(request: InstanceRequest) -> Result<NewInstance, ApiError> {
-        let service = service_path("service", &request.service)?;
+        let directory = service_directory("service", &request.service)?;
         let owner = InstanceOwner::new(&request)?;
-        let is_dubbo_directory = tree::category_of_directory(&service.directory).is_some();
+        let is_dubbo_directory = tree::category_of_directory(&directory.path).is_some();
         let (kind, record) = match &request.id {
-            Some(url) if is_dubbo_directory => read_tree_node(&service.directory, url, None)
+            Some(url) if is_dubbo_directory => read_tree_node(&directory.path, url, None)
                 .ok_or_else(|| ApiError::field("id", "expected a percent-encoded URL, as Dubbo writes it"))?,
             None if is_dubbo_directory => return Err(ApiError::field("id", "missing")),
             _ => (kind_of_metadata(&request.metadata), plain_record(&request)?),
         };
         let id = request.id.unwrap_or_else(|| record.address());
-        match is_dubbo_directory {
-            // A URL can be longer than a name.
-            true if id.contains('/') => return Err(ApiError::field("id", "the URL is not percent-encoded")),
-            true => {}
-            false => check_name("id", &id)?,
+        // A URL can be longer than a name.
+        if !is_dubbo_directory {
+            check_name("id", &id)?;
+        } else if !path::is_valid_name(&id) || id.contains('/') {
+            return Err(ApiError::field("id", "the URL is not percent-encoded"));
         }
         Ok(NewInstance {
             service_name: request.service,
-            service,
+            directory,
             id,
             kind,
             record,
@@ -124,6 +118,7 @@ fn plain_record(request: &InstanceRequest) -> Result<InstanceRecord, ApiError> {
         ApiError::field("address", expected)
     })?;
     let mut record = InstanceRecord::new(host, port, request.metadata.clone());
+    record.tls_port = request.tls_port;
     if let Some(weight) = request.weight {
         if !WEIGHT_LIMITS.contains(&weight) {
             return Err(ApiError::field("weight", "expected a number from 0 to 1000000"));
@@ -140,13 +135,7 @@ impl InstanceOwner {
             (Some(_), _) if request.persistent => Err(ApiError::field("ttl", "a persistent instance has none")),
             (_, Some(_)) if request.persistent => Err(ApiError::field("lease", "a persistent instance has none")),
             (Some(_), Some(_)) => Err(ApiError::field("ttl", "the lease has its own")),
-            (None, Some(path)) => match LeaseToken::from_path(path) {
-                Some(token) => Ok(InstanceOwner::SharedLease(path.clone(), token)),
-                None => Err(ApiError::field(
-                    "lease",
-                    "expected the path of a lease from `POST /v1/leases`",
-                )),
-            },
+            (None, Some(path)) => Ok(InstanceOwner::SharedLease(path.clone(), LeaseToken::from_field(path)?)),
             (ttl, None) => parse_ttl(ttl.as_deref()).map(InstanceOwner::Ttl),
         }
     }
@@ -213,7 +202,7 @@ mod tests {
         let instance = request("").expect("an instance");
         assert_eq!(instance.id, "[::1]:80");
         assert!(matches!(instance.owner, InstanceOwner::Ttl(DEFAULT_TTL)));
-        assert_eq!(&*instance.service.directory, "/services/shop");
+        assert_eq!(&*instance.directory.path, "/services/shop");
         assert_eq!(request(r#","id":"%@:日本""#).expect("an instance").id, "%@:日本");
         for wrong in [
             r#""id":"""#,
@@ -243,7 +232,7 @@ mod tests {
             (provider.kind, &*provider.record.address()),
             (InstanceKind::DubboProvider, "10.0.0.5:20880")
         );
-        assert_eq!(&*provider.service.directory, "/dubbo/a.B/providers");
+        assert_eq!(&*provider.directory.path, "/dubbo/a.B/providers");
         for (service, id) in [
             ("/dubbo/a.B/providers", "a1"),
             ("/dubbo/a.B", url),

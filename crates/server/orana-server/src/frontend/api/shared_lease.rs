@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use axum::Json;
 use axum::body::Body;
 use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::{Json, Router, routing};
 use orana_api::instances::{GrantedLease, MEMBERS_HEADER};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
 use orana_state::{CommandAction, CommandEffect, LeaseId};
@@ -17,18 +17,11 @@ use serde_json::{Map, Value};
 use subtle::ConstantTimeEq;
 use tokio::sync::Notify;
 
-use super::instances::{InstanceServer, decode_path};
-use super::members;
+use super::instance_server::{InstanceServer, decode_path};
 use super::new_instance::parse_ttl;
 use crate::config::format_duration;
-use crate::http::{ApiError, HttpState, read_body};
-
-/// The routes for leases.
-pub(super) fn routes() -> Router<HttpState> {
-    Router::new()
-        .route("/v1/leases", routing::post(grant))
-        .route("/v1/leases/{lease}", routing::put(renew).delete(revoke))
-}
+use crate::http::{ApiError, read_body};
+use crate::member_addresses;
 
 const MAX_RETRY_SECONDS: u32 = 3;
 const PATH_PREFIX: &str = "/v1/leases/";
@@ -54,35 +47,40 @@ impl LeaseToken {
     }
 
     /// Parses the path of a lease, as in [`GrantedLease::lease`].
-    pub(super) fn from_path(path: &str) -> Option<LeaseToken> {
+    fn from_path(path: &str) -> Option<LeaseToken> {
         LeaseToken::parse(path.strip_prefix(PATH_PREFIX)?)
+    }
+
+    /// Parses the field or parameter `lease`.
+    pub(super) fn from_field(path: &str) -> Result<LeaseToken, ApiError> {
+        LeaseToken::from_path(path)
+            .ok_or_else(|| ApiError::field("lease", "expected the path of a lease from `POST /v1/leases`"))
     }
 
     /// The lease, if it still exists. Another member may have granted it a moment ago.
     pub(super) async fn find(self, server: &InstanceServer) -> Result<LeaseId, ApiError> {
         let exists = || {
             let secret = server
-                .member
+                .member()
                 .read(|state| state.lease(self.id).map(|lease| lease.secret));
             secret.is_some_and(|secret| bool::from(secret.ct_eq(&self.secret.to_be_bytes())))
         };
-        if !exists() && server.member.has_other_members() {
-            server.member.catch_up().await?;
+        if !exists() {
+            server.catch_up().await?;
         }
-        match exists() {
-            true => Ok(self.id),
-            false => {
-                let detail = "the lease does not exist any more; request a new one and register again";
-                Err(ApiError::new(StatusCode::NOT_FOUND, detail))
-            }
+        if !exists() {
+            return Err(ApiError::not_found(
+                "the lease does not exist any more; request a new one and register again",
+            ));
         }
+        Ok(self.id)
     }
 }
 
 /// Binds a lease to a stream of events. If the client drops the stream, its connection counts as lost.
 pub(super) struct LeaseBinding {
     member: MemberHandle,
-    lease: LeaseId,
+    pub(super) lease: LeaseId,
     holder: Arc<StreamHolder>,
     /// Set if the server has ended the stream.
     pub(super) is_released: bool,
@@ -94,15 +92,14 @@ struct StreamHolder(Notify);
 
 impl LeaseBinding {
     pub(super) async fn new(server: &InstanceServer, path: &str) -> Result<LeaseBinding, ApiError> {
-        let token =
-            LeaseToken::from_path(path).ok_or_else(|| ApiError::field("lease", "expected the path of a lease"))?;
-        let (lease, holder) = (token.find(server).await?, Arc::<StreamHolder>::default());
-        if let Some(deadline) = server.member.lease_deadline(lease) {
+        let lease = LeaseToken::from_field(path)?.find(server).await?;
+        let holder = Arc::<StreamHolder>::default();
+        if let Some(deadline) = server.member().lease_deadline(lease) {
             deadline.attach(Arc::downgrade(&holder) as _);
-            server.member.claim_lease(lease);
+            server.member().claim_lease(lease);
         }
         Ok(LeaseBinding {
-            member: server.member.clone(),
+            member: server.member().clone(),
             lease,
             holder,
             is_released: false,
@@ -138,8 +135,8 @@ impl LeaseHolder for StreamHolder {
     }
 }
 
-/// `POST /v1/leases`
-async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
+/// Grants a lease for several instances.
+pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
     let ttl = match &*read_body(body).await? {
         b"" => parse_ttl(None)?,
         body => {
@@ -154,7 +151,7 @@ async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError>
         }
     };
     // Clients that return come first, because their leases would expire. Random delays spread the new ones.
-    if !server.member.has_capacity() {
+    if !server.member().has_capacity() {
         let hint = [(header::RETRY_AFTER, rand::random_range(1..=MAX_RETRY_SECONDS))];
         return Ok((
             hint,
@@ -179,21 +176,19 @@ async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError>
     Ok((StatusCode::CREATED, location, Json(granted)).into_response())
 }
 
-/// `PUT /v1/leases/{lease}`
-async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
+/// Renews a lease.
+pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
     server.check_majority()?;
     let lease = find_lease(&server, path).await?;
-    match server.member.renew_lease(lease, Instant::now()) {
-        true => {
-            let members = [(MEMBERS_HEADER, members::addresses(&server.member).join(","))];
-            Ok((StatusCode::NO_CONTENT, members).into_response())
-        }
-        false => Err(ApiError::new(StatusCode::NOT_FOUND, "the lease has expired")),
+    if !server.member().renew_lease(lease, Instant::now()) {
+        return Err(ApiError::not_found("the lease has expired"));
     }
+    let members = [(MEMBERS_HEADER, member_addresses::addresses(server.member()).join(","))];
+    Ok((StatusCode::NO_CONTENT, members).into_response())
 }
 
-/// `DELETE /v1/leases/{lease}`
-async fn revoke(server: InstanceServer, path: LeasePath) -> Result<StatusCode, ApiError> {
+/// Ends a lease, and with it its instances.
+pub(super) async fn revoke(server: InstanceServer, path: LeasePath) -> Result<StatusCode, ApiError> {
     let lease = find_lease(&server, path).await?;
     server.propose(CommandAction::Revoke(lease)).await??;
     Ok(StatusCode::NO_CONTENT)

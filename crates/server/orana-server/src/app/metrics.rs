@@ -9,12 +9,14 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
 
-use crate::app::RunningServer;
+use super::frontends::ConnectedFrontends;
 use crate::frontend::dubbo;
 
-pub(super) fn render(server: &RunningServer) -> String {
+pub(super) fn render(server: &ConnectedFrontends) -> String {
     let member = &server.member;
-    let (status, census, watches) = (member.status(), member.state_stats(), member.watch_stats());
+    let status = member.status();
+    let census = member.state_stats();
+    let watches = member.watch_stats();
     let counts = &server.zookeeper.stats;
     let mut page = MetricsPage(Registry::with_prefix("orana"));
     page.about("1 while this member serves requests").gauge("up", 1);

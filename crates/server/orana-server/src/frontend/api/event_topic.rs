@@ -1,0 +1,188 @@
+//! The topics of `/v1/events` for applications: their names, their revisions and their data.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use orana_access::Frontend;
+use orana_catalog::{ConfigListener, ConfigSubscription, ListReader, Listing, ListingSubscription};
+use orana_member::{MemberHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
+use orana_state::ServiceDirectory;
+use tokio::sync::Notify;
+
+use super::instance_list::{encode, encode_since, to_json};
+use super::instance_server::InstanceServer;
+use super::new_instance::service_directory;
+use super::{documents, interfaces};
+use crate::http::ApiError;
+
+/// Something that the client follows.
+pub(super) struct Topic {
+    /// As the client has written it.
+    pub(super) name: Box<str>,
+    /// The revision that the client has.
+    pub(super) sent: Option<i64>,
+    source: TopicSource,
+}
+
+enum TopicSource {
+    List(FollowedList),
+    /// The names of the interfaces below this directory.
+    Interfaces(Box<str>),
+    Document {
+        path: Arc<str>,
+        /// Shows the client among the listeners of a configuration.
+        _listener: Option<ConfigSubscription>,
+    },
+}
+
+struct FollowedList {
+    reader: ListReader,
+    subscription: ListingSubscription,
+    /// The latest reading.
+    listing: Arc<Listing>,
+    /// The list that the client has, if it gets deltas.
+    base: Option<Arc<Listing>>,
+}
+
+/// Reports changes of the nodes behind all topics of one stream.
+pub(super) struct NodeWatches {
+    changes: Arc<NodeChanges>,
+    handle: WatchHandle,
+}
+
+#[derive(Default)]
+struct NodeChanges(Notify);
+
+impl WatchObserver for NodeChanges {
+    fn notify(&self, _: &WatchEvent<'_>, _: &mut PendingWakeups) {
+        self.0.notify_one();
+    }
+}
+
+impl NodeWatches {
+    pub(super) fn new(member: &MemberHandle) -> NodeWatches {
+        let changes = Arc::<NodeChanges>::default();
+        NodeWatches {
+            handle: member.register_observer(changes.clone()),
+            changes,
+        }
+    }
+
+    /// Completes after a change since the previous call.
+    pub(super) async fn changed(&self) {
+        self.changes.0.notified().await;
+    }
+}
+
+impl Topic {
+    /// Starts to follow the topic with this name.
+    pub(super) fn follow(server: &InstanceServer, nodes: &NodeWatches, name: &str) -> Result<Topic, ApiError> {
+        let source = match name.split_once(':') {
+            Some(("service", service)) => FollowedList::follow(server, service, ListReader::Http)?,
+            // The instances of a Dubbo application, even if plain instances have the same name.
+            Some(("application", service)) => FollowedList::follow(server, service, ListReader::DubboApplications)?,
+            Some(("interfaces", root)) => {
+                interfaces::check_root(&server.caller, "topics", root)?;
+                nodes.handle.add(root, WatchKind::Persistent);
+                TopicSource::Interfaces(root.into())
+            }
+            Some(("document", path)) => {
+                let path = documents::document_path(&server.caller, "topics", path)?;
+                nodes.handle.add(&path, WatchKind::Persistent);
+                TopicSource::Document {
+                    _listener: show_as_listener(server, &path)?,
+                    path,
+                }
+            }
+            _ => {
+                return Err(ApiError::field(
+                    "topics",
+                    "expected `service:NAME`, several with commas",
+                ));
+            }
+        };
+        Ok(Topic {
+            name: name.into(),
+            sent: None,
+            source,
+        })
+    }
+
+    /// Reads the topic, and returns its revision.
+    pub(super) fn read(&mut self, member: &MemberHandle) -> i64 {
+        match &mut self.source {
+            TopicSource::List(list) => {
+                list.listing = list.subscription.listing();
+                list.listing.revision
+            }
+            TopicSource::Interfaces(root) => interfaces::revision(member, root),
+            TopicSource::Document { path, .. } => documents::revision(member, path),
+        }
+    }
+
+    /// The directory of a list of instances.
+    pub(super) fn directory(&self) -> Option<&ServiceDirectory> {
+        match &self.source {
+            TopicSource::List(list) => Some(&list.listing.directory),
+            _ => None,
+        }
+    }
+
+    /// The data of an event for the latest reading.
+    pub(super) fn encode(&self, server: &InstanceServer, has_deltas: bool) -> Bytes {
+        match &self.source {
+            TopicSource::List(list) if list.reader == ListReader::Http && !has_deltas => {
+                encode(server.catalog(), &list.listing).into()
+            }
+            TopicSource::List(list) => encode_since(server.catalog(), list.base.as_deref(), &list.listing, list.reader),
+            TopicSource::Interfaces(root) => to_json(&interfaces::read(server.member(), root)).into(),
+            TopicSource::Document { path, .. } => to_json(&documents::read(server.member(), path)).into(),
+        }
+    }
+
+    /// The next delta starts from the latest reading.
+    pub(super) fn keep_as_base(&mut self) {
+        if let TopicSource::List(list) = &mut self.source {
+            list.base = Some(list.listing.clone());
+        }
+    }
+
+    /// Completes after a change of a list. [`NodeWatches`] reports those of the other topics.
+    pub(super) fn list_changed(&mut self) -> Option<impl Future<Output = ()>> {
+        match &mut self.source {
+            TopicSource::List(list) => Some(list.subscription.changed()),
+            _ => None,
+        }
+    }
+}
+
+impl FollowedList {
+    fn follow(server: &InstanceServer, service: &str, reader: ListReader) -> Result<TopicSource, ApiError> {
+        let directory = service_directory("topics", service)?;
+        let mut subscription = server.catalog().subscribe(&server.caller, &directory)?;
+        Ok(TopicSource::List(FollowedList {
+            reader,
+            listing: subscription.listing(),
+            subscription,
+            base: None,
+        }))
+    }
+}
+
+fn show_as_listener(server: &InstanceServer, path: &str) -> Result<Option<ConfigSubscription>, ApiError> {
+    let Some(config) = server.member().read(|state| documents::config_at(state, path)) else {
+        return Ok(None);
+    };
+    let listener = Arc::new(ConfigListener {
+        frontend: Frontend::Http,
+        address: server.client,
+        label: server.label(),
+        is_current: true,
+    });
+    Ok(Some(server.catalog().listen(
+        &server.caller,
+        &config,
+        Some(listener),
+        || {},
+    )?))
+}
