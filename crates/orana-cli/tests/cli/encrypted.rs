@@ -63,9 +63,11 @@ fn the_commands_use_tls_and_client_certificates() {
     let (code, text, error) = orana(&[&["ls", "/", "--zookeeper", zookeeper], &identity[..]].concat());
     assert_eq!((code, &*text), (0, "zookeeper\n"), "{error}");
     let files = format!("ssl-ca={ca}&ssl-certificate={certificate}&ssl-key={key}");
-    let registry = format!("zookeeper://{zookeeper}?ssl-enabled=true&{files}");
-    let (code, _, error) = orana(&["providers", "com.shop.Cart", "--registry", &registry]);
-    assert_eq!(code, 3, "{error}");
+    for server in [format!("zookeeper://{zookeeper}"), format!("orana://{http}")] {
+        let registry = format!("{server}?ssl-enabled=true&{files}");
+        let (code, _, error) = orana(&["providers", "com.shop.Cart", "--registry", &registry]);
+        assert_eq!(code, 3, "{error}");
+    }
     // The session has ended with the command.
     let (_, text, _) = orana(&[&["status", "--json", "--http", http], &identity[..]].concat());
     assert!(

@@ -3,6 +3,7 @@
 //! Redirections are not followed and proxies of the environment are not used, so that credentials reach only
 //! the server that the user has named.
 
+use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,6 +21,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a pool keeps an idle connection. Servers keep theirs longer.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Connections that one request tries, if each ends before the request is written.
+const MAX_CONNECTIONS: usize = 3;
 
 /// The limits of a client, and how it connects.
 #[derive(Clone, Debug)]
@@ -111,10 +115,21 @@ impl HttpClient {
     pub(super) async fn open(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, HttpError> {
         let client = self.client.as_ref().map_err(HttpError::clone)?;
         check_path(request.uri().path())?;
-        let request = reqwest::Request::try_from(request)?;
-        let response = client.execute(request).await?;
-        Ok(Response::<reqwest::Body>::from(response).map(ResponseBody::new))
+        let mut connections = 1;
+        loop {
+            match client.execute(request.clone().try_into()?).await {
+                Ok(response) => return Ok(Response::<reqwest::Body>::from(response).map(ResponseBody::new)),
+                // Such an error lacks the reason, for example that the server requires a client certificate.
+                Err(error) if was_never_sent(&error) && connections < MAX_CONNECTIONS => connections += 1,
+                Err(error) => return Err(error.into()),
+            }
+        }
     }
+}
+
+fn was_never_sent(error: &reqwest::Error) -> bool {
+    let mut causes = std::iter::successors(error.source(), |&error| error.source());
+    causes.any(|cause| cause.downcast_ref().is_some_and(hyper::Error::is_canceled))
 }
 
 fn build(settings: &HttpSettings) -> Result<reqwest::Client, HttpError> {
