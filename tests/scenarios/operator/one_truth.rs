@@ -28,7 +28,12 @@ impl Registry {
     fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<Registry> {
         let cluster = FrontendCluster::start(scenario, 1, settings)?;
         let ports = cluster.ports[0];
-        Ok(Registry { _cluster: cluster, ports, api: AdminClient::new(ports.http), nacos: AdminClient::new(ports.nacos).with(http::FORM.trim()) })
+        Ok(Registry {
+            _cluster: cluster,
+            ports,
+            api: AdminClient::new(ports.http),
+            nacos: AdminClient::new(ports.nacos).with(http::FORM.trim()),
+        })
     }
 
     fn wait_for(&self, path: &str, expected: Value) -> Result<()> {
@@ -50,11 +55,19 @@ impl Registry {
 }
 
 fn provider(number: u8, parameters: &str) -> String {
-    registration_path(STOCK, &format!("10.0.0.{number}:20880"), &format!("application=stock&release=3.3.6{parameters}"))
+    registration_path(
+        STOCK,
+        &format!("10.0.0.{number}:20880"),
+        &format!("application=stock&release=3.3.6{parameters}"),
+    )
 }
 
 fn consumer(number: u8, parameters: &str) -> String {
-    registration_path(STOCK, &format!("10.0.1.{number}"), &format!("application=web&release=3.3.6{parameters}"))
+    registration_path(
+        STOCK,
+        &format!("10.0.1.{number}"),
+        &format!("application=web&release=3.3.6{parameters}"),
+    )
 }
 
 #[tier(basic)]
@@ -65,7 +78,9 @@ fn an_undo_restores_the_whole_version_of_any_size() {
         let undo = |change: Value| api.expect(200, &format!("POST /v1/changes/{}/undo", change["revision"]), "");
         for namespace in ["public", "dev"] {
             let path = format!("configs/{namespace}/DEFAULT_GROUP/shop");
-            let form = format!("tenant={namespace}&group=DEFAULT_GROUP&dataId=shop&content=a:+1&type=yaml&config_tags=x,y&desc=d");
+            let form = format!(
+                "tenant={namespace}&group=DEFAULT_GROUP&dataId=shop&content=a:+1&type=yaml&config_tags=x,y&desc=d"
+            );
             registry.nacos.expect(200, "POST /nacos/v1/cs/configs", form)?;
             let first = json!({"text": "a: 1", "format": "yaml", "tags": ["x", "y"], "description": "d"});
             undo(api.expect(200, &format!("DELETE /v1/{path}"), "")?)?;
@@ -74,7 +89,10 @@ fn an_undo_restores_the_whole_version_of_any_size() {
             let editor = api.with("If-Match: *");
             let large = "x".repeat(1_500_000);
             editor.expect(200, &format!("PUT /v1/{path}?format=text&tags="), &large)?;
-            ensure_fields(&api.get(&path)?, json!({"format": "text", "tags": [], "description": "d"}))?;
+            ensure_fields(
+                &api.get(&path)?,
+                json!({"format": "text", "tags": [], "description": "d"}),
+            )?;
             undo(editor.expect(200, &format!("PUT /v1/{path}?description=small"), "b")?)?;
             ensure_fields(&api.get(&path)?, json!({"bytes": large.len(), "description": "d"}))?;
             ensure_fields(&api.get(&format!("{path}/versions/1"))?, first)?;
@@ -92,13 +110,21 @@ fn an_undo_restores_the_whole_version_of_any_size() {
 fn nacos_and_the_api_share_one_configuration_and_one_history() {
     run_scenario("truth-history", 0, |scenario| {
         let registry = Registry::start(scenario, &[])?;
-        registry.nacos.expect(200, "POST /nacos/v1/cs/configs", "group=G&dataId=a___b&content=one")?;
+        registry
+            .nacos
+            .expect(200, "POST /nacos/v1/cs/configs", "group=G&dataId=a___b&content=one")?;
         let config = registry.api.get("configs/public/G/a___b")?;
         ensure_fields(&config, json!({"key": "a___b", "text": "one", "frontend": "nacos"}))?;
-        registry.api.with("If-Match: *").expect(200, "PUT /v1/configs/public/G/a___b", "two")?;
+        registry
+            .api
+            .with("If-Match: *")
+            .expect(200, "PUT /v1/configs/public/G/a___b", "two")?;
         let history = "GET /nacos/v1/cs/history?search=accurate&group=G&dataId=a___b";
         ensure_fields(&registry.nacos.expect(200, history, "")?, json!({"totalCount": 2}))?;
-        ensure_fields(&registry.api.get("configs/public/G/a___b/versions")?, json!({"total": 2}))
+        ensure_fields(
+            &registry.api.get("configs/public/G/a___b/versions")?,
+            json!({"total": 2}),
+        )
     });
 }
 
@@ -108,25 +134,40 @@ fn the_state_of_a_service_includes_its_rules() {
         let registry = Registry::start(scenario, &[])?;
         let api = &registry.api;
         let providers = (1..=3).map(|number| provider(number, ""));
-        registry.register_nodes(&Vec::from_iter(providers.chain((1..=9).map(|number| consumer(number, "")))))?;
+        registry.register_nodes(&Vec::from_iter(
+            providers.chain((1..=9).map(|number| consumer(number, ""))),
+        ))?;
         registry.wait_for(SERVICE, json!({"state": "ok", "taking_calls": 3, "consumers": 9}))?;
 
         let route = json!({"intent": "route", "service": STOCK, "then": "region=nowhere", "force": true});
         let change = api.expect(201, "POST /v1/changes", route)?;
         let blocked = api.get(SERVICE)?;
-        ensure_fields(&blocked, json!({"state": "blocked", "blocked_by": {"count": 9, "consumers": ["web@10.0.1.1"]}}))?;
-        ensure!(blocked["blocked_by"]["rule"].to_string().contains("condition-router"), "{blocked}");
+        ensure_fields(
+            &blocked,
+            json!({"state": "blocked", "blocked_by": {"count": 9, "consumers": ["web@10.0.1.1"]}}),
+        )?;
+        ensure!(
+            blocked["blocked_by"]["rule"].to_string().contains("condition-router"),
+            "{blocked}"
+        );
         ensure_fields(&api.get("services?state=failing")?, json!({"total": 1}))?;
         let problems = json!([{"kind": "blocked", "count": 9}]);
         ensure_fields(&api.get("now")?, json!({"failing_services": 1, "problems": problems}))?;
         api.expect(200, &format!("POST /v1/changes/{}/undo", change["revision"]), "")?;
         ensure_fields(&api.get(SERVICE)?, json!({"state": "ok", "blocked_by": null}))?;
 
-        api.expect(201, "POST /v1/changes", json!({"intent": "disable", "service": STOCK, "address": "10.0.0.3"}))?;
+        api.expect(
+            201,
+            "POST /v1/changes",
+            json!({"intent": "disable", "service": STOCK, "address": "10.0.0.3"}),
+        )?;
         let degraded = json!({"state": "degraded", "providers": 3, "taking_calls": 2});
         ensure_fields(&api.get("services")?["services"][0], degraded)?;
         let disabled = json!([{"address": "10.0.0.3:20880", "state": "switched_off", "takes_calls": false}]);
-        ensure_fields(&api.get(&format!("{SERVICE}/instances"))?["instances"], disabled.clone())?;
+        ensure_fields(
+            &api.get(&format!("{SERVICE}/instances"))?["instances"],
+            disabled.clone(),
+        )?;
         ensure_fields(&api.get("addresses/10.0.0.3")?["registrations"], disabled.clone())?;
         ensure_fields(&api.get("applications/stock?q=10.0.0.3")?["instances"], disabled)
     });
@@ -159,20 +200,33 @@ fn all_pages_count_alike() {
         let instances = json!({"total": 2, "instances": [{"state": "switched_off"}, {"state": "up"}]});
         ensure_fields(&api.get(&format!("{SERVICE}/instances"))?, instances)?;
         let ignored = api.get(SERVICE)?["ignored"].take();
-        ensure!(ignored.as_array().map(Vec::len) == Some(2) && ignored.to_string().contains("it is a rule"), "{ignored}");
+        ensure!(
+            ignored.as_array().map(Vec::len) == Some(2) && ignored.to_string().contains("it is a rule"),
+            "{ignored}"
+        );
 
         let total = |rows: &Value| -> u64 {
             let rows = rows.as_array().into_iter().flatten();
             rows.filter_map(|row| row["instances"].as_u64()).sum()
         };
-        ensure_fields(&api.get("now")?, json!({"services": 5, "applications": 6, "instances": 11}))?;
+        ensure_fields(
+            &api.get("now")?,
+            json!({"services": 5, "applications": 6, "instances": 11}),
+        )?;
         ensure!(total(&api.get("applications")?["applications"]) == 11);
         ensure!(total(&api.get("namespaces")?["namespaces"]) == 11);
         ensure_fields(&api.get("applications/shop")?, json!({"total": 8}))?;
         ensure_fields(&api.get("applications/shop?namespace=dev")?, json!({"total": 2}))?;
-        let named = json!({"id": "shop@DEFAULT_GROUP@dev", "namespace": "dev", "group": "DEFAULT_GROUP", "name": "shop"});
-        ensure_fields(&api.get("services?namespace=dev")?, json!({"total": 1, "services": [named]}))?;
-        ensure_fields(&api.get("journal?namespace=dev")?, json!({"total": 2, "entries": [{"namespace": "dev"}]}))?;
+        let named =
+            json!({"id": "shop@DEFAULT_GROUP@dev", "namespace": "dev", "group": "DEFAULT_GROUP", "name": "shop"});
+        ensure_fields(
+            &api.get("services?namespace=dev")?,
+            json!({"total": 1, "services": [named]}),
+        )?;
+        ensure_fields(
+            &api.get("journal?namespace=dev")?,
+            json!({"total": 2, "entries": [{"namespace": "dev"}]}),
+        )?;
         let weighted = json!({"instances": [{"weight": 2.5, "registrations": [{"protocol": "nacos"}]}]});
         ensure_fields(&api.get("services/shop/instances?namespace=dev")?, weighted)
     });
@@ -188,18 +242,42 @@ fn an_operator_switches_an_instance_off_and_changes_its_weight() {
         }
         let change = |fields: Value| api.expect(200, "PUT /v1/services/shop/instances/10.0.2.1:1", fields);
         let off = change(json!({"enabled": false, "reason": "test"}))?;
-        ensure_fields(&off, json!({"state": "switched_off", "takes_calls": false, "switched_off_by": "127.0.0.1"}))?;
+        ensure_fields(
+            &off,
+            json!({"state": "switched_off", "takes_calls": false, "switched_off_by": "127.0.0.1"}),
+        )?;
         ensure!(registry.ports.nacos_list("shop")?.len() == 1);
         let entry = json!({"action": "switch off", "reason": "test", "namespaces": ["public"]});
         ensure_fields(&api.get("audit")?["entries"][0], entry)?;
 
-        ensure_fields(&change(json!({"enabled": true, "weight": 2.5}))?, json!({"state": "up", "weight": 2.5}))?;
-        ensure!(registry.ports.nacos_list("shop")?.iter().any(|instance| instance["weight"] == 2.5));
-        api.expect(422, "PUT /v1/services/shop/instances/10.0.2.1:1", json!({"check": {"type": "tcp"}}))?;
+        ensure_fields(
+            &change(json!({"enabled": true, "weight": 2.5}))?,
+            json!({"state": "up", "weight": 2.5}),
+        )?;
+        ensure!(
+            registry
+                .ports
+                .nacos_list("shop")?
+                .iter()
+                .any(|instance| instance["weight"] == 2.5)
+        );
+        api.expect(
+            422,
+            "PUT /v1/services/shop/instances/10.0.2.1:1",
+            json!({"check": {"type": "tcp"}}),
+        )?;
 
         let closed = format!("127.0.0.1:{}", scenario.reserve_port()?);
-        api.expect(201, "POST /v1/instances", json!({"service": "db", "address": closed, "persistent": true}))?;
-        api.expect(200, &format!("PUT /v1/services/db/instances/{closed}"), json!({"check": {"type": "tcp"}}))?;
+        api.expect(
+            201,
+            "POST /v1/instances",
+            json!({"service": "db", "address": closed, "persistent": true}),
+        )?;
+        api.expect(
+            200,
+            &format!("PUT /v1/services/db/instances/{closed}"),
+            json!({"check": {"type": "tcp"}}),
+        )?;
         registry.wait_for("services/db/instances", json!({"instances": [{"state": "unhealthy"}]}))
     });
 }
@@ -211,23 +289,38 @@ fn subscribers_and_listeners_of_all_protocols_count() {
         let api = &registry.api;
         for namespace in ["public", "dev"] {
             for port in [1, 2] {
-                registry.register_in_nacos(&format!("namespaceId={namespace}&ip=10.0.{}.1&port={port}", namespace.len()))?;
+                registry.register_in_nacos(&format!(
+                    "namespaceId={namespace}&ip=10.0.{}.1&port={port}",
+                    namespace.len()
+                ))?;
             }
         }
-        let poller = registry.nacos.with("User-Agent: Nacos-Java-Client:v1.4.6").with("Client-AppName: web");
+        let poller = registry
+            .nacos
+            .with("User-Agent: Nacos-Java-Client:v1.4.6")
+            .with("Client-AppName: web");
         poller.expect(200, "GET /nacos/v1/ns/instance/list?serviceName=shop&app=web", "")?;
         AdminClient::new(registry.ports.eureka).expect(200, "GET /eureka/apps", "")?;
-        ensure_fields(&api.get("services/shop")?, json!({"consumers": 2, "called_by": ["web"]}))?;
-        let of_nacos = json!({"registered_through": "nacos", "application": "web", "client_version": "Nacos-Java-Client:v1.4.6"});
+        ensure_fields(
+            &api.get("services/shop")?,
+            json!({"consumers": 2, "called_by": ["web"]}),
+        )?;
+        let of_nacos =
+            json!({"registered_through": "nacos", "application": "web", "client_version": "Nacos-Java-Client:v1.4.6"});
         let consumers = json!({"total": 2, "consumers": [of_nacos, {"registered_through": "eureka"}]});
         ensure_fields(&api.get("services/shop/consumers")?, consumers)?;
 
         // The Eureka client does not see this namespace.
         ensure_fields(&api.get("services/shop?namespace=dev")?, json!({"consumers": 0}))?;
         let drain = api.expect(201, "POST /v1/drains", json!({"address": "10.0.3.1:1", "wait": "20s"}))?;
-        ensure_fields(&drain, json!({"safe": true, "namespaces": ["dev"], "consumers": {"total": 0}}))?;
+        ensure_fields(
+            &drain,
+            json!({"safe": true, "namespaces": ["dev"], "consumers": {"total": 0}}),
+        )?;
 
-        registry.nacos.expect(200, "POST /nacos/v1/cs/configs", "group=G&dataId=shop&content=a")?;
+        registry
+            .nacos
+            .expect(200, "POST /nacos/v1/cs/configs", "group=G&dataId=shop&content=a")?;
         let md5_of_a = "0cc175b9c0f1b6a831c399e269772661";
         let listener = poller.with("Long-Pulling-Timeout: 30000");
         std::thread::scope(|scope| {
@@ -246,12 +339,22 @@ fn an_empty_service_can_be_removed() {
         let registry = Registry::start(scenario, &[("empty-service-timeout", "off")])?;
         let api = &registry.api;
         registry.register_in_nacos("ip=10.0.2.1&port=1")?;
-        ensure_fields(&api.expect(409, "DELETE /v1/services/shop", "")?, json!({"code": "service_in_use"}))?;
-        registry.nacos.expect(200, "DELETE /nacos/v1/ns/instance?serviceName=shop&ip=10.0.2.1&port=1", "")?;
+        ensure_fields(
+            &api.expect(409, "DELETE /v1/services/shop", "")?,
+            json!({"code": "service_in_use"}),
+        )?;
+        registry.nacos.expect(
+            200,
+            "DELETE /nacos/v1/ns/instance?serviceName=shop&ip=10.0.2.1&port=1",
+            "",
+        )?;
         ensure_fields(&api.get("services/shop")?, json!({"state": "unused"}))?;
         api.expect(200, "DELETE /v1/services/shop", "")?;
         ensure_fields(&api.get("services")?, json!({"total": 0}))?;
-        ensure_fields(&api.get("audit")?["entries"][0], json!({"action": "remove service", "subject": "shop"}))
+        ensure_fields(
+            &api.get("audit")?["entries"][0],
+            json!({"action": "remove service", "subject": "shop"}),
+        )
     });
 }
 

@@ -33,7 +33,9 @@ fn the_document_equals_its_snapshot() {
 
 #[tier(peers)]
 fn a_generated_client_lists_services_and_drains_an_instance() {
-    run_scenario("openapi-client", 0, |scenario| run_script(scenario, "generated_client.py"));
+    run_scenario("openapi-client", 0, |scenario| {
+        run_script(scenario, "generated_client.py")
+    });
 }
 
 #[tier(peers)]
@@ -47,18 +49,34 @@ fn run_script(scenario: &TestScenario, script: &'static str) -> Result<()> {
     let ports = cluster.ports[0];
     let root = AdminClient::new(ports.http).set_up(&cluster.members.server(0).data())?;
     for address in ["127.0.0.2:80", "127.0.0.3:80"] {
-        root.expect(201, "POST /v1/instances", json!({"service": "shop", "address": address, "ttl": "1h"}))?;
+        root.expect(
+            201,
+            "POST /v1/instances",
+            json!({"service": "shop", "address": address, "ttl": "1h"}),
+        )?;
     }
     let mut owner = RawClient::connect(ports.zookeeper, 20_000)?;
-    let nodes = ["127.0.0.4:1", "127.0.0.5:1", "127.0.0.6"].map(|address| registration_path("a.Stock", address, "application=stock&release=3.3.6"));
+    let nodes = ["127.0.0.4:1", "127.0.0.5:1", "127.0.0.6"]
+        .map(|address| registration_path("a.Stock", address, "application=stock&release=3.3.6"));
     register_all(&mut owner, &nodes)?;
     keep_alive(owner);
-    root.expect(201, "POST /v1/changes", json!({"intent": "retries", "service": "a.Stock", "retries": 1}))?;
-    root.with("If-None-Match: *").expect(201, "PUT /v1/configs/public/G/shop.yaml?tags=a", "a: 1")?;
+    root.expect(
+        201,
+        "POST /v1/changes",
+        json!({"intent": "retries", "service": "a.Stock", "retries": 1}),
+    )?;
+    root.with("If-None-Match: *")
+        .expect(201, "PUT /v1/configs/public/G/shop.yaml?tags=a", "a: 1")?;
     let token = root.expect(201, "POST /v1/tokens", json!({"name": "script", "role": "admin"}))?;
 
-    let program = PythonProgram { project: "openapi", script };
-    let arguments = [format!("http://127.0.0.1:{}", ports.http), token["token"].as_str().unwrap_or_default().to_owned()];
+    let program = PythonProgram {
+        project: "openapi",
+        script,
+    };
+    let arguments = [
+        format!("http://127.0.0.1:{}", ports.http),
+        token["token"].as_str().unwrap_or_default().to_owned(),
+    ];
     let mut peer = scenario.start_peer(&program, "peer", &arguments)?;
     let outcome = peer.wait_until(TIMEOUT, |line| line.strip_prefix("RESULT ").map(str::to_owned))?;
     ensure!(outcome == "ok", "{script}: {outcome}");

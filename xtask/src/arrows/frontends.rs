@@ -11,26 +11,6 @@ use crate::paths;
 
 const FRONTENDS: &str = "crates/server/orana-server/src/frontend";
 
-/// The imports that remain until the front-ends share one catalog: a file, and what it imports.
-const EXCEPTIONS: &[(&str, &str)] = &[
-    // HTTP handlers get their front-end from `RunningServer`.
-    ("api/backup.rs", "app"),
-    ("api/cluster.rs", "app"),
-    ("api/imports.rs", "app"),
-    ("api/metrics.rs", "app"),
-    ("api/mod.rs", "app"),
-    ("api/status.rs", "app"),
-    ("eureka/mod.rs", "app"),
-    ("nacos/config/http_request.rs", "app"),
-    ("nacos/http/answer.rs", "app"),
-    // An import of instances writes the records of Nacos.
-    ("api/imports.rs", "nacos"),
-    // The metrics have the counters of the front-end.
-    ("api/metrics.rs", "dubbo"),
-    // Nacos lists the HTTP addresses of the members.
-    ("nacos/http/operator.rs", "api"),
-];
-
 pub(super) fn check() -> Result<()> {
     let root = paths::repository().join(FRONTENDS);
     let mut found = BTreeSet::new();
@@ -43,17 +23,8 @@ pub(super) fn check() -> Result<()> {
             }
         }
     }
-    let mut problems = Vec::new();
-    for (file, import) in EXCEPTIONS {
-        if !found.remove(&((*file).to_owned(), (*import).to_owned())) {
-            problems.push(format!("`{file}` no longer imports `{import}`; delete the exception"));
-        }
-    }
-    problems.extend(
-        found
-            .iter()
-            .map(|(file, import)| format!("`{file}` must not import `{import}`")),
-    );
+    let describe = |(file, import): &(String, String)| format!("`{file}` must not import `{import}`");
+    let problems: Vec<String> = found.iter().map(describe).collect();
     ensure!(problems.is_empty(), "in {FRONTENDS}:\n  {}", problems.join("\n  "));
     Ok(())
 }

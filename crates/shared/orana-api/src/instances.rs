@@ -159,6 +159,14 @@ pub struct RegisteredInstance {
     pub ttl: Option<String>,
 }
 
+/// Requests a lease for several instances.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct LeaseRequest {
+    /// Time without a renewal after which the instances are removed, such as `15s`.
+    pub ttl: Option<String>,
+}
+
 /// A lease of several instances.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

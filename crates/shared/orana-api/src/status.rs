@@ -104,7 +104,7 @@ pub struct MemoryStatus {
     /// Paths and data.
     pub tree: u64,
     /// Accepted commands that are not applied yet.
-    pub outstanding: u64,
+    pub outstanding: usize,
 }
 
 /// The disk of a member. Sizes are bytes.
@@ -116,7 +116,7 @@ pub struct DiskStatus {
     /// The snapshot.
     pub snapshot: u64,
     /// All files.
-    pub files: u64,
+    pub files: Option<u64>,
     /// The free space.
     pub free: Option<u64>,
     /// Whether the free space is below the reserve.

@@ -9,14 +9,14 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, Request, State};
+use axum::extract::ConnectInfo;
+use axum::http::request::Parts;
 use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
-use orana_access::{Caller, Role};
+use orana_access::{AccessDenied, Role};
 use orana_tls::is_trusted_process;
 
+use super::ApiError;
 use super::listener::HttpConnection;
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
@@ -39,29 +39,13 @@ impl RequestGuard {
         }
     }
 
-    /// The middleware for backups and requests that change something.
-    pub(crate) async fn filter_changes(
-        State(guard): State<RequestGuard>,
-        ConnectInfo(connection): ConnectInfo<HttpConnection>,
-        request: Request,
-        next: Next,
-    ) -> Response {
-        // Without an account, the user of the server's process counts as an administrator.
-        let of_process = match Caller::current().is_some_and(|caller| caller.account().is_some()) {
-            true => None,
-            false => Some(guard.check_change(connection, request.headers())),
+    /// Without an account, the user of the server's process counts as an administrator.
+    pub(crate) fn check_server_user(&self, request: &Parts) -> Result<(), ApiError> {
+        let Some(ConnectInfo(connection)) = request.extensions.get::<ConnectInfo<HttpConnection>>() else {
+            return Err(AccessDenied::Anonymous(Role::Admin).into());
         };
-        let checked = match of_process {
-            Some(Ok(())) => Ok(()),
-            _ => Caller::check_current(|caller| {
-                caller.require(Role::Admin, request.method().as_str(), request.uri().path())
-            }),
-        };
-        match (of_process, checked) {
-            (Some(Err(refusal)), _) => refusal.into_response(),
-            (_, Err(denial)) => super::ApiError::from(denial).into_response(),
-            _ => next.run(request).await,
-        }
+        let checked = self.check_change(*connection, &request.headers);
+        checked.map_err(|(status, refusal)| ApiError::new(status, refusal.trim_end()))
     }
 
     pub(super) fn is_loopback(&self) -> bool {

@@ -4,15 +4,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, StatusCode};
-use serde::Serialize;
 
 use super::api_client::ApiClient;
 use super::error::ClientError;
 use crate::encode_segment;
 use crate::imports::{CopyRequest, CopyResponse};
 use crate::instances::{
-    GrantedLease, HttpMemberList, InstanceList, InstanceRequest, InterfaceList, MEMBERS_HEADER, RegisteredInstance,
-    StoredDocument,
+    GrantedLease, HttpMemberList, InstanceList, InstanceRequest, InterfaceList, LeaseRequest, MEMBERS_HEADER,
+    RegisteredInstance, StoredDocument,
 };
 
 /// Names the registration to remove.
@@ -26,11 +25,6 @@ pub struct Deregistration<'a> {
     pub lease: Option<&'a str>,
     /// Whether the lease continues, even if it has no other instance.
     pub keeps_lease: bool,
-}
-
-#[derive(Serialize)]
-struct LeaseRequest {
-    ttl: String,
 }
 
 impl Deregistration<'_> {
@@ -99,7 +93,7 @@ impl ApiClient {
     /// Requests a lease for several instances.
     pub async fn grant_lease(&self, ttl: Duration) -> Result<GrantedLease, ClientError> {
         let ttl = format!("{}ms", ttl.as_millis());
-        self.post("/v1/leases", &LeaseRequest { ttl }).await
+        self.post("/v1/leases", &LeaseRequest { ttl: Some(ttl) }).await
     }
 
     /// Renews the lease with this path. Returns the members, unless a proxy has removed their header.

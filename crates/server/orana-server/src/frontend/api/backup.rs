@@ -7,16 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::{StatusCode, header};
+use axum::extract::State;
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use axum::{Router, middleware, routing};
 use futures_util::stream::poll_fn;
-use orana_member::Backup;
+use orana_member::{Backup, MemberHandle};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
-use crate::app::RunningServer;
-use crate::http::{HttpState, RequestGuard};
+use super::routing::BinaryBody;
+use crate::http::ApiError;
 
 /// Parts of about 256 KiB that wait for a slow client.
 const MAX_WAITING_PARTS: usize = 4;
@@ -24,24 +24,32 @@ const MAX_WAITING_PARTS: usize = 4;
 /// part of the state that changes.
 const MAX_SILENCE: Duration = Duration::from_secs(30);
 
-/// The route `/v1/backup`.
-pub(super) fn routes(guard: RequestGuard) -> Router<HttpState> {
-    let permit = Arc::new(Semaphore::new(1));
-    let answer = move |server: RunningServer| {
-        let permit = permit.clone().try_acquire_owned();
-        async move {
-            match permit {
-                Ok(permit) => stream(server.member.back_up().await, permit),
-                Err(_) => {
-                    let refusal = "this server is sending another backup; try again when it is complete\n";
-                    (StatusCode::SERVICE_UNAVAILABLE, refusal).into_response()
-                }
-            }
+/// The state of the route.
+#[derive(Clone)]
+pub(super) struct BackupSource {
+    member: MemberHandle,
+    /// A member sends one backup at a time.
+    permit: Arc<Semaphore>,
+}
+
+impl BackupSource {
+    pub(super) fn new(member: MemberHandle) -> BackupSource {
+        BackupSource {
+            member,
+            permit: Arc::new(Semaphore::new(1)),
         }
-    };
-    Router::new()
-        .route("/v1/backup", routing::get(answer))
-        .route_layer(middleware::from_fn_with_state(guard, RequestGuard::filter_changes))
+    }
+}
+
+/// Sends a backup of all data.
+#[utoipa::path(get, path = "/v1/backup", responses((status = 200, description = "A file for `orana restore`.", body = BinaryBody, content_type = "application/octet-stream")))]
+pub(super) async fn get_backup(State(source): State<BackupSource>) -> Result<Response, ApiError> {
+    let refusal = "this server is sending another backup; try again when it is complete";
+    let permit = source
+        .permit
+        .try_acquire_owned()
+        .map_err(|_| ApiError::unavailable(refusal))?;
+    Ok(stream(source.member.back_up().await, permit))
 }
 
 /// Encodes the parts as fast as the client reads them. `permit` is released at the end.

@@ -29,7 +29,8 @@ const ABSENT: i32 = -1;
 const ANY_VERSION: i32 = -1;
 
 /// The parameters of a `PUT`.
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(super) struct WriteCondition {
     /// The write is refused unless the document has this version.
     version: Option<i32>,
@@ -72,12 +73,27 @@ pub(super) fn read(member: &MemberHandle, path: &str) -> StoredDocument {
 }
 
 /// Reads a document.
+#[utoipa::path(
+    get,
+    path = "/v1/documents/{*path}",
+    operation_id = "get_document",
+    params(("path" = String, Path)),
+    responses((status = 200, description = "The document.", body = StoredDocument)),
+)]
 pub(super) async fn get(server: InstanceServer, path: PathName) -> Result<Json<StoredDocument>, ApiError> {
     let path = document_path(&server.caller, "path", &decode_path(path)?)?;
     Ok(Json(read(server.member(), &path)))
 }
 
 /// Writes a document.
+#[utoipa::path(
+    put,
+    path = "/v1/documents/{*path}",
+    operation_id = "put_document",
+    params(("path" = String, Path), WriteCondition),
+    request_body(content = String, content_type = "text/plain"),
+    responses((status = 204, description = "The document was written.")),
+)]
 pub(super) async fn put(
     server: InstanceServer,
     path: PathName,
@@ -99,6 +115,13 @@ pub(super) async fn put(
 }
 
 /// Deletes a document.
+#[utoipa::path(
+    delete,
+    path = "/v1/documents/{*path}",
+    operation_id = "delete_document",
+    params(("path" = String, Path)),
+    responses((status = 204, description = "The document was deleted.")),
+)]
 pub(super) async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, ApiError> {
     let path = writable_path(&server.caller, path)?;
     match server.member().read(|state| config_at(state, &path)) {

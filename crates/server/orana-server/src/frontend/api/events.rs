@@ -34,8 +34,10 @@ const LEASE_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(50);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The parameters of a request.
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(super) struct EventQuery {
+    /// Such as `service:shop`, with commas between them.
     topics: Option<String>,
     /// Whether events have the name of their topic, and contain only the changes of a list.
     #[serde(default)]
@@ -64,6 +66,15 @@ struct DueEvents {
 /// Sends the list of each topic, and again after each change.
 ///
 /// If the client names the last event that it has received, it gets only the later ones.
+#[utoipa::path(
+    get,
+    path = "/v1/events",
+    operation_id = "follow_topics",
+    params(EventQuery),
+    responses(
+        (status = 200, description = "Server-sent events.", body = String, content_type = "text/event-stream"),
+    ),
+)]
 pub(super) async fn follow_topics(
     server: InstanceServer,
     query: Result<Query<EventQuery>, QueryRejection>,
@@ -101,6 +112,16 @@ pub(super) async fn follow_topics(
 ///
 /// The body has the topics, each with the revision that the client has, or `null`. Without topics, the stream
 /// only shows whether the connection works.
+#[utoipa::path(
+    post,
+    path = "/v1/events",
+    operation_id = "follow_revisions",
+    params(EventQuery),
+    request_body = BTreeMap<String, Option<i64>>,
+    responses(
+        (status = 200, description = "Server-sent events.", body = String, content_type = "text/event-stream"),
+    ),
+)]
 pub(super) async fn follow_revisions(
     server: InstanceServer,
     query: Result<Query<EventQuery>, QueryRejection>,

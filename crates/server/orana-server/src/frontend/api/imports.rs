@@ -17,6 +17,7 @@ use orana_wire::nacos::Instance;
 use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, PathName, decode_path};
+use super::routing::BinaryBody;
 use super::shared_lease::LeaseToken;
 use crate::http::{ApiError, read_body, read_limited_body};
 
@@ -41,6 +42,13 @@ enum CopyOutcome {
 }
 
 /// Registers and removes copies of the instances in another registry.
+#[utoipa::path(
+    post,
+    path = "/v1/imports/copies",
+    operation_id = "copy_registrations",
+    request_body = CopyRequest,
+    responses((status = 200, description = "The result.", body = CopyResponse)),
+)]
 pub(super) async fn copy(server: InstanceServer, body: Body) -> Result<Json<CopyResponse>, ApiError> {
     let request: CopyRequest = serde_json::from_slice(&read_body(body).await?).map_err(|error| {
         let detail = format!("the body is no list of copies: {error}");
@@ -136,6 +144,15 @@ fn journal_source(source: PathName) -> Result<String, ApiError> {
 }
 
 /// Reads what `orana import` has noted about a registry.
+#[utoipa::path(
+    get,
+    path = "/v1/imports/journals/{source}",
+    operation_id = "read_import_journal",
+    params(("source" = String, Path)),
+    responses(
+        (status = 200, description = "The journal.", body = BinaryBody, content_type = "application/octet-stream"),
+    ),
+)]
 pub(super) async fn read_journal(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
     let source = journal_source(source)?;
     server.catch_up().await?;
@@ -150,6 +167,14 @@ pub(super) async fn read_journal(server: InstanceServer, source: PathName) -> Re
 }
 
 /// Replaces the journal of an import. An empty body removes it.
+#[utoipa::path(
+    put,
+    path = "/v1/imports/journals/{source}",
+    operation_id = "write_import_journal",
+    params(("source" = String, Path)),
+    request_body(content = BinaryBody, content_type = "application/octet-stream"),
+    responses((status = 204, description = "The journal was written.")),
+)]
 pub(super) async fn write_journal(
     server: InstanceServer,
     source: PathName,

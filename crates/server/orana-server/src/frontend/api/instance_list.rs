@@ -27,13 +27,26 @@ const MAX_WAIT: Duration = Duration::from_secs(120);
 const PRESENCE_INTERVAL: Duration = Duration::from_secs(20);
 
 /// The parameters of the request.
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(super) struct ListQuery {
+    /// Waits this long for a change, such as `30s`.
     wait: Option<String>,
+    /// The revision that the client has.
     revision: Option<String>,
 }
 
 /// Answers with the list, or with 304 if the client has it already.
+#[utoipa::path(
+    get,
+    path = "/v1/instances/{service}",
+    operation_id = "read_instances",
+    params(("service" = String, Path), ListQuery),
+    responses(
+        (status = 200, description = "The list.", body = InstanceList),
+        (status = 304, description = "The list has not changed."),
+    ),
+)]
 pub(super) async fn list(
     server: InstanceServer,
     service: PathName,

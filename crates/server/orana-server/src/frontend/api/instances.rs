@@ -26,7 +26,8 @@ use crate::member_addresses;
 type InstancePath = Result<Path<(String, String)>, PathRejection>;
 
 /// The parameters of a `DELETE`.
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct DeregisterQuery {
     /// Whether the client will use the lease for other instances.
@@ -37,6 +38,16 @@ pub(super) struct DeregisterQuery {
 }
 
 /// Registers an instance, or updates it.
+#[utoipa::path(
+    post,
+    path = "/v1/instances",
+    operation_id = "register_instance",
+    request_body = InstanceRequest,
+    responses(
+        (status = 200, description = "The instance was updated.", body = RegisteredInstance),
+        (status = 201, description = "The instance is new.", body = RegisteredInstance),
+    ),
+)]
 pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
     let instance = NewInstance::new(InstanceRequest::decode(&read_body(body).await?)?)?;
     let names = [&*instance.service_name, &instance.id].map(encode_segment);
@@ -75,6 +86,13 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
 }
 
 /// Renews the lease of an instance.
+#[utoipa::path(
+    put,
+    path = "/v1/instances/{service}/{id}/lease",
+    operation_id = "renew_instance",
+    params(("service" = String, Path), ("id" = String, Path)),
+    responses((status = 204, description = "The lease was renewed.")),
+)]
 pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<StatusCode, ApiError> {
     let key = instance_key(&server, path)?;
     server.check_majority()?;
@@ -97,6 +115,13 @@ pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<
 }
 
 /// Removes an instance that was registered over HTTP.
+#[utoipa::path(
+    delete,
+    path = "/v1/instances/{service}/{id}",
+    operation_id = "deregister_instance",
+    params(("service" = String, Path), ("id" = String, Path), DeregisterQuery),
+    responses((status = 204, description = "The instance was removed.")),
+)]
 pub(super) async fn deregister(
     server: InstanceServer,
     path: InstancePath,
@@ -127,6 +152,12 @@ pub(super) async fn deregister(
 }
 
 /// Lists the HTTP addresses of the members.
+#[utoipa::path(
+    get,
+    path = "/v1/members",
+    operation_id = "list_members",
+    responses((status = 200, description = "The members.", body = HttpMemberList)),
+)]
 pub(super) async fn list_members(server: InstanceServer) -> Json<HttpMemberList> {
     Json(HttpMemberList {
         members: member_addresses::addresses(server.member()),

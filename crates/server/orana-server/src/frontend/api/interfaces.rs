@@ -16,13 +16,21 @@ use super::instance_server::InstanceServer;
 use crate::http::ApiError;
 
 /// The parameters of the request.
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(super) struct InterfaceQuery {
     /// The directory of the registry.
     root: Option<String>,
 }
 
 /// Lists the interfaces of a Dubbo registry.
+#[utoipa::path(
+    get,
+    path = "/v1/interfaces",
+    operation_id = "list_interfaces",
+    params(InterfaceQuery),
+    responses((status = 200, description = "The interfaces.", body = InterfaceList)),
+)]
 pub(super) async fn list(
     server: InstanceServer,
     query: Result<Query<InterfaceQuery>, QueryRejection>,

@@ -1,119 +1,169 @@
-//! The HTTP API: health checks, monitoring, and the members of the cluster for operators; instances for
-//! clients.
+//! The HTTP API: all routes below `/v1` with their roles, the health checks, the metrics and the console.
+//!
+//! `routing/` builds the router and its OpenAPI document. `operator/` and `cluster.rs` have the routes whose
+//! requests are structs of `orana-api`. The handlers for applications, which this file lists, read their requests
+//! themselves, because they wait for changes or stream.
 
 mod backup;
 mod cluster;
+mod console;
 mod documents;
+mod event_topic;
 mod events;
 mod imports;
 mod instance_list;
+mod instance_server;
 mod instances;
 mod interfaces;
-mod members;
-mod metrics;
 mod new_instance;
+mod operator;
+mod routing;
 mod shared_lease;
-mod status;
 
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::Request;
-use axum::http::header;
+use axum::extract::State;
+use axum::http::{Method, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use orana_access::Role::{Client, Operator, Viewer};
+use orana_access::{AccessDenied, Caller, Frontend};
+use orana_api::status::{GetStatus, ServerStatus};
+use orana_member::MemberHandle;
+use orana_operations::Operations;
+use utoipa_axum::routes;
 
-use crate::app::RunningServer;
-use crate::http::{ApiError, HttpState, RequestGuard, current_caller, read_limited_body, unavailable};
+use crate::http::{ApiError, HttpProtocol, PathAccess, RequestGuard, is_read, unavailable};
+use routing::{ApiRouter, RouteAccess, RouteContext, route};
 
-pub(crate) use members::{announce_address, http_address};
+pub(crate) use imports::CopyTranslators;
+pub(crate) use instance_server::InstanceApi;
 
-/// The paths of the HTTP API.
-pub(crate) fn routes(guard: &RequestGuard) -> Router<HttpState> {
+const METRICS_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+const LIVE: &str = "live\n";
+
+/// Serves all paths that no other front-end has.
+pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
+    frontend: Frontend::Http,
+    prefix: "",
+    access: path_access,
+    only_reads: |method, _| is_read(method),
+    refuse,
+    answer_when_down,
+};
+
+/// Reads the state of the member and its front-ends.
+type StatusReader = Arc<dyn Fn() -> ServerStatus + Send + Sync>;
+
+/// What the routes work on.
+pub(crate) struct ApiParts {
+    pub(crate) operations: Arc<Operations>,
+    pub(crate) instances: Arc<InstanceApi>,
+    pub(crate) guard: RequestGuard,
+    pub(crate) status: StatusReader,
+    /// Renders the metrics in the format of OpenMetrics.
+    pub(crate) metrics: Arc<dyn Fn() -> String + Send + Sync>,
+}
+
+impl RouteContext for StatusReader {}
+
+/// A path that this function does not know needs a viewer, so a new page is closed by default.
+fn path_access(_: &Method, path: &str) -> PathAccess {
+    // An old token must not prevent a new login.
+    let is_login = matches!(path, "/v1/session" | "/v1/setup");
+    if is_login || path.starts_with("/health/") || orana_console::is_public(path) {
+        PathAccess::Public
+    } else if path.starts_with("/v1/") && path != "/v1/" {
+        PathAccess::CheckedByRoute
+    } else {
+        PathAccess::Role(Viewer)
+    }
+}
+
+fn refuse(denial: AccessDenied, uri: &Uri) -> Response {
+    if matches!(denial, AccessDenied::Anonymous(_)) && orana_console::is_page(uri.path()) {
+        return orana_console::ask_for_login(uri);
+    }
+    ApiError::from(denial).at(uri.path()).into_response()
+}
+
+fn answer_when_down(path: &str, reason: &str) -> Response {
+    if path == "/health/live" {
+        LIVE.into_response()
+    } else if path.starts_with("/v1/instances") {
+        ApiError::unavailable(reason).into_response()
+    } else {
+        unavailable(reason)
+    }
+}
+
+/// The routes of a running server.
+pub(crate) fn routes(parts: ApiParts) -> Router {
+    let member = parts.instances.catalog.member().clone();
+    let administrators = RouteAccess::AdminOrServerUser(parts.guard);
+    let backups = backup::BackupSource::new(member.clone());
+    let mut api = ApiRouter::new().add(&parts.status, route(Viewer, status)).add_handlers(
+        &backups,
+        administrators.clone(),
+        routes!(backup::get_backup),
+    );
+    api = cluster::add_routes(api, &member, &administrators);
+    api = operator::add_routes(api, &parts.operations);
+    let api = add_application_routes(api, &parts.instances).finish();
+
+    let metrics = move || std::future::ready(([(header::CONTENT_TYPE, METRICS_TYPE)], (parts.metrics)()));
     Router::new()
-        .route("/health/live", get(live))
+        .route("/health/live", get(async || LIVE))
         .route("/health/ready", get(ready))
         .route("/health/writable", get(writable))
         .route("/metrics", get(metrics))
-        .route("/v1/status", get(status))
-        .merge(backup::routes(guard.clone()))
-        .merge(cluster::routes(guard.clone()))
-        .merge(instances::routes())
-        .merge(imports::routes())
-        .fallback(serve_operator)
+        .with_state(member)
+        .merge(api.clone())
+        .fallback_service(console::pages(api, parts.operations))
 }
 
-/// `/health/live`: the process is running.
-pub(crate) async fn live() -> &'static str {
-    "live\n"
+fn add_application_routes(router: ApiRouter, on: &Arc<InstanceApi>) -> ApiRouter {
+    let importers = || RouteAccess::RoleEverywhere(Operator);
+    router
+        .add_handlers(on, Client, routes!(instances::register))
+        .add_handlers(on, Client, routes!(instances::renew))
+        .add_handlers(on, Client, routes!(instances::deregister))
+        .add_handlers(on, Viewer, routes!(instance_list::list))
+        .add_handlers(on, Viewer, routes!(interfaces::list))
+        .add_handlers(on, Viewer, routes!(instances::list_members))
+        .add_handlers(on, Viewer, routes!(events::follow_topics, events::follow_revisions))
+        .add_handlers(on, Client, routes!(shared_lease::grant))
+        .add_handlers(on, Client, routes!(shared_lease::renew, shared_lease::revoke))
+        .add_handlers(on, Viewer, routes!(documents::get))
+        .add_handlers(on, Client, routes!(documents::put, documents::delete))
+        .add_handlers(on, importers(), routes!(imports::copy))
+        .add_handlers(on, importers(), routes!(imports::read_journal, imports::write_journal))
+}
+
+async fn status(read: &StatusReader, _: &Caller, _: GetStatus) -> Result<ServerStatus, ApiError> {
+    Ok(read())
 }
 
 /// `/health/ready`: the data are loaded, and clients can read.
-async fn ready(server: RunningServer) -> Response {
-    match server.member.removal() {
+async fn ready(State(member): State<MemberHandle>) -> Response {
+    match member.removal() {
         None => "ready\n".into_response(),
         Some(removal) => unavailable(removal),
     }
 }
 
 /// `/health/writable`: clients can write.
-async fn writable(server: RunningServer) -> Response {
-    match server.member.check_writable() {
+async fn writable(State(member): State<MemberHandle>) -> Response {
+    match member.check_writable() {
         Ok(()) => "writable\n".into_response(),
         Err(reason) => unavailable(reason),
     }
 }
 
-async fn metrics(server: RunningServer) -> Response {
-    let content_type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    ([(header::CONTENT_TYPE, content_type)], metrics::render(&server)).into_response()
-}
-
-async fn status(server: RunningServer) -> axum::Json<serde_json::Value> {
-    axum::Json(status::status_document(&server))
-}
-
-/// A form of the console encodes each byte of a text with up to three.
-const MAX_OPERATOR_BODY_BYTES: usize = 3 << 20;
-const MAX_LOGIN_BODY_BYTES: usize = 8 << 10;
-
-/// The API for operators and the console, which have their own tables of routes.
-async fn serve_operator(server: RunningServer, request: Request) -> Result<Response, ApiError> {
-    let ((head, body), caller) = (request.into_parts(), current_caller()?);
-    let body = read_limited_body(
-        body,
-        caller.role().map_or(MAX_LOGIN_BODY_BYTES, |_| MAX_OPERATOR_BODY_BYTES),
-    )
-    .await?;
-    if head.uri.path().starts_with("/v1/") {
-        return Ok(server.api.serve(caller, &head, &body).await);
-    }
-    let router = Router::new()
-        .fallback(serve_console_call)
-        .with_state(Arc::clone(&server.api));
-    let mut extensions = axum::http::Extensions::new();
-    extensions.insert(caller.clone());
-    let context = orana_console::ConsoleContext {
-        api: orana_api::client::ApiClient::in_process(router, extensions),
-        is_limited: caller.patterns().is_some(),
-        is_encrypted: caller.origin().is_encrypted,
-        revision: server.api.revision(),
-    };
-    Ok(orana_console::serve(context, &head, &body).await)
-}
-
-async fn serve_console_call(
-    axum::extract::State(api): axum::extract::State<Arc<orana_operations::AdminApi>>,
-    axum::Extension(caller): axum::Extension<orana_access::Caller>,
-    head: axum::http::request::Parts,
-    body: bytes::Bytes,
-) -> Response {
-    api.serve(caller, &head, &body).await
-}
-
 #[cfg(test)]
 mod tests {
-    use std::sync::{Arc, OnceLock};
+    use std::sync::OnceLock;
     use std::time::Duration;
 
     use orana_member::StartProgress;
@@ -122,7 +172,7 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::http::{HttpListener, ServerLifecycle, serve};
+    use crate::http::{HttpListener, HttpSite, serve};
 
     #[tokio::test]
     async fn the_process_is_live_during_the_start_and_stops_despite_an_incomplete_request() {
@@ -130,14 +180,15 @@ mod tests {
         let address = listener.local_addr().expect("an address");
         let (progress, starting) = watch::channel(StartProgress::default());
         let (stop, stopping) = watch::channel(false);
-        let state = Arc::new(ServerLifecycle {
-            running: OnceLock::new(),
+        let site = Arc::new(HttpSite {
+            protocols: vec![&PROTOCOL],
+            guard: RequestGuard::new(address, Vec::new()),
+            routes: OnceLock::new(),
             starting,
             stopping,
         });
-        let guard = RequestGuard::new(address, Vec::new());
         let listener = HttpListener::new(listener, None);
-        let serving = tokio::spawn(serve(listener, routes(&guard), state, guard, Duration::from_millis(50)));
+        let serving = tokio::spawn(serve(listener, site, Duration::from_millis(50)));
         let get = async |path: &str, host: &str| {
             let mut stream = TcpStream::connect(address).await.expect("the server listens");
             let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");

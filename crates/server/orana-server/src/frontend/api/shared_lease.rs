@@ -10,7 +10,7 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use orana_api::instances::{GrantedLease, MEMBERS_HEADER};
+use orana_api::instances::{GrantedLease, LeaseRequest, MEMBERS_HEADER};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
 use orana_state::{CommandAction, CommandEffect, LeaseId};
 use serde_json::{Map, Value};
@@ -136,6 +136,13 @@ impl LeaseHolder for StreamHolder {
 }
 
 /// Grants a lease for several instances.
+#[utoipa::path(
+    post,
+    path = "/v1/leases",
+    operation_id = "grant_lease",
+    request_body = LeaseRequest,
+    responses((status = 201, description = "The lease.", body = GrantedLease)),
+)]
 pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
     let ttl = match &*read_body(body).await? {
         b"" => parse_ttl(None)?,
@@ -177,6 +184,13 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
 }
 
 /// Renews a lease.
+#[utoipa::path(
+    put,
+    path = "/v1/leases/{lease}",
+    operation_id = "renew_lease",
+    params(("lease" = String, Path)),
+    responses((status = 204, description = "The lease was renewed.")),
+)]
 pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
     server.check_majority()?;
     let lease = find_lease(&server, path).await?;
@@ -188,6 +202,13 @@ pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Res
 }
 
 /// Ends a lease, and with it its instances.
+#[utoipa::path(
+    delete,
+    path = "/v1/leases/{lease}",
+    operation_id = "revoke_lease",
+    params(("lease" = String, Path)),
+    responses((status = 204, description = "The lease has ended.")),
+)]
 pub(super) async fn revoke(server: InstanceServer, path: LeasePath) -> Result<StatusCode, ApiError> {
     let lease = find_lease(&server, path).await?;
     server.propose(CommandAction::Revoke(lease)).await??;

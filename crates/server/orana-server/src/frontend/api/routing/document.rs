@@ -6,7 +6,7 @@ use orana_api::{Endpoint, Problem, RequestInput};
 use utoipa::openapi::extensions::ExtensionsBuilder;
 use utoipa::openapi::path::{OperationBuilder, Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::request_body::RequestBodyBuilder;
-use utoipa::openapi::schema::SchemaType;
+use utoipa::openapi::schema::{KnownFormat, SchemaFormat, SchemaType};
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{
     ComponentsBuilder, Content, HttpMethod, Info, Object, OpenApi, OpenApiBuilder, Paths, Ref, RefOr, Required,
@@ -24,6 +24,18 @@ const JSON_TYPE: &str = "application/json";
 
 /// Named schemas, for the components of the document.
 type Schemas = Vec<(String, RefOr<Schema>)>;
+
+/// Any bytes.
+pub(in crate::frontend::api) struct BinaryBody;
+
+impl PartialSchema for BinaryBody {
+    fn schema() -> RefOr<Schema> {
+        let format = SchemaFormat::KnownFormat(KnownFormat::Binary);
+        Object::builder().schema_type(Type::String).format(Some(format)).into()
+    }
+}
+
+impl ToSchema for BinaryBody {}
 
 /// The document without paths.
 pub(super) fn frame() -> OpenApi {
@@ -54,6 +66,9 @@ pub(super) fn finish(document: &mut OpenApi, role: Option<Role>) {
     paths.add_path_operation(PATH, vec![HttpMethod::Get], operation);
     complete(&mut paths, role);
     document.paths.merge(paths);
+    // axum marks a placeholder that can contain slashes with a star, which OpenAPI does not know.
+    let paths = std::mem::take(&mut document.paths.paths).into_iter();
+    document.paths.paths = paths.map(|(path, item)| (path.replace("{*", "{"), item)).collect();
 }
 
 /// Adds what all operations have: the role, the topic, and the form of errors.

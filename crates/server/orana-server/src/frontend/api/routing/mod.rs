@@ -10,12 +10,14 @@ mod export;
 mod fields;
 mod typed_route;
 
+use std::sync::Arc;
+
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::middleware::{self, Next};
 use axum::response::IntoResponse;
-use axum::routing::{MethodRouter, get};
+use axum::routing::{MethodRouter, any, get};
 use axum::{Json, Router};
 use orana_access::{AccessDenied, Caller, Role};
 use orana_api::Endpoint;
@@ -24,6 +26,7 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
 use crate::http::{ApiError, RequestGuard};
 
+pub(super) use document::BinaryBody;
 pub(super) use typed_route::{AnswerHead, RouteContext, TypedRoute, route};
 
 /// The clients that may use a route.
@@ -82,7 +85,7 @@ impl RouteAccess {
 
     /// Checks each request before its body is read.
     fn protect(self, methods: MethodRouter) -> MethodRouter {
-        methods.layer(middleware::from_fn(move |request: Request, next: Next| {
+        methods.route_layer(middleware::from_fn(move |request: Request, next: Next| {
             let (head, body) = request.into_parts();
             let checked = self.check(&head);
             async move {
@@ -98,6 +101,11 @@ impl RouteAccess {
 /// A request that has not passed the login has no rights.
 fn caller_of(head: &Parts) -> Result<&Caller, AccessDenied> {
     head.extensions.get().ok_or(AccessDenied::Anonymous(Role::Viewer))
+}
+
+fn refuse_unknown(head: &Parts, error: ApiError) -> ApiError {
+    let checked = RouteAccess::Role(Role::Viewer).check(head);
+    checked.err().unwrap_or(error).at(head.uri.path())
 }
 
 impl ApiRouter {
@@ -137,25 +145,27 @@ impl ApiRouter {
         ApiRouter(self.0.routes((schemas, paths, methods)))
     }
 
-    /// Adds the document itself, and the answers to unknown paths and methods.
+    /// Adds the document itself, and the answers to unknown paths and methods. Only viewers learn which exist.
     pub(super) fn finish(self) -> Router {
         let viewers = RouteAccess::Role(Role::Viewer);
         let (router, mut description) = self.0.split_for_parts();
         document::finish(&mut description, viewers.role());
-        let description = std::sync::Arc::new(description);
-        let unknown_path =
-            axum::routing::any(async || ApiError::not_found("unknown path; `/v1/openapi.json` lists the known ones"));
+        let description = Arc::new(description);
+        let answer = get(move || std::future::ready(Json(description)));
         router
-            .route(
-                document::PATH,
-                viewers
-                    .clone()
-                    .protect(get(move || std::future::ready(Json(description)))),
-            )
-            .method_not_allowed_fallback(async || {
+            .route(document::PATH, viewers.protect(answer))
+            .method_not_allowed_fallback(async |head: Parts| {
                 let detail = "this path does not support the method; the header `Allow` lists the supported ones";
-                ApiError::new(StatusCode::METHOD_NOT_ALLOWED, detail)
+                refuse_unknown(&head, ApiError::new(StatusCode::METHOD_NOT_ALLOWED, detail))
             })
-            .fallback_service(viewers.protect(unknown_path))
+            .route(
+                "/v1/{*unknown}",
+                any(async |head: Parts| {
+                    refuse_unknown(
+                        &head,
+                        ApiError::not_found("unknown path; `/v1/openapi.json` lists the known ones"),
+                    )
+                }),
+            )
     }
 }
