@@ -71,7 +71,11 @@ fn check_services(scenario: &TestScenario) -> Result<()> {
     let (code, out) = orana(&["services", "--json", "--http", &admin])?;
     let list: Value = serde_json::from_str(&out)?;
     ensure!(code == Some(0) && list["total"] == 1, "{out}");
-    let cart = json!({"interface": "com.shop.Cart", "group": null, "version": "1.0.0", "providers": 2, "consumers": 1});
+    let cart = json!({
+        "interface": "com.shop.Cart", "group": null, "version": "1.0.0", "providers": 2, "consumers": 1,
+        "id": "com.shop.Cart:1.0.0:", "namespace": "public", "registry_group": "DEFAULT_GROUP",
+        "state": "ok", "taking_calls": 2,
+    });
     ensure!(list["services"] == json!([cart]), "{out}");
 
     let (code, out) = orana(&["status", "--json", "--http", &admin])?;

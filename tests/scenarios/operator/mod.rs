@@ -4,6 +4,7 @@ mod admin_api;
 mod cli;
 mod cli_registry;
 mod console;
+mod console_forms;
 mod console_pages;
 mod dubbo_intents;
 mod dubbo_monitor;

@@ -1,0 +1,250 @@
+//! The forms of the console, sent as a browser without JavaScript sends them, and the numbers that pages and
+//! commands show for one state.
+
+use anyhow::{Context, Result, ensure};
+use orana_core::percent;
+use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields, keep_alive, register_all, registration_path};
+use orana_tests::frontends::FrontendCluster;
+use orana_tests::raw_client::RawClient;
+use orana_tests::{http, run_scenario, tier};
+use serde_json::{Value, json};
+
+const STOCK: &str = "org.example.Stock";
+const STOCK_PAGE: &str = "/services/org.example.Stock::";
+
+/// Keeps the cookie of the session, and follows redirections.
+struct Browser {
+    port: u16,
+    /// A header line, or nothing.
+    cookie: String,
+    /// The page that is open.
+    path: String,
+    html: String,
+}
+
+#[tier(basic)]
+fn an_operator_logs_in_and_makes_changes_with_forms() {
+    run_scenario("console-forms", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        register_stock(&cluster, &[])?;
+        let secret = std::fs::read_to_string(cluster.members.server(0).data().join("setup-secret"))?;
+        let mut browser = Browser::new(cluster.ports[0].http);
+        let account = [("secret", secret.trim()), ("name", "ada"), ("password", PASSWORD)];
+        browser
+            .submit("/setup", "set_up", &account)?
+            .shows(&["Log out · ada"])?;
+        ensure!(!browser.html.contains(PASSWORD));
+
+        browser.submit(
+            "/addresses/10.0.0.1",
+            "drain",
+            &[("for", "30m"), ("reason", "deployment")],
+        )?;
+        browser.shows(&["Drained", "deployment", "By ada"])?;
+        browser.open(STOCK_PAGE)?.shows(&["Degraded (1 of 2)"])?;
+        browser.submit("/addresses/10.0.0.1", "bring_back", &[])?;
+        browser.open(STOCK_PAGE)?.shows(&["2 of 2 instances take calls"])?;
+
+        check_intents(&mut browser)?;
+        check_editor(&mut browser)?;
+
+        browser.submit(
+            "/centre?tab=tokens",
+            "add_token",
+            &[("name", "ci"), ("role", "viewer"), ("for", "90d")],
+        )?;
+        browser.shows(&["Copy this token now"])?;
+        browser.submit("/login", "log_out", &[])?;
+        ensure!(!browser.html.contains("Log out"));
+        browser
+            .submit("/login", "log_in", &account[1..])?
+            .shows(&["Log out · ada"])
+    });
+}
+
+fn check_intents(browser: &mut Browser) -> Result<()> {
+    let timeout = format!("/change?intent=timeout&service={STOCK}");
+    browser
+        .submit(&timeout, "publish", &[("timeout", "soon")])?
+        .shows(&["`timeout`: expected", "value=\"soon\""])?;
+    browser
+        .submit(&timeout, "publish", &[("timeout", "2500")])?
+        .shows(&["<ins>", "timeout: 2500"])?;
+    let change = browser.path.clone();
+    browser
+        .submit(&change, "undo", &[])?
+        .shows(&["<del>", "timeout: 2500"])?;
+
+    let route = format!("/change?intent=route&service={STOCK}");
+    let fields = [("then", "region=nowhere"), ("force", "true"), ("confirm", STOCK)];
+    browser
+        .submit(&route, "publish", &fields[..2])?
+        .shows(&["Consumers that would have no provider: 1"])?;
+    browser.submit(&route, "publish", &fields)?;
+    browser
+        .open(STOCK_PAGE)?
+        .shows(&["Blocked by a rule", "checkout@10.0.0.3"])?;
+    browser.open("/services?state=failing")?.shows(&[STOCK_PAGE])
+}
+
+fn check_editor(browser: &mut Browser) -> Result<()> {
+    let page = "/configs/dev/DEFAULT_GROUP/pool.properties";
+    browser
+        .submit(page, "publish", &[("text", "size=10")])?
+        .shows(&["+size=10"])?;
+    // The form has no tag, as if it was opened before the first version was published.
+    browser
+        .submit(page, "publish", &[("text", "size=20")])?
+        .shows(&["Your text is kept", "-size=10", "+size=20"])?;
+    let etag = browser.hidden_field("etag")?;
+    browser.submit(page, "publish", &[("text", "size=20"), ("etag", &etag)])?;
+    browser
+        .open(&format!("{page}?restore=1"))?
+        .shows(&["-size=20", "+size=10"])?;
+    browser
+        .open(&format!("{page}?tab=history&version=2"))?
+        .shows(&["+size=20", "Go back to this"])?;
+    browser
+        .submit(page, "save_draft", &[("text", "size=30")])?
+        .shows(&["unpublished draft", "size=30"])?;
+    browser.submit(page, "discard_draft", &[])?.shows(&["size=20"])?;
+    browser.submit(page, "remove", &[])?.shows(&["-size=20"])
+}
+
+#[tier(basic)]
+fn pages_and_commands_show_the_numbers_of_the_api() {
+    run_scenario("console-numbers", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut entries = vec![
+            format!("/dubbo/{STOCK}/providers/%9d%b"),
+            registration_path(STOCK, "10.0.0.4:20880", "application=warehouse&enabled=false"),
+        ];
+        entries.extend((0..10).map(|pid| registration_path(STOCK, "10.0.0.5", &format!("application=web&pid={pid}"))));
+        register_stock(&cluster, &entries)?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let service = api.get(&STOCK_PAGE[1..])?;
+        ensure_fields(&service, json!({"providers": 3, "taking_calls": 2}))?;
+
+        let command = |arguments: &str| Ok::<Value, anyhow::Error>(serde_json::from_str(&api.command(arguments)?)?);
+        for side in ["providers", "consumers"] {
+            let listed = command(&format!("{side} {STOCK} --json"))?;
+            ensure!(json!(listed.as_array().map(Vec::len)) == service[side], "{listed}");
+            ensure!(command("services --json")?["services"][0][side] == service[side]);
+        }
+        ensure!(api.command("services")?.contains("degraded (2 of 3)"));
+        let mut browser = Browser::new(api.port);
+        browser.open(STOCK_PAGE)?.shows(&[
+            "Degraded (2 of 3)",
+            "Switched off",
+            "This entry is no provider",
+            "%9d%b",
+        ])?;
+        browser.open(&format!("{STOCK_PAGE}?tab=consumers"))?;
+        ensure!(browser.html.matches("data-row=").count() == service["consumers"]);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_empty_service_is_removed_by_a_command_or_a_form() {
+    run_scenario("console-removal", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        for service in ["cart", "mail"] {
+            api.request(
+                "POST /v1/instances",
+                json!({"service": service, "address": "10.0.0.1:80", "ttl": "1h"}),
+            )?;
+            ensure!(api.command(&format!("services --remove {service}")).is_err());
+            api.command(&format!("instance deregister {service} 10.0.0.1:80"))?;
+        }
+        api.command("services --remove cart")?;
+        let mut browser = Browser::new(api.port);
+        browser.open("/services/mail")?.shows(&["Remove this empty service"])?;
+        browser.submit("/services/mail", "remove", &[])?;
+        ensure_fields(&api.get("services")?, json!({"total": 0}))
+    });
+}
+
+/// Registers two providers, one consumer, and the further nodes.
+fn register_stock(cluster: &FrontendCluster, further: &[String]) -> Result<()> {
+    let mut application = RawClient::connect(cluster.ports[0].zookeeper, 20_000)?;
+    let nodes = [
+        registration_path(STOCK, "10.0.0.1:20880", "application=warehouse"),
+        registration_path(STOCK, "10.0.0.2:20880", "application=warehouse"),
+        registration_path(STOCK, "10.0.0.3", "application=checkout"),
+    ];
+    register_all(&mut application, &[&nodes, further].concat())?;
+    keep_alive(application);
+    Ok(())
+}
+
+impl Browser {
+    fn new(port: u16) -> Browser {
+        Browser {
+            port,
+            cookie: String::new(),
+            path: String::new(),
+            html: String::new(),
+        }
+    }
+
+    fn open(&mut self, path: &str) -> Result<&Browser> {
+        self.send("GET", path, "")
+    }
+
+    /// Presses the button with this action.
+    fn submit(&mut self, path: &str, action: &str, fields: &[(&str, &str)]) -> Result<&Browser> {
+        let mut form = format!("do={action}");
+        for (name, value) in fields {
+            form.push_str(&format!("&{name}={}", percent::encode(value)));
+        }
+        self.send("POST", path, &form)
+    }
+
+    fn send(&mut self, method: &str, path: &str, form: &str) -> Result<&Browser> {
+        let headers = format!(
+            "Host: localhost\r\n{}{}Content-Length: {}",
+            self.cookie,
+            http::FORM,
+            form.len()
+        );
+        let response = http::exchange(
+            self.port,
+            &format!("{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{form}"),
+        )?;
+        let (head, html) = response.split_once("\r\n\r\n").context("a response without a header")?;
+        let header = |name: &str| head.lines().find_map(|line| line.strip_prefix(name));
+        if let Some((cookie, _)) = header("set-cookie: ").and_then(|cookie| cookie.split_once(';')) {
+            self.cookie = if cookie.ends_with('=') {
+                String::new()
+            } else {
+                format!("Cookie: {cookie}\r\n")
+            };
+        }
+        if let Some(target) = header("location: ") {
+            return self.open(target);
+        }
+        path.clone_into(&mut self.path);
+        html.clone_into(&mut self.html);
+        Ok(self)
+    }
+
+    fn shows(&self, texts: &[&str]) -> Result<()> {
+        for text in texts {
+            ensure!(
+                self.html.contains(text),
+                "{} does not show `{text}`: {}",
+                self.path,
+                self.html
+            );
+        }
+        Ok(())
+    }
+
+    fn hidden_field(&self, name: &str) -> Result<String> {
+        let field = self.html.split_once(&format!("name=\"{name}\" value=\""));
+        let value = field.and_then(|(_, rest)| rest.split('"').next());
+        Ok(value.context("no such field")?.replace("&#34;", "\""))
+    }
+}
