@@ -64,6 +64,7 @@ fn nacos_and_the_api_have_one_configuration_and_one_history() {
         clients.operate(&PutConfig {
             config: config.clone(),
             text: "second".to_owned(),
+            if_match: Some("*".to_owned()),
             ..PutConfig::default()
         })?;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_api::changes::UndoChange;
-use orana_api::configs::{DeleteConfig, EndGrayRelease, ListVersions, PutConfig, StartGrayRelease};
+use orana_api::configs::{DeleteConfig, EndGrayRelease, GetConfig, ListVersions, PutConfig, StartGrayRelease};
 use orana_api::drains::{EndDrain, StartDrain};
 use orana_api::encode_segment;
 use orana_api::services::ChangeInstance;
@@ -268,7 +268,12 @@ impl OperationDriver {
                 self.member().nacos("POST cs/configs", &fields).map(drop)
             }
             _ => {
+                let present = self.member().find(&GetConfig {
+                    config: config.config_path(),
+                })?;
                 let request = PutConfig {
+                    if_none_match: present.is_none().then(|| "*".to_owned()),
+                    if_match: present.map(|present| present.etag),
                     config: config.config_path(),
                     text,
                     description: Some(description),

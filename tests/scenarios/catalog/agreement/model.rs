@@ -258,6 +258,10 @@ impl Model {
                         .map(|version| version.description.clone())
                         .unwrap_or_default(),
                 };
+                // For an operator, the next version is the end of the trial.
+                if channel == Channel::Api {
+                    config.gray = None;
+                }
                 config.history.push(Some(ModelVersion {
                     text: text_of(mark),
                     description,
