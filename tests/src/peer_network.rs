@@ -66,6 +66,11 @@ impl PeerNetwork {
         self.proxies().retain(|route, _| !route.reaches(member));
     }
 
+    /// Rejects only the connections of the others to a member. Its own connections to them keep working.
+    pub fn reject_connections_to(&self, member: usize) {
+        self.proxies().retain(|route, _| route.to != member);
+    }
+
     /// Forwards the packets that were dropped.
     pub fn repair(&self) {
         self.proxies().values().for_each(BlackholeProxy::forward_packets);

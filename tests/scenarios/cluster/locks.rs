@@ -104,6 +104,29 @@ fn cut_off_the_holder(name: &str, member: CutMember, kind: CutKind) {
     });
 }
 
+/// The follower still reports to the leader, but does not learn from the log that the session has ended.
+#[tier(quick)]
+fn a_follower_that_receives_no_log_does_not_serve_an_expired_holder() {
+    run_cluster_with("lock-one-way", PeerNetwork::start, |_, cluster, network| {
+        let (followers, leader) = cluster.roles()?;
+        let port = cluster.server(followers[0]).port();
+        let majority_port = cluster.server(leader).port();
+        let mut holder = owner_of(LOCK, port, HOLDER_SESSION_MS)?;
+        network.reject_connections_to(followers[0]);
+        eventually(PATIENCE, || {
+            ensure!(is_lock_free(majority_port), "the majority has not ended the session");
+            Ok(())
+        })?;
+        eventually(PATIENCE, || {
+            ensure!(
+                !is_served(&mut holder, port, HOLDER_SESSION_MS)?,
+                "the lock has two holders"
+            );
+            Ok(())
+        })
+    });
+}
+
 #[tier(quick)]
 fn a_follower_whose_packets_are_dropped_does_not_serve_the_holder() {
     cut_off_the_holder("lock-follower-drop", CutMember::Follower, CutKind::Drop);

@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use self::contact::MajorityContact;
+use self::contact::{MajorityContact, RenewalAnswer};
 use self::formation::FormationStatus;
 use crate::error::StartError;
 use crate::membership::MemberRole;
@@ -198,15 +198,23 @@ impl ClusterMember {
         }
     }
 
-    /// Renews leases at the leader. Returns whether the leader has a majority.
-    fn renew(&self, leases: &[LeaseId]) -> bool {
+    /// Renews leases at the leader.
+    fn renew(&self, leases: &[LeaseId]) -> RenewalAnswer {
         let now = Instant::now();
+        let mut ended = Vec::new();
         for lease in leases {
-            if let Some(deadline) = self.replica.lease_deadlines.get(*lease) {
+            let deadline = self.replica.lease_deadlines.get(*lease);
+            if let Some(deadline) = &deadline {
                 deadline.touch(now);
             }
+            if deadline.is_none_or(|deadline| deadline.is_revoking()) {
+                ended.push(*lease);
+            }
         }
-        self.raft.has_majority()
+        RenewalAnswer {
+            majority_age: self.raft.majority_age(),
+            ended,
+        }
     }
 
     /// Calls a method of another member.

@@ -198,6 +198,9 @@ impl LeaseDeadline {
     }
 }
 
+/// Long before any time of this process, and far from an overflow.
+const NEVER_CONFIRMED_MS: i64 = i64::MIN / 2;
+
 /// Milliseconds since the first time that this process has asked for, rounded down.
 fn millis(now: Instant) -> i64 {
     static EPOCH: OnceLock<Instant> = OnceLock::new();
@@ -318,6 +321,13 @@ impl LeaseDeadlines {
             if deadline.is_confirmed(now) {
                 deadline.confirm(reported);
             }
+        }
+    }
+
+    /// The leader has ended these leases, so their confirmation lapses at once.
+    pub(crate) fn withdraw_confirmations(&self, ended: &[LeaseId]) {
+        for deadline in ended.iter().filter_map(|id| self.get(*id)) {
+            deadline.confirmed_ms.store(NEVER_CONFIRMED_MS, Ordering::Relaxed);
         }
     }
 

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  the claim is committed, or a leader with a majority answers a report ─▶ confirmed for a third of the period
-//!  the confirmation lapses ─▶ the connection closes ─▶ only a committed claim resumes the session
+//!  it lapses, or the leader says that it has ended the session ─▶ the connection closes ─▶ only a committed claim resumes the session
 //! ```
 //!
 //! A client renews in each third of the period, so it is disconnected a third before another one can get its

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use orana_state::LeaseId;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::{CALL_TIMEOUT, ClusterMember};
@@ -16,6 +18,15 @@ use crate::raft::{Leadership, method};
 const BACKLOG_TIME: Duration = Duration::from_secs(2);
 /// Maximum time between two reports. After more, this member was paused, and the majority may have been lost.
 const MAX_REPORT_GAP: Duration = Duration::from_millis(1500);
+
+/// The leader's answer to a report of renewals.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct RenewalAnswer {
+    /// The time since a majority has last answered the leader; `None` if it has no majority.
+    pub(super) majority_age: Option<Duration>,
+    /// The reported leases that the leader has ended. A member that receives no log learns it only from here.
+    pub(super) ended: Vec<LeaseId>,
+}
 
 /// The time in which each report has found a majority.
 #[derive(Clone, Copy)]
@@ -76,26 +87,36 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             _ = timer.tick() => {}
         }
         let now = Instant::now();
-        let has_majority = match member.raft.leader() {
-            Leadership::Own { .. } => member.raft.has_majority(),
+        let answer = match member.raft.leader() {
+            Leadership::Own { .. } => RenewalAnswer {
+                majority_age: member.raft.majority_age(),
+                ended: Vec::new(),
+            },
             known @ Leadership::Other { leader, .. } => {
                 // A leader that does not answer must not delay the reports to its successor.
-                let has_majority = tokio::select! {
-                    has_majority = member.report_to(leader, reported) => has_majority,
+                let answer = tokio::select! {
+                    answer = member.report_to(leader, reported) => answer,
                     () = member.wait_for_other_leader(known) => continue,
                 };
-                member.is_leader_isolated.store(!has_majority, Ordering::Relaxed);
-                has_majority
+                member
+                    .is_leader_isolated
+                    .store(answer.majority_age.is_none(), Ordering::Relaxed);
+                answer
             }
-            Leadership::Unknown => false,
+            Leadership::Unknown => RenewalAnswer::default(),
         };
+        let has_majority = answer.majority_age.is_some();
         contact = has_majority.then(|| MajorityContact::confirmed(contact, now));
         *member.majority_contact.lock() = contact;
         // The next report contains the leases of a failed one again. The same leader can return after a time
         // in which this member knew none.
-        if has_majority {
+        if let Some(age) = answer.majority_age {
             reported = now;
-            member.replica.lease_deadlines.confirm_renewals(now, Instant::now());
+            // The others can have elected a successor since the leader has last heard from them.
+            let confirmed = now.checked_sub(age).unwrap_or(now);
+            let deadlines = &member.replica.lease_deadlines;
+            deadlines.withdraw_confirmations(&answer.ended);
+            deadlines.confirm_renewals(confirmed, Instant::now());
         }
         if has_majority || !member.can_others_lead() {
             isolation = Isolation::ended(now);
@@ -112,11 +133,11 @@ impl ClusterMember {
         contact.is_some_and(|contact| contact.is_stable(Instant::now()))
     }
 
-    /// Returns whether the leader has received the report and has a majority.
-    async fn report_to(&self, leader: MemberId, since: Instant) -> bool {
+    /// A leader that does not answer counts as one without a majority.
+    async fn report_to(&self, leader: MemberId, since: Instant) -> RenewalAnswer {
         let renewed = self.replica.lease_deadlines.renewed_since(since);
         let answer = self.call_member(leader, method::RENEW, &renewed).await;
-        answer.unwrap_or(false)
+        answer.unwrap_or_default()
     }
 
     /// If the other members have a leader, it does not receive renewals from here and ends the leases.

@@ -270,10 +270,20 @@ impl RaftEngine {
 
     /// Whether this member leads and a majority has answered lately.
     pub(crate) fn has_majority(&self) -> bool {
+        self.majority_age().is_some()
+    }
+
+    /// The time since a majority has last answered this leader. `None` if it does not lead, or that is too long ago.
+    pub(crate) fn majority_age(&self) -> Option<Duration> {
         let metrics = self.metrics();
-        let acked = metrics.last_quorum_acked.map(|acked| acked.into_inner().elapsed());
-        let is_alone = metrics.membership_config.membership().voter_ids().count() == 1;
-        metrics.state == ServerState::Leader && (is_alone || acked.is_some_and(|since| since < MAX_QUORUM_SILENCE))
+        if metrics.state != ServerState::Leader {
+            return None;
+        }
+        if metrics.membership_config.membership().voter_ids().count() == 1 {
+            return Some(Duration::ZERO);
+        }
+        let age = metrics.last_quorum_acked?.into_inner().elapsed();
+        (age < MAX_QUORUM_SILENCE).then_some(age)
     }
 
     /// Asks a majority for the index up to which a member must apply the log to see all acknowledged writes.
