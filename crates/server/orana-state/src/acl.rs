@@ -14,8 +14,10 @@ use crate::shared_text;
 
 pub mod limits;
 mod table;
+mod verdicts;
 
 pub(crate) use table::{AclId, AclTable, InternedAcl};
+pub use verdicts::AclVerdicts;
 
 /// Grants permissions to one identity.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

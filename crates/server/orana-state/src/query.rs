@@ -174,6 +174,17 @@ impl<'s> NodeRef<'s> {
         self.state.acls.shared(self.state.tree.node(self.slot).acl)
     }
 
+    /// Like [`NodeRef::permits`], for a request with many parts.
+    pub fn permits_again(
+        &self,
+        verdicts: &mut acl::AclVerdicts,
+        wanted: Permission,
+        identities: &[ClientIdentity],
+    ) -> bool {
+        let acl = self.state.tree.node(self.slot).acl;
+        verdicts.permits(&self.state.acls, acl, wanted, identities)
+    }
+
     /// Returns true if the access control list grants the permission to one of the identities.
     pub fn permits(&self, wanted: Permission, identities: &[ClientIdentity]) -> bool {
         let acl = self.state.tree.node(self.slot).acl;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::acl::{AclEntry, AclTable, Permission};
+use crate::acl::{AclEntry, AclTable, AclVerdicts, Permission};
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction, LogEntry};
 use crate::id::{LeaseId, Zxid};
@@ -24,6 +24,8 @@ use crate::tree::{NodeTree, PathBuilder};
 pub struct State {
     pub(crate) tree: NodeTree,
     pub(crate) acls: AclTable,
+    /// Of the current command. Not part of a snapshot.
+    pub(crate) verdicts: AclVerdicts,
     pub(crate) leases: LeaseTable<Lease>,
     /// Of those leases whose clients promise to renew them early.
     pub(crate) silences: LeaseTable<LeaseSilence>,
@@ -83,6 +85,7 @@ impl State {
         State {
             tree,
             acls,
+            verdicts: AclVerdicts::default(),
             leases: LeaseTable::default(),
             silences: LeaseTable::default(),
             suspects: Arc::default(),
@@ -136,6 +139,7 @@ impl State {
         observer: Option<&dyn InstanceObserver>,
     ) -> CommandOutcome {
         self.zxid = self.zxid.next();
+        self.verdicts.clear();
         let start = changes.len();
         let result = match command.issuer {
             // The lease may have ended after this command was proposed.

@@ -9,7 +9,6 @@ use crate::command::{Command, NodeLifetime, WriteOp};
 use crate::node::{ArcBytes, NodeOwner, NodeSlot, TreeNode};
 use crate::outcome::{CommandEffect, RefusalReason};
 use crate::path;
-use crate::query::NodeRef;
 use crate::state::{RESERVED, State};
 use undo::{SavedData, SavedParent, UndoRecord};
 
@@ -460,14 +459,16 @@ impl State {
     }
 
     pub(crate) fn check_permission(
-        &self,
+        &mut self,
         slot: NodeSlot,
         wanted: Permission,
         identities: &[ClientIdentity],
     ) -> Result<(), RefusalReason> {
-        match NodeRef::new(self, slot).permits(wanted, identities) {
-            true => Ok(()),
-            false => Err(RefusalReason::NoAuth),
+        let acl = self.tree.node(slot).acl;
+        if self.verdicts.permits(&self.acls, acl, wanted, identities) {
+            Ok(())
+        } else {
+            Err(RefusalReason::NoAuth)
         }
     }
 

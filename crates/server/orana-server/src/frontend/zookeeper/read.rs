@@ -4,6 +4,7 @@
 
 use bytes::BytesMut;
 use orana_member::{WatchHandle, WatchKind};
+use orana_state::acl::AclVerdicts;
 use orana_state::system::SYSTEM_PREFIX;
 use orana_state::{ClientIdentity, LeaseId, NodeRef, Permission, State};
 use orana_wire::zookeeper as wire;
@@ -228,11 +229,12 @@ impl ReadContext<'_> {
     fn write_read_results(&self, xid: i32, zxid: i64, code: ErrorCode, ops: &[MultiOp<'_>], queue: &mut ResponseQueue) {
         let mut body = BytesMut::new();
         let mut registered;
+        let mut verdicts = AclVerdicts::default();
         for op in ops {
             let result = match op {
                 MultiOp::GetData(request) => {
                     let path = request.path.as_deref().unwrap_or_default();
-                    let node = self.read_part(request, WatchKind::Data);
+                    let node = self.read_part(request, WatchKind::Data, &mut verdicts);
                     registered = node.as_ref().ok().and_then(|node| registration_data(path, node));
                     node.map(|node| MultiResult::GetData {
                         data: registered.as_deref().or(node.data()),
@@ -240,7 +242,7 @@ impl ReadContext<'_> {
                     })
                 }
                 MultiOp::GetChildren(request) => self
-                    .read_part(request, WatchKind::Child)
+                    .read_part(request, WatchKind::Child, &mut verdicts)
                     .map(|node| MultiResult::GetChildren(node.children().map(|child| child.name()).collect())),
                 _ => Err(ErrorCode::MarshallingError),
             };
@@ -255,9 +257,21 @@ impl ReadContext<'_> {
         queue.reply_code_with(xid, zxid, code, |out| out.extend_from_slice(&body));
     }
 
-    fn read_part(&self, request: &PathAndWatch<'_>, kind: WatchKind) -> Result<NodeRef<'_>, ErrorCode> {
+    fn read_part(
+        &self,
+        request: &PathAndWatch<'_>,
+        kind: WatchKind,
+        verdicts: &mut AclVerdicts,
+    ) -> Result<NodeRef<'_>, ErrorCode> {
         let path = request.path.as_deref().ok_or(ErrorCode::MarshallingError)?;
-        self.readable_and_watch(path, request.watch, kind)
+        let node = self.state.node(path).ok_or(ErrorCode::NoNode)?;
+        if !node.permits_again(verdicts, Permission::Read, self.identities) {
+            return Err(ErrorCode::NoAuth);
+        }
+        if request.watch {
+            self.add_watch(path, kind)?;
+        }
+        Ok(node)
     }
 
     fn get_ephemerals(&self, xid: i32, prefix: &NullableString<'_>, queue: &mut ResponseQueue) {
