@@ -1,5 +1,5 @@
 //! Three members: clients notice the loss of one only by a short wait. ZooKeeper promises less: what it
-//! promises as well is in `cluster_sessions.rs`.
+//! promises as well is in `sessions.rs`.
 //!
 //! `KILLS` is how often the leader is killed (default 3, 50 in tier 3).
 

@@ -1,4 +1,4 @@
-// Tests the console on the centre that `tests/console.rs` has filled. Prints one line for each step.
+// Tests the console on the centre that `tests/scenarios/operator/console.rs` has filled. Prints one line for each step.
 //
 //     main.js URL SETUP_SECRET [DIRECTORY_FOR_SCREENSHOTS]
 

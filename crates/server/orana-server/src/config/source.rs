@@ -10,6 +10,9 @@ use toml::de::{DeTable, DeValue};
 use super::error::ServerConfigError;
 use super::key::{KEYS, SettingKey, variable};
 
+/// Names that are no longer accepted, and the settings that the error suggests for them.
+const FORMER_NAMES: [(&str, &str); 2] = [("admin", "http"), ("allow-remote", "anonymous")];
+
 /// All inputs of the configuration.
 #[derive(Clone, Debug, Default)]
 pub struct ConfigSources {
@@ -186,7 +189,11 @@ fn find_key(
         return Ok(key);
     }
     let known: Vec<String> = KEYS.iter().map(|key| spell(key.name)).collect();
-    let nearest = nearest_name(name, known.iter().map(String::as_str));
+    let renamed = FORMER_NAMES.iter().find(|(former, _)| spell(former) == name);
+    let renamed = renamed.map(|(_, present)| spell(present));
+    let nearest = renamed
+        .as_deref()
+        .or_else(|| nearest_name(name, known.iter().map(String::as_str)));
     Err(ServerConfigError::UnknownKey {
         given: name.to_owned(),
         origin: origin.clone(),

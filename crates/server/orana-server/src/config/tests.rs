@@ -93,6 +93,10 @@ fn an_unknown_key_is_rejected_with_its_origin_and_a_suggestion() {
         refusal(&flag("zokeeper", "off")),
         "unknown flag `--zokeeper`; did you mean `--zookeeper`?"
     );
+    assert_eq!(
+        refusal(&flag("admin", "off")),
+        "unknown flag `--admin`; did you mean `--http`?"
+    );
 }
 
 fn warnings(name: &str, text: &str) -> Vec<String> {
