@@ -2,13 +2,14 @@
 //!
 //! [`benchmark`] lists the benchmarks and runs their rounds. A [`workload`] starts one [`product`] and sends it
 //! the requests of a round, through [`load`]. All rounds end in one [`result`], which [`report`] turns into a
-//! table, a chart and `docs/performance.md`.
+//! table, a chart and `docs/performance.md`. [`fleet`] stands apart: it measures only Orana's memory.
 //!
 //! A benchmark fails on a wrong or missing answer, on lost data, and if its peer is missing. It never fails
 //! because of a figure.
 #![allow(clippy::print_stdout, reason = "the program prints its results")]
 
 mod benchmark;
+mod fleet;
 mod latency;
 mod load;
 mod machine;
@@ -57,6 +58,12 @@ struct RunArguments {
 
 #[derive(Subcommand)]
 enum BenchCommand {
+    /// Measure the server's memory for each provider through each front-end, and write docs/performance/fleet.md
+    Fleet {
+        /// Register only a few providers, to check that the benchmark works
+        #[arg(long)]
+        tiny: bool,
+    },
     /// Write docs/performance.md from the result of a complete run
     Publish {
         /// The JSON file of the run
@@ -72,6 +79,7 @@ async fn main() -> Result<()> {
     let arguments = BenchArguments::parse();
     match arguments.command {
         None => run(arguments.run).await,
+        Some(BenchCommand::Fleet { tiny }) => run_fleet(if tiny { RunSize::Tiny } else { RunSize::Full }).await,
         Some(BenchCommand::Publish { result }) => publish(&RunResult::read(&result)?),
         Some(BenchCommand::Provide { url }) => product::echo_provider::serve(&url).await,
     }
@@ -100,6 +108,16 @@ async fn run(arguments: RunArguments) -> Result<()> {
     eprintln!("wrote {}", output.display());
     if is_complete(&result) && env::var_os("ORANA_BIN").is_none() {
         publish(&result)?;
+    }
+    Ok(())
+}
+
+async fn run_fleet(size: RunSize) -> Result<()> {
+    let report = fleet::run(size).await?;
+    println!("{report}");
+    if size == RunSize::Full && !cfg!(debug_assertions) && env::var_os("ORANA_BIN").is_none() {
+        write_file(&paths::repository().join("docs/performance/fleet.md"), &report)?;
+        eprintln!("wrote docs/performance/fleet.md");
     }
     Ok(())
 }

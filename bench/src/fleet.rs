@@ -1,0 +1,103 @@
+//! `cargo xtask bench fleet`: the resident memory of a running server for each Dubbo provider, through each
+//! front-end.
+//!
+//! It has no peer and no rounds. Each front-end gets a new server and the same providers. The figure is the
+//! growth of the whole process, so it includes sessions, caches and the buffers of the log.
+
+mod frontend;
+mod providers;
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use askama::Template;
+use futures_util::stream::{self, StreamExt, TryStreamExt};
+use tokio::time::sleep;
+
+use self::frontend::{FleetClient, Frontend};
+use self::providers::Fleet;
+use crate::benchmark::RunSize;
+use crate::machine;
+use crate::product::all_frontends::AllFrontends;
+use crate::report::grouped_digits;
+
+/// Lets the server finish a snapshot, and lets its allocator return freed memory.
+const SETTLE_TIME: Duration = Duration::from_secs(3);
+
+/// Processes that start at the same time.
+const CONCURRENT_STARTS: usize = 16;
+
+#[derive(Template)]
+#[template(path = "fleet.md")]
+struct FleetReport {
+    date: String,
+    machine: String,
+    providers: String,
+    processes: String,
+    services: String,
+    rows: Vec<FrontendMemory>,
+}
+
+/// Kilobytes for each provider.
+struct FrontendMemory {
+    frontend: &'static str,
+    registered: f64,
+    listed: f64,
+}
+
+/// Measures all front-ends, and returns the report in Markdown.
+pub(crate) async fn run(size: RunSize) -> Result<String> {
+    let fleet = match size {
+        RunSize::Full => Fleet {
+            applications: 40,
+            instances: 25,
+            interfaces: 100,
+        },
+        RunSize::Tiny => Fleet {
+            applications: 4,
+            instances: 25,
+            interfaces: 20,
+        },
+    };
+    let mut rows = Vec::new();
+    for frontend in Frontend::ALL {
+        eprintln!("fleet: {}", frontend.name());
+        let memory = measure(frontend, fleet).await;
+        rows.push(memory.with_context(|| format!("through {}", frontend.name()))?);
+    }
+    let report = FleetReport {
+        date: chrono::Utc::now().date_naive().to_string(),
+        machine: machine::describe()?,
+        providers: grouped_digits(fleet.provider_count()),
+        processes: grouped_digits(fleet.applications * fleet.instances),
+        services: grouped_digits(fleet.applications * fleet.interfaces),
+        rows,
+    };
+    Ok(report.render()?)
+}
+
+async fn measure(frontend: Frontend, fleet: Fleet) -> Result<FrontendMemory> {
+    let server = AllFrontends::start().await?;
+    let client = FleetClient::new(frontend, &server);
+    let empty = settled_bytes(&server).await?;
+
+    let starts = stream::iter(fleet.processes()).map(|providers| client.start_process(providers));
+    let sessions: Vec<_> = starts.buffer_unordered(CONCURRENT_STARTS).try_collect().await?;
+    let registered = settled_bytes(&server).await?;
+
+    client.read_all_lists(fleet).await?;
+    let listed = settled_bytes(&server).await?;
+    drop(sessions);
+
+    let per_provider = |bytes: u64| bytes.saturating_sub(empty) as f64 / fleet.provider_count() as f64 / 1e3;
+    Ok(FrontendMemory {
+        frontend: frontend.name(),
+        registered: per_provider(registered),
+        listed: per_provider(listed),
+    })
+}
+
+async fn settled_bytes(server: &AllFrontends) -> Result<u64> {
+    sleep(SETTLE_TIME).await;
+    machine::resident_bytes(server.process.id()?)
+}

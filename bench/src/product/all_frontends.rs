@@ -1,0 +1,50 @@
+//! Orana with the front-ends for ZooKeeper, Nacos, Eureka and its own API.
+
+use std::net::SocketAddr;
+use std::process::Command;
+
+use anyhow::Result;
+use tokio::time::sleep;
+
+use super::ports::free_address;
+use super::process::{POLL_INTERVAL, ProductProcess};
+use crate::paths;
+
+/// A running server with the address of each front-end. Dropping it kills it.
+pub(crate) struct AllFrontends {
+    pub(crate) zookeeper: SocketAddr,
+    pub(crate) nacos: SocketAddr,
+    pub(crate) eureka: SocketAddr,
+    pub(crate) http: SocketAddr,
+    pub(crate) process: ProductProcess,
+}
+
+impl AllFrontends {
+    /// Starts a server without data, and waits until it is ready.
+    pub(crate) async fn start() -> Result<AllFrontends> {
+        let zookeeper = free_address()?;
+        let nacos = free_address()?;
+        let eureka = free_address()?;
+        let http = free_address()?;
+        let mut command = Command::new(paths::orana_binary()?);
+        command.args(["server", "--data=data", &format!("--zookeeper={zookeeper}")]);
+        command.args([
+            format!("--nacos={nacos}"),
+            format!("--eureka={eureka}"),
+            format!("--http={http}"),
+        ]);
+        let mut process = ProductProcess::new(command)?;
+        process.spawn()?;
+        while !process.log()?.contains("ready zookeeper=") {
+            process.check_starting()?;
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(AllFrontends {
+            zookeeper,
+            nacos,
+            eureka,
+            http,
+            process,
+        })
+    }
+}
