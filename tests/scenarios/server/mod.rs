@@ -17,3 +17,4 @@ mod rig;
 mod simple_registry_clients;
 mod slow_clients;
 mod trusted_lists;
+mod upgrade;
