@@ -6,12 +6,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_tls::TlsPolicy;
+use orana_access::Frontend;
+use orana_rpc::dubbo::ReservedPort;
+use orana_tls::{TlsIdentity, TlsPolicy};
 use tokio::net::{TcpListener, TcpSocket};
 
 use super::ServerError;
+use super::certificates::tls_policy;
 use crate::config::ServerConfig;
-use crate::frontend::nacos;
+use crate::frontend::{dubbo, nacos};
 
 /// Time to wait for addresses that are in use. The system frees the addresses of a killed process only when
 /// the process has ended, which takes a second if it has much memory and many connections.
@@ -21,8 +24,65 @@ const BIND_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Maximum number of connections that wait to be accepted.
 pub(super) const ACCEPT_BACKLOG: u32 = 4096;
 
+type BoundHttpPort = (TcpListener, BoundAddress);
+type BoundRpcPort = (ReservedPort, BoundAddress);
+
+/// The ports for clients that are switched on.
+pub(super) struct BoundPorts {
+    pub(super) http: Vec<(Frontend, BoundHttpPort)>,
+    pub(super) http_tls: Option<Arc<TlsPolicy>>,
+    pub(super) reserved: ReservedPorts,
+}
+
+/// These do not listen yet: clients are refused until the server can serve them.
+pub(super) struct ReservedPorts {
+    pub(super) zookeeper: Option<(TcpSocket, BoundAddress)>,
+    pub(super) zookeeper_tls: Option<Arc<TlsPolicy>>,
+    pub(super) dubbo: Option<BoundRpcPort>,
+    pub(super) monitor: Option<BoundRpcPort>,
+    pub(super) nacos_grpc: Option<BoundRpcPort>,
+}
+
+impl BoundPorts {
+    pub(super) async fn bind(
+        config: &ServerConfig,
+        identity: Option<&Arc<TlsIdentity>>,
+    ) -> Result<BoundPorts, ServerError> {
+        let zookeeper_tls = tls_policy(config.zookeeper_tls, identity, config)?;
+        let dubbo_tls = tls_policy(config.dubbo_tls, identity, config)?;
+        let http_tls = tls_policy(config.http_tls, identity, config)?;
+        let reserve_dubbo = async |address| dubbo::DubboListener::reserve(address, config, dubbo_tls.clone()).await;
+
+        let zookeeper = bind("zookeeper", config.zookeeper, async |address| bind_socket(address)).await?;
+        let dubbo = bind("dubbo", config.dubbo, &reserve_dubbo).await?;
+        let monitor = bind("monitor", config.monitor, &reserve_dubbo).await?;
+        let (nacos, nacos_grpc) = bind_nacos(config, http_tls.clone()).await?.unzip();
+        let eureka = bind_http(config, "eureka", config.eureka).await?;
+        let api = bind_http(config, "http", config.http).await?;
+        let http = [
+            (Frontend::Http, api),
+            (Frontend::Nacos, nacos),
+            (Frontend::Eureka, eureka),
+        ];
+        Ok(BoundPorts {
+            http: http
+                .into_iter()
+                .filter_map(|(frontend, port)| Some((frontend, port?)))
+                .collect(),
+            http_tls,
+            reserved: ReservedPorts {
+                zookeeper,
+                zookeeper_tls,
+                dubbo,
+                monitor,
+                nacos_grpc,
+            },
+        })
+    }
+}
+
 /// Listens for HTTP clients. Returns nothing if the address is a default that another process uses.
-pub(super) async fn bind_http(
+async fn bind_http(
     config: &ServerConfig,
     key: &'static str,
     address: Option<SocketAddr>,
@@ -48,15 +108,12 @@ fn warn_of_missing_port(key: &str, address: SocketAddr, error: &io::Error) {
     );
 }
 
-type BoundHttpPort = (TcpListener, BoundAddress);
-type BoundGrpcPort = (orana_rpc::dubbo::ReservedPort, BoundAddress);
-
 /// Listens for Nacos clients over HTTP and reserves the port for those over gRPC. Clients derive one from the
 /// other, so the front-end has both or none.
-pub(super) async fn bind_nacos(
+async fn bind_nacos(
     config: &ServerConfig,
     tls: Option<Arc<TlsPolicy>>,
-) -> Result<Option<(BoundHttpPort, BoundGrpcPort)>, ServerError> {
+) -> Result<Option<(BoundHttpPort, BoundRpcPort)>, ServerError> {
     let Some((listener, bound)) = bind_http(config, "nacos", config.nacos).await? else {
         return Ok(None);
     };

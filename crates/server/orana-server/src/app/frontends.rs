@@ -1,0 +1,187 @@
+//! Starts the catalog, the front-ends and the operations, and connects them. This is the only place that knows all
+//! of them. Each front-end exists even if its port is switched off.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use orana_access::{AccessControl, Frontend};
+use orana_api::cluster::MemberLoad;
+use orana_catalog::Catalog;
+use orana_member::MemberHandle;
+use orana_operations::{ClientPort, Operations, OperationsConfig};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::http_port::HttpPort;
+use super::{metrics, status};
+use crate::config::{ServerConfig, TlsMode, is_loopback};
+use crate::frontend::api::{self, ApiParts, CopyTranslators, InstanceApi};
+use crate::frontend::dubbo::DubboFrontend;
+use crate::frontend::eureka::{self, EurekaFrontend};
+use crate::frontend::nacos::{self, NacosFrontend};
+use crate::frontend::zookeeper::ZooKeeperFrontend;
+use crate::http::{RequestGuard, SiteRoutes};
+
+pub(super) struct Frontends {
+    pub(super) connected: ConnectedFrontends,
+    pub(super) operations: Arc<Operations>,
+    access: Arc<AccessControl>,
+    eureka: Arc<EurekaFrontend>,
+    instances: Arc<InstanceApi>,
+}
+
+/// The front-ends whose clients keep a connection.
+#[derive(Clone)]
+pub(super) struct ConnectedFrontends {
+    pub(super) member: MemberHandle,
+    pub(super) zookeeper: Arc<ZooKeeperFrontend>,
+    pub(super) dubbo: Arc<DubboFrontend>,
+    pub(super) nacos: Arc<NacosFrontend>,
+}
+
+impl Frontends {
+    /// `tasks` gets their background work, which ends when the server stops.
+    pub(super) async fn start(
+        member: &MemberHandle,
+        config: &Arc<ServerConfig>,
+        http_ports: &[HttpPort],
+        stopping: &watch::Receiver<bool>,
+        tasks: &mut JoinSet<()>,
+    ) -> Frontends {
+        let access = AccessControl::new(member.clone(), config.anonymous_policy());
+        let catalog = Catalog::new(member.clone(), config.catalog());
+        if !member.has_other_members()
+            && let Err(error) = catalog.upgrade().await
+        {
+            tracing::warn!(%error, "cannot move the records of an earlier version yet");
+        }
+        tasks.spawn(catalog.clone().run(stopping.clone()));
+
+        let zookeeper = ZooKeeperFrontend::new(member.clone(), config.clone(), access.clone());
+        catalog.add_source(Arc::downgrade(&zookeeper) as _);
+        tasks.spawn(zookeeper.clone().disconnect_changed_accounts(stopping.clone()));
+        let dubbo = DubboFrontend::new(member.clone(), config.clone(), access.clone());
+        catalog.add_source(Arc::downgrade(&dubbo) as _);
+        let (nacos, task) = NacosFrontend::start(catalog.clone(), access.clone(), config.clone(), stopping.clone());
+        tasks.spawn(task);
+        let (eureka, task) = EurekaFrontend::start(catalog.clone(), stopping.clone());
+        tasks.spawn(task);
+        let connected = ConnectedFrontends {
+            member: member.clone(),
+            zookeeper,
+            dubbo,
+            nacos,
+        };
+        member.set_connection_counter(connected.connection_counter());
+
+        let measured = connected.clone();
+        let operations = Operations::new(
+            catalog.clone(),
+            access.clone(),
+            operations_config(config, http_ports),
+            Box::new(move || measured.load()),
+            stopping.clone(),
+        );
+        tasks.spawn(operations.clone().run());
+        let instances = Arc::new(InstanceApi {
+            catalog,
+            operations: operations.clone(),
+            translators: CopyTranslators {
+                nacos: nacos::imported_registration,
+                eureka: eureka::imported_registration,
+            },
+            stopping: stopping.clone(),
+        });
+        Frontends {
+            connected,
+            operations,
+            access,
+            eureka,
+            instances,
+        }
+    }
+
+    /// The routes of the port of a front-end. That of the HTTP API has the paths of Nacos and Eureka, too.
+    pub(super) fn routes(&self, frontend: Frontend, guard: &RequestGuard) -> SiteRoutes {
+        let router = match frontend {
+            Frontend::Nacos => self.connected.nacos.routes(),
+            Frontend::Eureka => self.eureka.routes(),
+            _ => {
+                let for_status = self.connected.clone();
+                let for_metrics = self.connected.clone();
+                let of_api = api::routes(ApiParts {
+                    operations: self.operations.clone(),
+                    instances: self.instances.clone(),
+                    guard: guard.clone(),
+                    status: Arc::new(move || status::read(&for_status)),
+                    metrics: Arc::new(move || metrics::render(&for_metrics)),
+                });
+                of_api.merge(self.connected.nacos.routes()).merge(self.eureka.routes())
+            }
+        };
+        SiteRoutes {
+            access: self.access.clone(),
+            router,
+        }
+    }
+}
+
+impl ConnectedFrontends {
+    /// It has weak references, because the front-ends use the member.
+    fn connection_counter(&self) -> impl Fn() -> usize + Send + Sync + use<> {
+        let zookeeper = Arc::downgrade(&self.zookeeper);
+        let dubbo = Arc::downgrade(&self.dubbo);
+        let nacos = Arc::downgrade(&self.nacos.grpc);
+        move || {
+            zookeeper.upgrade().map_or(0, |frontend| frontend.connection_count())
+                + dubbo.upgrade().map_or(0, |frontend| frontend.session_count())
+                + nacos.upgrade().map_or(0, |frontend| frontend.connection_count())
+        }
+    }
+
+    fn load(&self) -> MemberLoad {
+        let zookeeper = &self.zookeeper.stats;
+        let dubbo = &self.dubbo.stats;
+        let (_, average, slowest) = zookeeper.latency.millis();
+        MemberLoad {
+            zookeeper_connections: Some(self.zookeeper.connection_count()),
+            nacos_connections: Some(self.nacos.grpc.connection_count()),
+            dubbo_connections: Some(self.dubbo.session_count()),
+            requests: Some(zookeeper.received.load(Relaxed) + dubbo.requests.load(Relaxed)),
+            pushes: Some(zookeeper.events.load(Relaxed) + dubbo.pushes.load(Relaxed)),
+            average_ms: Some(average),
+            slowest_ms: Some(slowest as f64),
+            ..MemberLoad::default()
+        }
+    }
+}
+
+/// `http_ports` are the ports that are really open, because a default port can be in use.
+fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> OperationsConfig {
+    let port = |frontend: Frontend| {
+        let (configured, tls) = config.port_of(frontend);
+        let address = match frontend {
+            Frontend::ZooKeeper | Frontend::Dubbo => configured?,
+            // The HTTP port has the paths of Nacos and Eureka, too. The more open address counts.
+            _ => [frontend, Frontend::Http]
+                .into_iter()
+                .filter_map(|serving| HttpPort::address_of(http_ports, serving))
+                .min_by_key(|address| is_loopback(*address))?,
+        };
+        Some(ClientPort {
+            frontend,
+            address,
+            has_tls: tls != TlsMode::Off,
+            anonymous: config.anonymous_policy().role(frontend, is_loopback(address)),
+        })
+    };
+    OperationsConfig {
+        directory: config.data.clone(),
+        ports: Frontend::ALL.into_iter().filter_map(port).collect(),
+        dubbo_apply_time: config.drain_apply_dubbo,
+        plain_apply_time: config.drain_apply_other,
+        monitor: config.monitor,
+        journal_bytes: config.journal_bytes,
+        prometheus: config.prometheus.clone(),
+    }
+}

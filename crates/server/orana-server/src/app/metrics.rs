@@ -1,0 +1,164 @@
+//! `/metrics`: metrics in the Prometheus text format, documented in `docs/metrics.md`. No label depends
+//! on client input, so the number of series is bounded.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use orana_member::panic_policy::PANICKED_REQUESTS;
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::registry::{Registry, Unit};
+
+use super::frontends::ConnectedFrontends;
+use crate::frontend::dubbo;
+
+pub(super) fn render(server: &ConnectedFrontends) -> String {
+    let member = &server.member;
+    let status = member.status();
+    let census = member.state_stats();
+    let watches = member.watch_stats();
+    let counts = &server.zookeeper.stats;
+    let mut page = MetricsPage(Registry::with_prefix("orana"));
+    page.about("1 while this member serves requests").gauge("up", 1);
+    page.about("1 if this member is the leader")
+        .gauge("leader", u64::from(status.role == "leader"));
+    page.about("1 if a majority of the members is connected, so that writes are possible")
+        .gauge("majority_connected", u64::from(status.has_majority));
+    page.about("Members of the cluster")
+        .gauge("members", member.members().len() as u64);
+    page.about("Committed log entries that this member has not applied yet")
+        .gauge("lag_entries", status.lag);
+    page.about("Seconds since the server started")
+        .gauge("uptime_seconds", status.uptime.as_secs());
+    page.about("Reading requests that failed because of a panic in the server")
+        .counter("request_panics", &PANICKED_REQUESTS);
+    page.about("Current Raft term").gauge("raft_term", status.term);
+    page.about("Index of the last entry in the Raft log")
+        .gauge("raft_log_index", status.last_log);
+    page.about("Index of the last applied entry")
+        .gauge("raft_applied_index", status.last_applied);
+    page.about("Index of the last entry in the newest snapshot")
+        .gauge("raft_snapshot_index", status.last_snapshot);
+    page.about("Nodes in the tree").gauge("tree_nodes", census.nodes as u64);
+    page.about("Ephemeral nodes in the tree")
+        .gauge("tree_ephemerals", census.ephemerals as u64);
+    page.about("Bytes of paths and data in the tree")
+        .gauge("tree_bytes", census.bytes);
+    page.about("Leases, including ZooKeeper sessions")
+        .gauge("leases", census.leases as u64);
+    page.about("Leases whose expiry is held back, because many clients fell silent together")
+        .gauge("suspect_leases", member.read(|state| state.suspects().len()) as u64);
+    page.about("Watches of all clients")
+        .gauge("watches", watches.watches as u64);
+    page.about("Paths with at least one watch")
+        .gauge("watched_paths", watches.paths as u64);
+    page.about("Bytes of accepted commands that are not applied yet")
+        .gauge("outstanding_bytes", member.outstanding_bytes() as u64);
+    page.about("Bytes of Raft log entries on disk")
+        .gauge("disk_log_bytes", status.disk.log_bytes);
+    page.about("Bytes of the newest snapshot")
+        .gauge("disk_snapshot_bytes", status.disk.snapshot_bytes);
+    page.about("Free bytes on the file system of the data directory")
+        .gauge("disk_free_bytes", status.disk.free_bytes.unwrap_or(0));
+    page.about("1 if writes are refused because the disk is nearly full")
+        .gauge("disk_writes_refused", u64::from(status.writes_refused));
+    page.about("1 while the disk does not work, so that this member only answers reads")
+        .gauge("disk_failed", u64::from(status.disk_failure.is_some()));
+    page.about("Open connections")
+        .gauge("zookeeper_connections", server.zookeeper.connection_count() as u64);
+    page.about("Connections accepted")
+        .counter("zookeeper_connections_accepted", &counts.connections_accepted);
+    page.about("Connections refused because a limit was reached")
+        .counter("zookeeper_connections_refused", &counts.connections_refused);
+    page.about("Connections closed because of an error or a time-out of the client")
+        .counter("zookeeper_connections_dropped", &counts.connections_dropped);
+    page.about("Requests received")
+        .counter("zookeeper_requests", &counts.received);
+    page.about("Requests that could not be decoded")
+        .counter("zookeeper_requests_malformed", &counts.malformed);
+    page.about("Replies and watch events sent")
+        .counter("zookeeper_responses", &counts.sent);
+    page.about("Watch events sent")
+        .counter("zookeeper_events", &counts.events);
+    page.about("Watch events delayed so that later events can be merged into them")
+        .counter("zookeeper_events_held", &counts.events_held);
+    page.about("Failed authentications")
+        .counter("zookeeper_auth_failed", &counts.auth_failed);
+    page.about("Bytes read from clients")
+        .counter("zookeeper_received_bytes", &counts.bytes_received);
+    page.about("Bytes in memory that clients have not read yet")
+        .gauge("zookeeper_unread_bytes", server.zookeeper.output_budget.bytes() as u64);
+    page.about("Bytes written to clients")
+        .counter("zookeeper_sent_bytes", &counts.bytes_sent);
+    let (_, average, highest) = counts.latency.millis();
+    page.about("Average time from request to reply")
+        .seconds("zookeeper_latency_average", average / 1000.0);
+    page.about("Highest time from request to reply")
+        .seconds("zookeeper_latency_highest", highest as f64 / 1000.0);
+    page.add_dubbo(&server.dubbo);
+    if let Some(bytes) = resident_bytes() {
+        page.about("Resident memory of the process in bytes")
+            .gauge("process_resident_bytes", bytes);
+    }
+    let mut text = String::new();
+    // Writing to a string cannot fail, and all metrics hold constant values.
+    let _ = encode(&mut text, &page.0);
+    text
+}
+
+struct MetricsPage(Registry);
+
+/// A metric whose description is known.
+struct MetricEntry<'p> {
+    page: &'p mut Registry,
+    help: &'static str,
+}
+
+impl MetricEntry<'_> {
+    fn gauge(self, name: &str, value: u64) {
+        self.page.register(name, self.help, ConstGauge::new(value));
+    }
+
+    fn counter(self, name: &str, value: &AtomicU64) {
+        self.page
+            .register(name, self.help, ConstCounter::new(value.load(Relaxed)));
+    }
+
+    fn seconds(self, name: &str, value: f64) {
+        let gauge = ConstGauge::new(value);
+        self.page.register_with_unit(name, self.help, Unit::Seconds, gauge);
+    }
+}
+
+impl MetricsPage {
+    fn about(&mut self, help: &'static str) -> MetricEntry<'_> {
+        let page = &mut self.0;
+        MetricEntry { page, help }
+    }
+
+    fn add_dubbo(&mut self, frontend: &dubbo::DubboFrontend) {
+        let counts = &frontend.stats;
+        self.about("Connections that have sent a request")
+            .gauge("dubbo_connections", frontend.session_count() as u64);
+        self.about("Registered URLs")
+            .gauge("dubbo_registrations", counts.registrations.load(Relaxed));
+        self.about("Subscriptions")
+            .gauge("dubbo_subscriptions", counts.subscriptions.load(Relaxed));
+        self.about("Distinct queries of all subscriptions")
+            .gauge("dubbo_questions", frontend.publisher.query_count() as u64);
+        self.about("Requests received")
+            .counter("dubbo_requests", &counts.requests);
+        self.about("Requests answered with an error")
+            .counter("dubbo_requests_refused", &counts.refused);
+        self.about("Provider lists delivered to subscribers")
+            .counter("dubbo_pushes", &counts.pushes);
+        self.about("Failed deliveries of provider lists")
+            .counter("dubbo_pushes_failed", &counts.pushes_failed);
+    }
+}
+
+fn resident_bytes() -> Option<u64> {
+    let statm = std::fs::read_to_string("/proc/self/statm").ok()?;
+    let pages: u64 = statm.split_whitespace().nth(1)?.parse().ok()?;
+    Some(pages * rustix::param::page_size() as u64)
+}

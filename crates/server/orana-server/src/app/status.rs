@@ -1,0 +1,60 @@
+//! `/v1/status`: the state of the member and its front-ends as one document.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use orana_api::status::{ClusterStatus, DiskStatus, DubboStatus, LogStatus, MemoryStatus, ServerStatus, WatchStatus};
+
+use super::frontends::ConnectedFrontends;
+
+pub(super) fn read(frontends: &ConnectedFrontends) -> ServerStatus {
+    let member = &frontends.member;
+    let status = member.status();
+    let census = member.state_stats();
+    let watches = member.watch_stats();
+    let dubbo = &frontends.dubbo;
+    ServerStatus {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        role: status.role.to_owned(),
+        term: status.term,
+        cluster: ClusterStatus {
+            members: member.members().len(),
+            majority: status.has_majority,
+            removed: status.removal,
+            lag: status.lag,
+        },
+        uptime_ms: status.uptime.as_millis() as u64,
+        zxid: census.zxid.to_string(),
+        index: LogStatus {
+            log: status.last_log,
+            applied: status.last_applied,
+            snapshot: status.last_snapshot,
+        },
+        leases: census.leases,
+        suspects: member.read(|state| state.suspects().len()),
+        nodes: census.nodes,
+        ephemerals: census.ephemerals,
+        watches: WatchStatus {
+            observers: watches.observers,
+            paths: watches.paths,
+            watches: watches.watches,
+        },
+        connections: frontends.zookeeper.connection_count(),
+        dubbo: DubboStatus {
+            connections: dubbo.session_count(),
+            registrations: dubbo.stats.registrations.load(Relaxed),
+            subscriptions: dubbo.stats.subscriptions.load(Relaxed),
+        },
+        bytes: MemoryStatus {
+            tree: census.bytes,
+            outstanding: member.outstanding_bytes(),
+        },
+        disk: DiskStatus {
+            log: status.disk.log_bytes,
+            snapshot: status.disk.snapshot_bytes,
+            files: status.disk.file_bytes,
+            free: status.disk.free_bytes,
+            writes_refused: status.writes_refused,
+            failure: status.disk_failure,
+        },
+    }
+}
