@@ -111,7 +111,7 @@ impl GoldenData {
         )?;
 
         let protected = format!("/{name}-protected");
-        ensure!(self.tree.data(&protected)?.as_deref() == Some(b"read only"));
+        ensure!(self.tree.data(&protected)? == Some(b"read only".to_vec()));
         let mut stranger = RawClient::connect(self.ports.zookeeper, 10_000)?;
         ensure!(!stranger.call(&requests::set_data(&protected, b""))?.is_ok());
         Ok(())
@@ -215,6 +215,7 @@ impl GoldenData {
         Ok(())
     }
 
+    /// The server removes versions older than 90 days, for the first time a minute after its start.
     fn check_history(&self) -> Result<()> {
         let name = self.name;
         for (configuration, first) in [
