@@ -178,12 +178,12 @@ fn all_pages_count_alike() {
     run_scenario("truth-counts", 0, |scenario| {
         let registry = Registry::start(scenario, &[])?;
         let api = &registry.api;
-        let misfiled = percent::encode(&format!("override://0.0.0.0/{STOCK}?category=configurators&timeout=1"));
+        let misfiled = format!("override://0.0.0.0/{STOCK}?category=configurators&timeout=1");
         let mut nodes = vec![
             provider(1, ""),
             provider(2, "&enabled=false"),
             format!("/dubbo/{STOCK}/providers/dubbo%3A%2F%2F10.0.0.3%3A1%2F%9d%b"),
-            format!("/dubbo/{STOCK}/providers/{misfiled}"),
+            format!("/dubbo/{STOCK}/providers/{}", percent::encode(&misfiled)),
         ];
         nodes.extend((0..10).map(|number| consumer(1, &format!("&pid=7&reference={number}"))));
         registry.register_nodes(&nodes)?;
