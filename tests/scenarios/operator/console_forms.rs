@@ -170,9 +170,9 @@ fn an_empty_service_is_removed_by_a_command_or_a_form() {
 fn register_stock(cluster: &FrontendCluster, further: &[String]) -> Result<()> {
     let mut application = RawClient::connect(cluster.ports[0].zookeeper, 20_000)?;
     let nodes = [
-        registration_path(STOCK, "10.0.0.1:20880", "application=warehouse"),
-        registration_path(STOCK, "10.0.0.2:20880", "application=warehouse"),
-        registration_path(STOCK, "10.0.0.3", "application=checkout"),
+        registration_path(STOCK, "10.0.0.1:20880", "application=warehouse&release=3.3.6"),
+        registration_path(STOCK, "10.0.0.2:20880", "application=warehouse&release=3.3.6"),
+        registration_path(STOCK, "10.0.0.3", "application=checkout&release=3.3.6"),
     ];
     register_all(&mut application, &[&nodes, further].concat())?;
     keep_alive(application);
@@ -204,7 +204,7 @@ impl Browser {
 
     fn send(&mut self, method: &str, path: &str, form: &str) -> Result<&Browser> {
         let headers = format!(
-            "Host: localhost\r\n{}{}Content-Length: {}",
+            "Host: localhost\r\nOrigin: http://localhost\r\n{}{}Content-Length: {}",
             self.cookie,
             http::FORM,
             form.len()
