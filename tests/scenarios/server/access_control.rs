@@ -86,6 +86,8 @@ fn every_http_route_needs_its_role() {
             "/ /search /services /services/a /applications /addresses/a /rules /configs /change /monitor /centre";
         let mut closed: BTreeSet<_> = pages.split(' ').chain(["/metrics"]).map(str::to_owned).collect();
         collect_paths(&paths::repository().join("crates/server/orana-server/src"), &mut closed)?;
+        // Nacos clients get their token here.
+        closed.remove("/nacos/v1/auth/login");
         let mut public = BTreeSet::new();
         for (path, methods) in root.get("openapi.json")?["paths"].as_object().context("paths")? {
             for (method, operation) in methods.as_object().context("methods")? {

@@ -10,11 +10,16 @@ import tempfile
 
 url, token = sys.argv[1:]
 directory = tempfile.mkdtemp(dir=os.environ["HOME"])
+settings = os.path.join(directory, "settings.yaml")
+with open(settings, "w") as output:
+    # The generator sends a body that is no JSON only as bytes.
+    output.write("content_type_overrides: {text/plain: application/octet-stream}")
 # The generator formats its output with a program beside the interpreter.
 os.environ["PATH"] += os.pathsep + os.path.dirname(sys.executable)
 subprocess.run(
     [sys.executable, "-m", "openapi_python_client", "generate", "--url", f"{url}/v1/openapi.json"]
-    + ["--meta", "none", "--output-path", os.path.join(directory, "orana_client"), "--fail-on-warning"],
+    + ["--config", settings, "--meta", "none"]
+    + ["--output-path", os.path.join(directory, "orana_client"), "--fail-on-warning"],
     check=True,
     stdout=sys.stderr,
 )
