@@ -299,7 +299,11 @@ fn subscribers_and_listeners_of_all_protocols_count() {
             .nacos
             .with("User-Agent: Nacos-Java-Client:v1.4.6")
             .with("Client-AppName: web");
-        poller.expect(200, "GET /nacos/v1/ns/instance/list?serviceName=shop&app=web&udpPort=0", "")?;
+        poller.expect(
+            200,
+            "GET /nacos/v1/ns/instance/list?serviceName=shop&app=web&udpPort=0",
+            "",
+        )?;
         AdminClient::new(registry.ports.eureka).expect(200, "GET /eureka/apps", "")?;
         ensure_fields(
             &api.get("services/shop")?,

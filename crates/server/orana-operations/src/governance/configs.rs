@@ -14,7 +14,6 @@ use orana_api::{CurrentText, Problem, ProblemCode, TextList};
 use orana_catalog::{
     Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot, Version, check_rights,
 };
-use orana_state::Zxid;
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::{describe_current, etag, summarize_config, text_of, unified_diff};
@@ -244,18 +243,13 @@ impl Operations {
         {
             tracing::debug!(%error, "a configuration is published, but its draft stays");
         }
-        // A write of the attributes alone need not change the entity tag.
-        let changed = if change.id.is_some() {
-            self.member
-                .read(|state| Config::read(state, &id))?
-                .changed
-                .min(Zxid(change.revision))
-        } else {
-            config.changed
-        };
+        let tag = change
+            .writes
+            .first()
+            .map_or_else(|| etag(config.changed), |write| write.etag.clone());
         Ok(WrittenConfig {
             change,
-            etag: etag(changed),
+            etag: tag,
             created: config.current.is_none(),
         })
     }
