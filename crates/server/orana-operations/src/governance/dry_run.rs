@@ -30,6 +30,8 @@ pub(crate) struct RuleVerdict {
     pub(crate) disabled: BTreeMap<String, String>,
     /// The consumers that have no provider for some method, by the rule that removes the last one.
     pub(crate) blocked: BTreeMap<String, BTreeSet<String>>,
+    /// Whether there was no time yet to try the rules.
+    pub(crate) is_pending: bool,
 }
 
 /// Compares the present rules with planned ones, service by service.

@@ -56,6 +56,7 @@ struct ServiceCounts {
     unconfirmed: usize,
     consumers: usize,
     has_blocked_consumers: bool,
+    has_untried_rules: bool,
 }
 
 impl ServiceCounts {
@@ -66,7 +67,7 @@ impl ServiceCounts {
             ServiceState::NoProvider
         } else if self.has_blocked_consumers || self.taking_calls == 0 {
             ServiceState::Blocked
-        } else if self.healthy == self.unconfirmed {
+        } else if self.healthy == self.unconfirmed || self.has_untried_rules {
             ServiceState::Unknown
         } else if self.taking_calls < self.providers {
             ServiceState::Degraded
@@ -103,6 +104,7 @@ impl ServiceStanding {
             unconfirmed: service.unconfirmed,
             consumers: consumers.len(),
             has_blocked_consumers: !verdict.blocked.is_empty(),
+            has_untried_rules: verdict.is_pending,
         };
         ServiceStanding {
             consumers: counts.consumers,
@@ -172,7 +174,12 @@ impl VerdictCache {
             Some(cached) if is_late || (cached.serial == service.serial && cached.rules == rules) => {
                 return Ok(cached.verdict.clone());
             }
-            None if is_late => return Ok(Arc::default()),
+            None if is_late => {
+                return Ok(Arc::new(RuleVerdict {
+                    is_pending: true,
+                    ..RuleVerdict::default()
+                }));
+            }
             _ => {}
         }
         let Some(routed) = book.routed(service, unix_ms()) else {
@@ -261,8 +268,14 @@ mod tests {
                 unconfirmed,
                 consumers,
                 has_blocked_consumers,
+                has_untried_rules: false,
             };
             assert_eq!(counts.state(), expected, "{counts:?}");
+            let untried = ServiceCounts {
+                has_untried_rules: true,
+                ..counts
+            };
+            assert_ne!(untried.state(), ServiceState::Ok, "{counts:?}");
         }
     }
 }
