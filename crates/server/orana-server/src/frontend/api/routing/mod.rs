@@ -13,8 +13,8 @@ mod typed_route;
 use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::http::StatusCode;
 use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, any, get};
@@ -77,6 +77,11 @@ impl RouteAccess {
                     require(Role::Admin)?;
                 } else {
                     guard.check_server_user(head)?;
+                }
+                // A web page on the server's machine can send a form to any address, but not JSON.
+                if head.method == Method::POST && !is_json(&head.headers) {
+                    let detail = "this request needs the header `Content-Type: application/json`";
+                    return Err(ApiError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
                 }
             }
         }
@@ -168,4 +173,10 @@ impl ApiRouter {
                 }),
             )
     }
+}
+
+fn is_json(headers: &HeaderMap) -> bool {
+    let declared = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let media_type = declared.and_then(|declared| declared.split(';').next());
+    media_type.is_some_and(|media_type| media_type.trim().eq_ignore_ascii_case("application/json"))
 }
