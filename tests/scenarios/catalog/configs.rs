@@ -145,7 +145,7 @@ fn a_zookeeper_client_gets_an_error_for_a_large_text_and_keeps_its_connection() 
         let mut session = RawClient::connect(clients.ports.zookeeper, 20_000)?;
         let reply = session.call(&requests::get_data("/dubbo/config/G/large"))?;
         ensure!(
-            reply.header.error == ErrorCode::MarshallingError.as_i32(),
+            reply.header.err == ErrorCode::MarshallingError.as_i32(),
             "{:?}",
             reply.header
         );

@@ -109,6 +109,7 @@ fn every_http_route_needs_its_role() {
             public.iter().eq(["/v1/problems/{kind}", "/v1/session", "/v1/setup"]),
             "{public:?}"
         );
+        closed.retain(|path| !public.contains(path));
         ensure!(closed.len() > 120, "only {} routes were found", closed.len());
         for path in &closed {
             let (port, open) = match path.split('/').nth(1) {
