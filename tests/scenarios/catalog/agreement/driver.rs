@@ -27,7 +27,7 @@ use super::model::{Channel, Client, FullName, InstanceId, Model, Operation, desc
 const SESSION_TIMEOUT_MS: i32 = 120_000;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-pub struct OperationDriver {
+pub(super) struct OperationDriver {
     cluster: FrontendCluster,
     pub members: Vec<ProtocolClients>,
     sessions: BTreeMap<usize, RawClient>,
@@ -38,7 +38,7 @@ pub struct OperationDriver {
 }
 
 impl OperationDriver {
-    pub fn new(cluster: FrontendCluster) -> Result<OperationDriver> {
+    pub(super) fn new(cluster: FrontendCluster) -> Result<OperationDriver> {
         let mut driver = OperationDriver {
             members: cluster
                 .ports
@@ -58,7 +58,7 @@ impl OperationDriver {
     }
 
     /// `model` has the state before the operation.
-    pub fn perform(&mut self, operation: Operation, model: &Model) -> Result<()> {
+    pub(super) fn perform(&mut self, operation: Operation, model: &Model) -> Result<()> {
         self.turn = (self.turn + 1) % self.members.len();
         for session in self.sessions.values_mut() {
             session.call(&requests::exists("/"))?;

@@ -11,7 +11,7 @@ const fn name(namespace: &'static str, group: &'static str, name: &'static str) 
 }
 
 /// Each service with its first port. Eureka merges names that differ in case, so those have other ports.
-pub const SERVICES: [(FullName, u16); 6] = [
+pub(super) const SERVICES: [(FullName, u16); 6] = [
     (name("public", "DEFAULT_GROUP", "shop"), 101),
     (name("public", "DEFAULT_GROUP", "Shop"), 201),
     (name("public", "DEFAULT_GROUP", "pay+ment&co=1%41;a.b"), 101),
@@ -21,7 +21,7 @@ pub const SERVICES: [(FullName, u16); 6] = [
 ];
 const PORTS_PER_SERVICE: usize = 3;
 
-pub const CONFIGS: [FullName; 5] = [
+pub(super) const CONFIGS: [FullName; 5] = [
     name("public", "DEFAULT_GROUP", "app.yaml"),
     name("public", "DEFAULT_GROUP", "App.yaml"),
     name("public", "dubbo", "a___b"),
@@ -38,7 +38,7 @@ const OTHER_CLIENTS: [Client; 6] = [
     Client::Http(0),
     Client::Http(1),
 ];
-pub const CONNECTED_CLIENTS: [Client; 6] = [
+pub(super) const CONNECTED_CLIENTS: [Client; 6] = [
     Client::ZooKeeper(0),
     Client::ZooKeeper(1),
     Client::NacosGrpc(0),
@@ -47,13 +47,13 @@ pub const CONNECTED_CLIENTS: [Client; 6] = [
     Client::Http(1),
 ];
 
-pub struct OperationGenerator {
+pub(super) struct OperationGenerator {
     pub rng: SeededRng,
     pub members: usize,
 }
 
 impl OperationGenerator {
-    pub fn next(&mut self, model: &Model, mark: usize, now: Instant) -> Operation {
+    pub(super) fn next(&mut self, model: &Model, mark: usize, now: Instant) -> Operation {
         loop {
             let operation = match self.rng.below(100) {
                 0..30 => self.register(model, mark, now),

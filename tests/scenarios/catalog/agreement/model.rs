@@ -9,7 +9,7 @@ const UNCERTAIN_AGES: Range<Duration> = Duration::from_secs(30)..Duration::from_
 
 /// Namespace, group and name of a service, or of a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct FullName {
+pub(super) struct FullName {
     pub namespace: &'static str,
     pub group: &'static str,
     pub name: &'static str,
@@ -17,14 +17,14 @@ pub struct FullName {
 
 /// One address of one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct InstanceId {
+pub(super) struct InstanceId {
     pub service: FullName,
     pub port: u16,
 }
 
 /// A client that registers instances. The numbers tell sessions, connections and leases apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Client {
+pub(super) enum Client {
     ZooKeeper(usize),
     NacosGrpc(usize),
     NacosHttp,
@@ -34,7 +34,7 @@ pub enum Client {
 
 /// The way by which an operator or a script makes a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Channel {
+pub(super) enum Channel {
     Api,
     Nacos,
     Eureka,
@@ -44,7 +44,7 @@ pub enum Channel {
 
 /// One step. Each `mark` is a number that no other step has; it goes into the metadata or the text.
 #[derive(Clone, Copy, Debug)]
-pub enum Operation {
+pub(super) enum Operation {
     /// Also updates what the client has registered.
     Register {
         instance: InstanceId,
@@ -108,7 +108,7 @@ pub enum Operation {
 }
 
 #[derive(Default)]
-pub struct Model {
+pub(super) struct Model {
     pub instances: BTreeMap<InstanceId, ModelInstance>,
     pub drained: BTreeSet<u16>,
     pub configs: BTreeMap<FullName, ModelConfig>,
@@ -116,7 +116,7 @@ pub struct Model {
 
 /// Also an instance that has gone, while its setting may remain.
 #[derive(Debug, Default)]
-pub struct ModelInstance {
+pub(super) struct ModelInstance {
     /// The mark of each client.
     pub registrations: BTreeMap<Client, usize>,
     /// How it was switched off.
@@ -126,42 +126,42 @@ pub struct ModelInstance {
 }
 
 #[derive(Debug, Default)]
-pub struct ModelConfig {
+pub(super) struct ModelConfig {
     /// The oldest change first; `None` for a deletion.
     pub history: Vec<Option<ModelVersion>>,
     pub gray: Option<ModelGray>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct ModelVersion {
+pub(super) struct ModelVersion {
     pub text: String,
     pub description: String,
 }
 
 #[derive(Debug)]
-pub struct ModelGray {
+pub(super) struct ModelGray {
     pub text: String,
     pub includes_reader: bool,
 }
 
 /// Valid as YAML and as properties.
-pub fn text_of(mark: usize) -> String {
+pub(super) fn text_of(mark: usize) -> String {
     format!("mark: {mark} 日本 & %41+")
 }
 
-pub fn description_of(mark: usize) -> String {
+pub(super) fn description_of(mark: usize) -> String {
     format!("step {mark}")
 }
 
 impl FullName {
     /// Only Nacos clients and operators reach other services.
-    pub fn is_shared(&self) -> bool {
+    pub(super) fn is_shared(&self) -> bool {
         self.namespace == "public" && self.group == "DEFAULT_GROUP"
     }
 }
 
 impl Client {
-    pub fn protocol(self) -> &'static str {
+    pub(super) fn protocol(self) -> &'static str {
         match self {
             Client::ZooKeeper(_) => "zookeeper",
             Client::NacosGrpc(_) | Client::NacosHttp => "nacos",
@@ -185,7 +185,7 @@ impl ModelInstance {
     }
 
     /// A reader gets the metadata of a client of its own protocol, if there is one.
-    pub fn marks_for(&self, protocol: &str) -> Vec<usize> {
+    pub(super) fn marks_for(&self, protocol: &str) -> Vec<usize> {
         let has_own = self.registrations.keys().any(|client| client.protocol() == protocol);
         let visible = self
             .registrations
@@ -196,20 +196,20 @@ impl ModelInstance {
 }
 
 impl ModelConfig {
-    pub fn current(&self) -> Option<&ModelVersion> {
+    pub(super) fn current(&self) -> Option<&ModelVersion> {
         self.history.last()?.as_ref()
     }
 }
 
 impl Model {
     /// The registered instances of a service.
-    pub fn instances_of(&self, service: FullName) -> impl Iterator<Item = (u16, &ModelInstance)> {
+    pub(super) fn instances_of(&self, service: FullName) -> impl Iterator<Item = (u16, &ModelInstance)> {
         let of_service = self.instances.iter().filter(move |(id, _)| id.service == service);
         let registered = of_service.filter(|(_, instance)| !instance.registrations.is_empty());
         registered.map(|(id, instance)| (id.port, instance))
     }
 
-    pub fn registrations(&self) -> impl Iterator<Item = (InstanceId, Client, usize)> {
+    pub(super) fn registrations(&self) -> impl Iterator<Item = (InstanceId, Client, usize)> {
         self.instances.iter().flat_map(|(id, instance)| {
             let registrations = instance.registrations.iter();
             registrations.map(|(client, mark)| (*id, *client, *mark))
@@ -217,7 +217,7 @@ impl Model {
     }
 
     /// Whether the test can know which setting a new registration finds.
-    pub fn is_predictable(&self, instance: InstanceId, now: Instant) -> bool {
+    pub(super) fn is_predictable(&self, instance: InstanceId, now: Instant) -> bool {
         let Some(instance) = self.instances.get(&instance) else {
             return true;
         };
@@ -228,7 +228,7 @@ impl Model {
                 .is_none_or(|since| !UNCERTAIN_AGES.contains(&(now - since)))
     }
 
-    pub fn apply(&mut self, operation: Operation, now: Instant) {
+    pub(super) fn apply(&mut self, operation: Operation, now: Instant) {
         match operation {
             Operation::Register { instance, client, mark } => self.register(instance, client, mark, now),
             Operation::Deregister { instance, client } => self.instance(instance).remove(client, now),

@@ -7,11 +7,11 @@ use orana_tests::protocol_clients::HOST;
 use super::model::{FullName, InstanceId};
 
 impl FullName {
-    pub fn service_id(&self) -> String {
+    pub(super) fn service_id(&self) -> String {
         format!("{}@{}@{}", self.name, self.group, self.namespace)
     }
 
-    pub fn service_fields(&self) -> Vec<(&'static str, &'static str)> {
+    pub(super) fn service_fields(&self) -> Vec<(&'static str, &'static str)> {
         vec![
             ("namespaceId", self.namespace),
             ("groupName", self.group),
@@ -19,40 +19,40 @@ impl FullName {
         ]
     }
 
-    pub fn directory(&self) -> String {
+    pub(super) fn directory(&self) -> String {
         match self.group {
             "DEFAULT_GROUP" => format!("/services/{}", self.name),
             group => format!("/{group}/{}", self.name),
         }
     }
 
-    pub fn eureka_path(&self) -> String {
+    pub(super) fn eureka_path(&self) -> String {
         format!("apps/{}", encode_segment(&self.name.to_uppercase()))
     }
 
-    pub fn http_path(&self) -> String {
+    pub(super) fn http_path(&self) -> String {
         format!("/v1/instances/{}", encode_segment(self.name))
     }
 
-    pub fn config_path(&self) -> ConfigPath {
+    pub(super) fn config_path(&self) -> ConfigPath {
         ConfigPath::new(self.namespace, self.group, self.name)
     }
 
-    pub fn config_fields(&self) -> Vec<(&'static str, &'static str)> {
+    pub(super) fn config_fields(&self) -> Vec<(&'static str, &'static str)> {
         vec![("tenant", self.namespace), ("group", self.group), ("dataId", self.name)]
     }
 
-    pub fn config_node(&self) -> String {
+    pub(super) fn config_node(&self) -> String {
         format!("/dubbo/config/{}/{}", self.group, self.name.replace("___", "$"))
     }
 }
 
 impl InstanceId {
-    pub fn address(&self) -> String {
+    pub(super) fn address(&self) -> String {
         format!("{HOST}:{}", self.port)
     }
 
-    pub fn eureka_path(&self) -> String {
+    pub(super) fn eureka_path(&self) -> String {
         format!("{}/eureka-{}", self.service.eureka_path(), self.port)
     }
 }

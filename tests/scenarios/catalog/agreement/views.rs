@@ -19,7 +19,7 @@ use super::model::{FullName, Model, ModelConfig, ModelInstance};
 /// The newest entries of a history that are compared. The server keeps a limited number.
 const COMPARED_VERSIONS: usize = 8;
 
-pub struct MemberViews<'v> {
+pub(super) struct MemberViews<'v> {
     clients: &'v ProtocolClients,
     model: &'v Model,
     session: RawClient,
@@ -54,7 +54,7 @@ fn number(value: &Value) -> usize {
 }
 
 impl<'v> MemberViews<'v> {
-    pub fn check(clients: &'v ProtocolClients, model: &'v Model) -> Result<()> {
+    pub(super) fn check(clients: &'v ProtocolClients, model: &'v Model) -> Result<()> {
         let session = RawClient::connect(clients.ports.zookeeper, 20_000)?;
         let mut views = MemberViews {
             clients,

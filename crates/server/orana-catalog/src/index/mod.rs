@@ -41,11 +41,13 @@ pub(crate) struct DirectoryIndex {
     search: Mutex<()>,
 }
 
+type EntriesByPath = HashMap<Arc<str>, Arc<IndexEntry>, RandomState>;
+
 /// Never locked while the state is read.
 #[derive(Default)]
 struct IndexTable {
     /// By namespace and path.
-    entries: HashMap<Arc<str>, HashMap<Arc<str>, Arc<IndexEntry>, RandomState>, RandomState>,
+    entries: HashMap<Arc<str>, EntriesByPath, RandomState>,
     /// The paths of the applications that all clients see, by their names in capitals.
     by_capitals: HashMap<String, BTreeSet<Arc<str>>, RandomState>,
     /// The entries that the background task must look at.
@@ -142,7 +144,7 @@ impl Catalog {
     /// The listings of all applications in the namespace `public` without a group. The caller of this function
     /// checks the patterns of its clients. Blocks.
     pub fn application_listings(&self) -> Vec<Arc<Listing>> {
-        self.index.listings(|directory| is_public_application(directory))
+        self.index.listings(is_public_application)
     }
 }
 

@@ -41,7 +41,8 @@ impl<'a> ServiceRef<'a> {
             if !is_in_scope || !self.id.contains(interface_of(id)) {
                 return None;
             }
-            let fit = if id.to_string() == self.id {
+            let full_id = format!("{}@{}@{}", id.short_name(), id.group, id.namespace);
+            let fit = if id.to_string() == self.id || full_id == self.id {
                 0
             } else if id.short_name() == self.id || *id.name == *self.id || id.key() == Some(&key) {
                 1
@@ -158,6 +159,7 @@ mod tests {
         ]);
         for (id, namespace, expected) in [
             ("a.B:1:g", None, "a.B:1:g"),
+            ("a.B:1:g@DEFAULT_GROUP@public", None, "a.B:1:g"),
             ("g/a.B:1", None, "a.B:1:g"),
             ("providers:a.B:2:", Some("public"), "a.B:2:"),
             ("a.Cart", None, "a.Cart:1:"),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::de::{IgnoredAny, MapAccess};
+use serde::de::{IgnoredAny, MapAccess, SeqAccess};
 
 use super::document::{DocumentFormat, InstanceDetail};
 use crate::lenient_json::{JsonScalar, LenientObject, LenientReader, LenientVisitor, ObjectFields, read_fields};
@@ -342,6 +342,11 @@ impl<'de> LenientReader<'de> for PortFields {
             number: scalar.integer(),
             enabled: None,
         }
+    }
+
+    fn read_list<A: SeqAccess<'de>>(self, mut items: A) -> Result<PortFields, A::Error> {
+        while items.next_element::<IgnoredAny>()?.is_some() {}
+        Ok(PortFields::default())
     }
 
     fn read_object<A: MapAccess<'de>>(self, map: A) -> Result<PortFields, A::Error> {
