@@ -184,9 +184,16 @@ impl ModelInstance {
         }
     }
 
+    /// ZooKeeper clients get a node for each id. Nacos and HTTP clients use the address as id.
+    pub(super) fn id_count(&self) -> usize {
+        let has_own_id = |client: &&Client| matches!(client, Client::ZooKeeper(_) | Client::Eureka);
+        let own_ids = self.registrations.keys().filter(has_own_id).count();
+        own_ids + usize::from(own_ids < self.registrations.len())
+    }
+
     /// A reader gets the metadata of a client of its own protocol, if there is one.
     pub(super) fn marks_for(&self, protocol: &str) -> Vec<usize> {
-        let has_own = self.registrations.keys().any(|client| client.protocol() == protocol);
+        let has_own = protocol != "zookeeper" && self.registrations.keys().any(|client| client.protocol() == protocol);
         let visible = self
             .registrations
             .iter()

@@ -163,15 +163,9 @@ impl<'v> MemberViews<'v> {
         rows.sort_by_key(|row| row.port);
         let mut ports: Vec<u16> = rows.iter().map(|row| row.port).collect();
         if protocol == "zookeeper" {
-            // Each ZooKeeper client has a node of its own.
             for (port, instance) in &expected {
-                let own = instance
-                    .registrations
-                    .keys()
-                    .filter(|client| client.protocol() == protocol)
-                    .count();
                 let nodes = ports.iter().filter(|listed| *listed == port).count();
-                ensure_equal(&format!("the nodes of {port}"), nodes, own.max(1))?;
+                ensure_equal(&format!("the nodes of {port}"), nodes, instance.id_count())?;
             }
             ports.dedup();
         }
@@ -272,11 +266,16 @@ impl<'v> MemberViews<'v> {
                 .iter()
                 .find(|one| one.id == namespace)
                 .map(|one| (one.instances, one.configs));
-            let instances = expected.iter().map(|(_, _, providers, _)| providers).sum();
+            // A process that has registered in two groups counts once.
+            let registrations = self
+                .model
+                .registrations()
+                .filter(|(id, ..)| id.service.namespace == namespace);
+            let processes: BTreeSet<_> = registrations.map(|(id, ..)| (id.service.name, id.port)).collect();
             ensure_equal(
                 "instances and configurations of the namespace",
                 counts.unwrap_or_default(),
-                (instances, existing.len()),
+                (processes.len(), existing.len()),
             )?;
         }
         Ok(())

@@ -2,15 +2,15 @@
 //! member can return to its previous version.
 
 use super::ClusterMember;
+use crate::local_member::MIN_LOG_FORMAT;
 use crate::peer::ConnectionPurpose;
 
 impl ClusterMember {
     /// The format that the cluster can use from now on, if it is newer than the present one. `None` if a
     /// member is not connected, because it could have an older version when it returns.
     pub(crate) fn next_log_format(&self) -> Option<u32> {
-        let used = self.replica.state.read().log_format();
-        self.links
-            .set_used_log_format(used.max(crate::local_member::MIN_LOG_FORMAT));
+        let used = self.replica.state.read().log_format().max(MIN_LOG_FORMAT);
+        self.links.set_used_log_format(used);
         let mut newest = self.links.hello().log_format;
         if newest <= used {
             return None;

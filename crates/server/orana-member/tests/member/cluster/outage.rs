@@ -289,8 +289,8 @@ fn a_learner_without_data_cannot_vote() {
     let learner = MemberId(7);
     let hello = PeerHello {
         protocol: PROTOCOL_VERSION,
-        log_format: 1,
-        used_log_format: 1,
+        log_format: 2,
+        used_log_format: 2,
         cluster: None,
         member: learner,
         incarnation: 1,
