@@ -196,7 +196,8 @@ mod tests {
             by: "ann".into(),
             at: 5,
         };
-        let cases: [(fn(&mut Instance), Health); 11] = [
+        type Change = fn(&mut Instance);
+        let cases: [(Change, Health); 11] = [
             (|_| {}, Health::Up),
             (
                 |one| one.registrations[0].is_silent = true,
