@@ -216,6 +216,11 @@ impl Catalog {
             let (before, changed) = stored.map_err(CatalogError::from)?;
             let mut settings = before.clone();
             change(&mut settings)?;
+            // JSON has no form for such a number, so the record could not be read again.
+            if (settings.service.as_ref()).is_some_and(|service| !service.protect_threshold.is_finite()) {
+                let reason = "the protect threshold must be a number from 0 to 1";
+                return Err(CatalogError::Invalid(reason.to_owned()).into());
+            }
             if settings == before {
                 return Ok(());
             }
