@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use orana_api::encode_segment;
 use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::http::{self, FORM, JSON};
-use orana_tests::{TestServer, run_scenario, tier};
+use orana_tests::{TestServer, health, run_scenario, tier};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 
@@ -41,7 +41,7 @@ const NACOS_REQUESTS: &[(&str, &str, &str)] = &[
 
 #[tier(quick)]
 fn each_field_can_be_absent_null_empty_mistyped_odd_or_huge() {
-    with_server("http-fields", |_, ports| {
+    with_server("http-fields", |server, ports| {
         let mut failures = Vec::new();
         let mut send = |method: &str, path: &str, headers: &str, body: &str, field: &str| -> Result<()> {
             let request = format!("{method} {path:.60} with a bad `{field}`");
@@ -104,7 +104,7 @@ fn each_field_can_be_absent_null_empty_mistyped_odd_or_huge() {
             .and(ports.eureka_list("s"))?;
         failures.dedup();
         ensure!(failures.is_empty(), "{}", failures.join("\n"));
-        Ok(())
+        ensure_small(server)
     });
 }
 
@@ -188,43 +188,44 @@ fn ten_thousand_long_polls_and_slow_senders_delay_no_other_client() {
             };
             (0..count).map(open_one).collect()
         };
-        let before = resident_bytes(server)?;
+        let before = resident_mib(server)?;
         let mut polls = open("GET /v1/instances/s?wait=2m&revision=0 HTTP/1.1\r\n\r\n", 5000)?;
         let listen = "POST /nacos/v1/cs/configs/listener?Listening-Configs=d%02g%02%01 HTTP/1.1\r\nLong-Pulling-Timeout: 60000\r\n\r\n";
         polls.extend(open(listen, 5000)?);
         let _slow_heads = open("POST /v1/instances HTTP/1.1\r\nHo", 200)?;
         let _slow_bodies = open("POST /eureka/apps/S HTTP/1.1\r\nContent-Length: 900000\r\n\r\n{", 200)?;
-        let each = resident_bytes(server)?.saturating_sub(before) / polls.len();
+        let each = (resident_mib(server)?.saturating_sub(before) << 20) / polls.len() as u64;
         ensure!(each < 100_000, "each long poll takes {each} bytes");
         ports.http_list("s")?;
 
         server.http_request("POST", "/v1/instances", r#"{"service":"s","address":"h:1"}"#)?;
         server.http_request("POST", "/nacos/v1/cs/configs?dataId=d&group=g&content=c", "")?;
-        polls.iter_mut().try_for_each(|poll| {
+        for poll in &mut polls {
             let mut status = [0; 12];
             poll.read_exact(&mut status)?;
             ensure!(status == *b"HTTP/1.1 200");
-            Ok(())
-        })
+        }
+        ensure_small(server)
     });
 }
 
-fn with_server(name: &str, test: fn(&TestServer, FrontendPorts) -> Result<()>) {
+fn with_server(name: &str, test: fn(&mut TestServer, FrontendPorts) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
         let server = cluster.members.server(0);
         test(server, cluster.ports[0])?;
-        ensure!(!server.log().text_from(0).contains("panicked") && resident_bytes(server)? < 600 << 20);
-        Ok(())
+        health::ensure_healthy(server)
     });
 }
 
-fn resident_bytes(server: &TestServer) -> Result<usize> {
-    let metrics = server.http_request("GET", "/metrics", "")?;
-    let value = metrics
-        .lines()
-        .find_map(|line| line.strip_prefix("orana_process_resident_bytes "));
-    Ok(value.context("no metric for the memory")?.parse()?)
+fn resident_mib(server: &mut TestServer) -> Result<u64> {
+    health::resident_mib(server.process()?.id())
+}
+
+fn ensure_small(server: &mut TestServer) -> Result<()> {
+    let resident = resident_mib(server)?;
+    ensure!(resident < 600, "the server has {resident} MiB");
+    Ok(())
 }
 
 fn bad_values() -> Vec<Value> {
