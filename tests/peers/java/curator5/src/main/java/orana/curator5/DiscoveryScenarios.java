@@ -98,7 +98,7 @@ final class DiscoveryScenarios {
             registry.start();
             registry.registerService(instance("one", 1, "first"));
             String path = base + "/greeter/one";
-            long first = other.checkExists().forPath(path).getEphemeralOwner();
+            long first = client.checkExists().forPath(path).getEphemeralOwner();
             TestClients.expire(stage.address(), client);
             becomes("registered by a new session", 20_000, true, () -> {
                 var stat = other.checkExists().forPath(path);

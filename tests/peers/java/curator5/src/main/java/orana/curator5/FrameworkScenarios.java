@@ -86,6 +86,8 @@ final class FrameworkScenarios {
                 String path = client.create().withProtection().withMode(CreateMode.EPHEMERAL_SEQUENTIAL).forPath(root + "/n-");
                 that("a protected name: " + path, path.startsWith(root + "/_c_"));
             }
+            // The other client may use another member. Its read waits for the sync.
+            other.sync().forPath(root);
             equal("one node for each", 5, other.getChildren().forPath(root).size());
         }
     }
