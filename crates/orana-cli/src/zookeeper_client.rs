@@ -118,17 +118,16 @@ impl ZooKeeperSession<'_> {
         timeouts
             .and_then(|()| stream.set_write_timeout(Some(REQUEST_TIMEOUT)))
             .map_err(unreachable)?;
-        let stream: Box<dyn BlockingStream> = match tls.is_on() {
-            false => Box::new(stream),
-            true => {
-                let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-                let connected = tls.client()?.connect_blocking(host.trim_matches(['[', ']']), stream);
-                let failed = |error| {
-                    let message = format_args!("the TLS handshake with `{address}` failed: {error}");
-                    CommandError::new(FailureKind::Unreachable, message)
-                };
-                Box::new(connected.map_err(failed)?)
-            }
+        let stream: Box<dyn BlockingStream> = if tls.is_on() {
+            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+            let connected = tls.client()?.connect_blocking(host.trim_matches(['[', ']']), stream);
+            let failed = |error| {
+                let message = format_args!("the TLS handshake with `{address}` failed: {error}");
+                CommandError::new(FailureKind::Unreachable, message)
+            };
+            Box::new(connected.map_err(failed)?)
+        } else {
+            Box::new(stream)
         };
         let mut session = ZooKeeperSession { address, stream };
         let mut hello = BytesMut::new();
@@ -195,9 +194,10 @@ fn exchange(stream: &mut dyn BlockingStream, frame: &[u8]) -> io::Result<Vec<u8>
         return Err(io::ErrorKind::InvalidData.into());
     }
     let mut body = Vec::new();
-    match stream.take(length).read_to_end(&mut body)? as u64 == length {
-        true => Ok(body),
-        false => Err(io::ErrorKind::UnexpectedEof.into()),
+    if stream.take(length).read_to_end(&mut body)? as u64 == length {
+        Ok(body)
+    } else {
+        Err(io::ErrorKind::UnexpectedEof.into())
     }
 }
 

@@ -283,9 +283,10 @@ impl CallCommand {
 
     /// Formats a result as JSON: in one line with `--json`, else indented.
     fn format_result(&self, value: &Value) -> Result<Box<RawValue>, CallFailure> {
-        let text = match self.json {
-            true => json_text(value, MAX_RESULT_BYTES),
-            false => pretty_json_text(value, MAX_RESULT_BYTES),
+        let text = if self.json {
+            json_text(value, MAX_RESULT_BYTES)
+        } else {
+            pretty_json_text(value, MAX_RESULT_BYTES)
         };
         let text = text.map_err(|error| error.to_string());
         let result = text.and_then(|text| RawValue::from_string(text).map_err(|error| error.to_string()));

@@ -60,9 +60,10 @@ impl ExplainCommand {
                 .no_provider_reason
                 .take()
                 .or(explanation.unknown_method.take());
-            match self.json {
-                true => print::json(&explanation)?,
-                false => print::text(&explanation.to_string())?,
+            if self.json {
+                print::json(&explanation)?
+            } else {
+                print::text(&explanation.to_string())?
             }
             match (reason, hint) {
                 (None, _) => all_answered,

@@ -61,9 +61,10 @@ impl ImportCommand {
         match url.protocol() {
             Some("zookeeper") => {
                 let import = zookeeper::ZooKeeperImport::new(&self, &url)?;
-                match self.undo {
-                    true => block_on(import.undo()),
-                    false => block_on(import.run()),
+                if self.undo {
+                    block_on(import.undo())
+                } else {
+                    block_on(import.run())
                 }
             }
             Some("nacos") => block_on(self.run_polled(nacos::NacosRegistry::new(&url))),

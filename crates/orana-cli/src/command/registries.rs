@@ -163,8 +163,9 @@ fn table(of: &str, parameters: &[ParameterDescription]) -> Result<(), CommandErr
         ]
     };
     let rows: Vec<_> = parameters.iter().map(row).collect();
-    match rows.is_empty() {
-        true => print::text("  none"),
-        false => print::table(&["  PARAMETER", "DEFAULT", "MEANING"], &rows),
+    if rows.is_empty() {
+        print::text("  none")
+    } else {
+        print::table(&["  PARAMETER", "DEFAULT", "MEANING"], &rows)
     }
 }

@@ -167,9 +167,10 @@ impl ServicesCommand {
 
     /// Lists the applications in each given registry.
     fn list_applications(&self) -> Result<(), CommandError> {
-        let registries = match self.registry.is_empty() {
-            true => RegistryArgs::from_environment(),
-            false => RegistryArgs::new(&self.registry),
+        let registries = if self.registry.is_empty() {
+            RegistryArgs::from_environment()
+        } else {
+            RegistryArgs::new(&self.registry)
         };
         let urls = registries.to_urls()?;
         let addresses = urls.iter().map(|url| {
@@ -192,20 +193,19 @@ impl ServicesCommand {
             applications: count_applications(result.outcome.iter().flatten()),
         };
         let listings: Vec<_> = results.iter().map(listing).collect();
-        match self.json {
-            true => print::json(&serde_json::json!({ "registries": listings }))?,
-            false => {
-                let row = |one: &ApplicationCounts| {
-                    [
-                        one.application.clone(),
-                        one.instances.to_string(),
-                        one.services.to_string(),
-                    ]
-                };
-                let rows = |listing: &ApplicationListing| listing.applications.iter().map(row).collect();
-                let tables: Vec<_> = listings.iter().map(|listing| (&listing.state, rows(listing))).collect();
-                print_tables("PROVIDERS", ["APPLICATION", "INSTANCES", "SERVICES"], &tables)?;
-            }
+        if self.json {
+            print::json(&serde_json::json!({ "registries": listings }))?
+        } else {
+            let row = |one: &ApplicationCounts| {
+                [
+                    one.application.clone(),
+                    one.instances.to_string(),
+                    one.services.to_string(),
+                ]
+            };
+            let rows = |listing: &ApplicationListing| listing.applications.iter().map(row).collect();
+            let tables: Vec<_> = listings.iter().map(|listing| (&listing.state, rows(listing))).collect();
+            print_tables("PROVIDERS", ["APPLICATION", "INSTANCES", "SERVICES"], &tables)?;
         }
         check_complete(&results)
     }

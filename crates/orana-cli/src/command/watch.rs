@@ -124,9 +124,10 @@ impl WatchCommand {
         several: bool,
     ) -> Result<(), CommandError> {
         let (watch, name) = (&self, &several.then(|| registry.address().to_owned()));
-        let categories = match watch.consumers {
-            true => "providers,consumers",
-            false => "providers",
+        let categories = if watch.consumers {
+            "providers,consumers"
+        } else {
+            "providers"
         };
         let mut query = query_url(&watch.service, categories);
         // Reports an unreachable registry immediately instead of after the subscription's time-out. If

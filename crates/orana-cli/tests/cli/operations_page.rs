@@ -55,9 +55,10 @@ fn the_page_about_operations_quotes_messages_of_the_server() {
         let is_variable = |word: &&str| word.chars().any(|letter| letter.is_ascii_digit()) || word.starts_with('(');
         let mut fixed: Vec<String> = vec![String::new()];
         for word in message.split_inclusive(' ') {
-            match is_variable(&word) {
-                true => fixed.push(String::new()),
-                false => fixed.last_mut().expect("a part").push_str(word),
+            if is_variable(&word) {
+                fixed.push(String::new())
+            } else {
+                fixed.last_mut().expect("a part").push_str(word)
             }
         }
         for part in fixed

@@ -35,9 +35,10 @@ pub struct AnonymousPolicy {
 impl AnonymousPolicy {
     /// The role of a client without an account.
     pub fn role(&self, frontend: Frontend, is_loopback_port: bool) -> Option<Role> {
-        match is_loopback_port {
-            true => self.on_loopback.contains(&frontend).then_some(Role::Operator),
-            false => self.elsewhere.contains(&frontend).then_some(Role::Client),
+        if is_loopback_port {
+            self.on_loopback.contains(&frontend).then_some(Role::Operator)
+        } else {
+            self.elsewhere.contains(&frontend).then_some(Role::Client)
         }
     }
 }

@@ -18,9 +18,10 @@ const ZSTANDARD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// `None` if the result would not be smaller.
 pub(crate) fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
     let size = u32::try_from(bytes.len()).ok()?.to_le_bytes();
-    let packed = match bytes.len() < MIN_ZSTANDARD_BYTES {
-        true => lz4_flex::compress_prepend_size(bytes),
-        false => [&size[..], &zstd::bulk::compress(bytes, ZSTANDARD_LEVEL).ok()?].concat(),
+    let packed = if bytes.len() < MIN_ZSTANDARD_BYTES {
+        lz4_flex::compress_prepend_size(bytes)
+    } else {
+        [&size[..], &zstd::bulk::compress(bytes, ZSTANDARD_LEVEL).ok()?].concat()
     };
     (packed.len() < bytes.len()).then_some(packed)
 }

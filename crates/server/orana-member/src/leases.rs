@@ -151,13 +151,12 @@ impl LeaseDeadline {
 
     /// Gives the lease its full period. A silent one stays silent until its client renews it.
     fn restart(&self, now: Instant) {
-        match self.is_silent.load(Ordering::Relaxed) {
-            true => {
-                let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
-                let renewed_ms = millis(now) - silence_ms;
-                self.renewed_ms.fetch_max(renewed_ms, Ordering::Relaxed);
-            }
-            false => self.postpone(now),
+        if self.is_silent.load(Ordering::Relaxed) {
+            let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
+            let renewed_ms = millis(now) - silence_ms;
+            self.renewed_ms.fetch_max(renewed_ms, Ordering::Relaxed);
+        } else {
+            self.postpone(now)
         }
     }
 

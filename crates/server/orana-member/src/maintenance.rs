@@ -122,16 +122,18 @@ fn revoke_expired_leases(member: &Arc<LocalMember>, detector: &mut MassExpiryDet
     let held = detector.select(|| member.replica.state.read().clone(), &expired, &overdue, now_ms);
     for lease in expired {
         tracing::debug!(%lease, "lease expired");
-        let action = match held.contains(&lease) {
-            true => CommandAction::HoldBack { lease, term },
-            false => CommandAction::Expire { lease, term },
+        let action = if held.contains(&lease) {
+            CommandAction::HoldBack { lease, term }
+        } else {
+            CommandAction::Expire { lease, term }
         };
         #[cfg(test)]
         crate::simulation::record_expiry(lease, now);
         #[cfg(test)]
-        let action = match crate::simulation::has_bug(crate::simulation::Bug::DeposedRevocation) {
-            true => CommandAction::Revoke(lease),
-            false => action,
+        let action = if crate::simulation::has_bug(crate::simulation::Bug::DeposedRevocation) {
+            CommandAction::Revoke(lease)
+        } else {
+            action
         };
         submit(member, action, RevocationRetry::new(member, lease));
     }

@@ -300,9 +300,10 @@ impl Proposer {
             }
             let is_written =
                 proposed.is_none() || outcomes.is_empty() || *durable_batch.borrow_and_update() == proposed;
-            let max_outcomes = match leader.is_own() {
-                true => MAX_UNAPPLIED_ENTRIES,
-                false => MAX_UNANSWERED_BATCHES,
+            let max_outcomes = if leader.is_own() {
+                MAX_UNAPPLIED_ENTRIES
+            } else {
+                MAX_UNANSWERED_BATCHES
             };
             let is_ready = is_open
                 && leader.is_known()

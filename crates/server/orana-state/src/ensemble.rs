@@ -64,9 +64,10 @@ pub fn ensemble_lines(members: &[EnsembleMember]) -> String {
 /// Splits `HOST:PORT`. IPv6 addresses get brackets.
 fn split_address(address: &str) -> (String, u16) {
     let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
-    let host = match host.contains(':') && !host.starts_with('[') {
-        true => format!("[{host}]"),
-        false => host.to_owned(),
+    let host = if host.contains(':') && !host.starts_with('[') {
+        format!("[{host}]")
+    } else {
+        host.to_owned()
     };
     (host, port.parse().unwrap_or_default())
 }
@@ -113,9 +114,10 @@ impl State {
 /// The lines, or nothing if clients could not reach one of the voters.
 fn public_lines(members: &[EnsembleMember]) -> String {
     let mut voters = members.iter().filter(|member| member.is_voter);
-    match voters.all(|voter| voter.client_address.is_some()) {
-        true => ensemble_lines(members),
-        false => String::new(),
+    if voters.all(|voter| voter.client_address.is_some()) {
+        ensemble_lines(members)
+    } else {
+        String::new()
     }
 }
 

@@ -117,9 +117,10 @@ impl ImportJournal {
 
     /// Saves the journal if it has changed some time ago.
     pub(super) async fn save_if_due(&mut self, server: &ServerArgs) -> Result<(), CommandError> {
-        match self.saved.elapsed() >= SAVE_INTERVAL {
-            true => self.save(server).await,
-            false => Ok(()),
+        if self.saved.elapsed() >= SAVE_INTERVAL {
+            self.save(server).await
+        } else {
+            Ok(())
         }
     }
 

@@ -47,9 +47,10 @@ pub(super) fn is_registration(path: &str, data: &[u8]) -> bool {
 fn service_of(path: &str) -> String {
     let directory = split_path(path).map_or("/", |(directory, _)| directory);
     let is_category = tree::category_of_directory(directory).is_some();
-    let named = match is_category {
-        true => split_path(directory).map(|(interface, _)| interface),
-        false => Some(directory).filter(|directory| tree::is_application_directory(directory)),
+    let named = if is_category {
+        split_path(directory).map(|(interface, _)| interface)
+    } else {
+        Some(directory).filter(|directory| tree::is_application_directory(directory))
     };
     let name = named.and_then(split_path).map(|(_, name)| name);
     match name {

@@ -62,9 +62,10 @@ impl ServerEndpoints {
             let has_port = address
                 .rsplit_once(':')
                 .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-            match has_port {
-                true => address,
-                false => format!("{address}:{DEFAULT_PORT}"),
+            if has_port {
+                address
+            } else {
+                format!("{address}:{DEFAULT_PORT}")
             }
         });
         Ok(ServerEndpoints {
@@ -295,10 +296,7 @@ impl PipelinedSession {
 
     /// The paths whose watches have fired, or nothing if there is no event within `limit`.
     pub(super) async fn wait_for_changes(&mut self, limit: Duration) -> Result<Vec<String>, CommandError> {
-        let mut wait = match self.changed.is_empty() {
-            true => limit,
-            false => EVENT_DELAY,
-        };
+        let mut wait = if self.changed.is_empty() { limit } else { EVENT_DELAY };
         while self.changed.len() < MAX_EVENTS {
             match timeout(wait, read_message(&mut self.reader, &mut self.input)).await {
                 Err(_) => break,

@@ -71,15 +71,14 @@ impl ImportCommand {
         if self.undo {
             return import.undo(&mut registry).await;
         }
-        let copied = match self.follow {
-            false => import.copy(&mut registry).await,
-            true => {
-                let stop = stop_signal()?;
-                tokio::select! {
-                    followed = import.follow(&mut registry) => followed,
-                    () = stop => Ok(()),
-                }
+        let copied = if self.follow {
+            let stop = stop_signal()?;
+            tokio::select! {
+                followed = import.follow(&mut registry) => followed,
+                () = stop => Ok(()),
             }
+        } else {
+            import.copy(&mut registry).await
         };
         if !self.dry_run {
             import.journal.set_lease(import.live.lease());
@@ -90,10 +89,7 @@ impl ImportCommand {
         } else {
             copied?;
         }
-        match self.follow {
-            false => import.report.finish(),
-            true => Ok(()),
-        }
+        if self.follow { Ok(()) } else { import.report.finish() }
     }
 }
 

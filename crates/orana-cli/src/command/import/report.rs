@@ -60,9 +60,10 @@ impl ImportReport {
             ImportAction::Register => ("register", &mut self.registered),
         };
         *count += 1;
-        match self.is_dry_run {
-            true => print::text(&format!("{name:8}  {path}")),
-            false => Ok(()),
+        if self.is_dry_run {
+            print::text(&format!("{name:8}  {path}"))
+        } else {
+            Ok(())
         }
     }
 
@@ -137,12 +138,13 @@ impl ImportReport {
             let count = report.other_ephemerals;
             parts.push(format!("{count} locks and other ephemeral nodes left out"));
         }
-        let (what, took) = match report.is_dry_run {
-            true => ("would import", String::new()),
-            false => (
+        let (what, took) = if report.is_dry_run {
+            ("would import", String::new())
+        } else {
+            (
                 "imported",
                 format!(" in {:.1} s", report.started.elapsed().as_secs_f64()),
-            ),
+            )
         };
         print::text(&format!("{what}{took}: {}", parts.join(", ")))?;
         match report.failed {

@@ -265,23 +265,22 @@ impl TreeCopier<'_> {
     async fn remove(&mut self, paths: Vec<String>) -> Result<(), CommandError> {
         let mut nodes = Vec::new();
         for path in paths {
-            match self.clients.remove(&path) {
-                true => {
-                    // Only the path matters, unless the node is no directory of Dubbo.
-                    let data = r#"{"address":"","port":0}"#.to_owned();
-                    let copy = RegistrationCopy::ZooKeeper { path, data };
-                    self.live.remove(self.server, copy, &mut self.report).await?;
-                }
-                false => nodes.push(path),
+            if self.clients.remove(&path) {
+                // Only the path matters, unless the node is no directory of Dubbo.
+                let data = r#"{"address":"","port":0}"#.to_owned();
+                let copy = RegistrationCopy::ZooKeeper { path, data };
+                self.live.remove(self.server, copy, &mut self.report).await?;
+            } else {
+                nodes.push(path)
             }
         }
-        match nodes.is_empty() || self.destination.journal.is_empty() {
-            true => Ok(()),
-            false => self
-                .destination
+        if nodes.is_empty() || self.destination.journal.is_empty() {
+            Ok(())
+        } else {
+            self.destination
                 .remove_imported(nodes, &mut self.report)
                 .await
-                .map(drop),
+                .map(drop)
         }
     }
 
@@ -375,9 +374,10 @@ impl TreeCopier<'_> {
         let (mut source, mut destination) = (source.into_iter(), destination.into_iter());
         let replies = nodes.iter().map(|node| NodeReplies {
             data: if has_data(node) { source.next() } else { None },
-            existing: match may_exist(node) {
-                true => destination.next().zip(destination.next()).zip(destination.next()),
-                false => None,
+            existing: if may_exist(node) {
+                destination.next().zip(destination.next()).zip(destination.next())
+            } else {
+                None
             },
         });
         Ok(replies.collect())

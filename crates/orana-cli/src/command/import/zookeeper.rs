@@ -113,15 +113,14 @@ impl ZooKeeperImport<'_> {
             let message = "source and destination are the same server; give the address of Orana with `--zookeeper`";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
-        let copied = match self.command.follow {
-            false => self.copy_all(&mut copier).await,
-            true => {
-                let stop = stop_signal()?;
-                tokio::select! {
-                    followed = self.follow(&mut copier) => followed,
-                    () = stop => Ok(()),
-                }
+        let copied = if self.command.follow {
+            let stop = stop_signal()?;
+            tokio::select! {
+                followed = self.follow(&mut copier) => followed,
+                () = stop => Ok(()),
             }
+        } else {
+            self.copy_all(&mut copier).await
         };
         if !self.command.dry_run {
             let server = &self.command.server;
@@ -134,9 +133,10 @@ impl ZooKeeperImport<'_> {
         } else {
             copied?;
         }
-        match self.command.follow {
-            false => copier.report.finish(),
-            true => Ok(()),
+        if self.command.follow {
+            Ok(())
+        } else {
+            copier.report.finish()
         }
     }
 

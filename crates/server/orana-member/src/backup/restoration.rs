@@ -107,9 +107,10 @@ fn content(directory: &Path) -> Result<Vec<fs::DirEntry>, StoreError> {
 
 fn remove_content(directory: &Path) -> io::Result<()> {
     for entry in content(directory).map_err(io::Error::other)? {
-        match entry.file_type()?.is_dir() {
-            true => fs::remove_dir_all(entry.path())?,
-            false => fs::remove_file(entry.path())?,
+        if entry.file_type()?.is_dir() {
+            fs::remove_dir_all(entry.path())?
+        } else {
+            fs::remove_file(entry.path())?
         }
     }
     Ok(())

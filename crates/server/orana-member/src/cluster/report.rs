@@ -136,9 +136,10 @@ impl ClusterMember {
 
     /// The answer to [`method::MEMBERS`].
     pub(super) async fn list_members(&self) -> Result<Vec<MemberSummary>, String> {
-        match self.raft.leader().is_own() {
-            true => Ok(self.summaries(true).await),
-            false => Err("this member does not lead".to_owned()),
+        if self.raft.leader().is_own() {
+            Ok(self.summaries(true).await)
+        } else {
+            Err("this member does not lead".to_owned())
         }
     }
 
@@ -153,9 +154,10 @@ impl ClusterMember {
     }
 
     pub(super) async fn ask_load(&self, member: MemberId) -> Option<MemberLoad> {
-        match member == self.member {
-            true => Some(self.load()),
-            false => self.call_member(member, method::LOAD, &()).await.ok(),
+        if member == self.member {
+            Some(self.load())
+        } else {
+            self.call_member(member, method::LOAD, &()).await.ok()
         }
     }
 
@@ -173,9 +175,10 @@ impl ClusterMember {
                 addresses,
                 is_reachable: (is_leader || is_own).then_some(is_reachable),
                 lag: is_leader.then_some(report.lag),
-                version: match is_own {
-                    true => Some(self.links.hello().program_version),
-                    false => version,
+                version: if is_own {
+                    Some(self.links.hello().program_version)
+                } else {
+                    version
                 },
                 load,
             }

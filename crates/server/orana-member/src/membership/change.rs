@@ -125,9 +125,10 @@ pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(
         ChangeRequest::Replace(removed, added) => (Some(removed), Some(added)),
         ChangeRequest::Transfer(next) => {
             let member = find(next)?;
-            return match member.role == MemberRole::Learner || !member.is_reachable {
-                true => Err(ChangeRefusal::CannotLead(next)),
-                false => caught_up(next),
+            return if member.role == MemberRole::Learner || !member.is_reachable {
+                Err(ChangeRefusal::CannotLead(next))
+            } else {
+                caught_up(next)
             };
         }
     };

@@ -61,11 +61,12 @@ impl WatchingClient {
             _ => false,
         };
         let is_in_order = events.is_sorted() && events.iter().all(|(zxid, _)| read_at < *zxid && *zxid <= state.zxid());
-        match is_in_order && (0..SHARED_NODES).all(has_right_count) {
-            true => Ok(()),
-            false => Err(format!(
+        if is_in_order && (0..SHARED_NODES).all(has_right_count) {
+            Ok(())
+        } else {
+            Err(format!(
                 "{before:?} at {read_at} has become {changed:?}, with the events {events:?}"
-            )),
+            ))
         }
     }
 }

@@ -487,9 +487,10 @@ impl World {
             return Err("the members have elected a leader again, although nothing has failed".to_owned());
         }
         let digests: Vec<_> = states.iter().map(|(_, state)| State::digest(state)).collect();
-        match digests.iter().all(|digest| *digest == digests[0]) {
-            true => Ok(format!("{:x} {:x}", digests[0], history.digest())),
-            false => Err("the members have different states".to_owned()),
+        if digests.iter().all(|digest| *digest == digests[0]) {
+            Ok(format!("{:x} {:x}", digests[0], history.digest()))
+        } else {
+            Err("the members have different states".to_owned())
         }
     }
 }

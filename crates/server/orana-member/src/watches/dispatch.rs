@@ -28,9 +28,10 @@ pub(super) fn dispatch(
     wakeups: &mut PendingWakeups,
 ) {
     let path = &*change.path;
-    let parent = match path.starts_with(SYSTEM_PREFIX) {
-        true => path::split(path).map_or(path, |(parent, _)| parent),
-        false => path::parent(path),
+    let parent = if path.starts_with(SYSTEM_PREFIX) {
+        path::split(path).map_or(path, |(parent, _)| parent)
+    } else {
+        path::parent(path)
     };
     let structural = change.kind != ChangeKind::DataSet;
     let hold_until = if structural {

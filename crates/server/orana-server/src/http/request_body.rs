@@ -45,12 +45,11 @@ async fn collect(body: Body, limit: usize) -> Result<Bytes, ApiError> {
             collected.extend_from_slice(&part);
         }
     }
-    match size > limit {
-        true => {
-            let detail = format!("the body exceeds {limit} bytes");
-            Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, detail))
-        }
-        false => Ok(collected.freeze()),
+    if size > limit {
+        let detail = format!("the body exceeds {limit} bytes");
+        Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, detail))
+    } else {
+        Ok(collected.freeze())
     }
 }
 

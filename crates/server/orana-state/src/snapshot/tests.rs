@@ -262,10 +262,11 @@ proptest! {
     ) {
         let mut records = records(&WRITTEN);
         let (one, other) = (one.index(records.len()), other.index(records.len()));
-        match dropped {
-            true => drop(records.remove(one)),
-            false => records.swap(one, other),
-        }
+        if dropped {
+drop(records.remove(one))
+} else {
+records.swap(one, other)
+}
         if let Ok(state) = decode(records) {
             check_state_works(state);
         }

@@ -20,15 +20,16 @@ fn data_of(path: &str) -> Vec<u8> {
 fn write(path: &str, creates: bool) -> WriteOp {
     let data = Some(data_of(path));
     let (path, acl, lifetime) = (path.into(), vec![AclEntry::open()], NodeLifetime::Persistent);
-    match creates {
-        true => WriteOp::Create {
+    if creates {
+        WriteOp::Create {
             path,
             data,
             acl,
             lifetime,
             sequential: false,
-        },
-        false => WriteOp::Delete { path, version: -1 },
+        }
+    } else {
+        WriteOp::Delete { path, version: -1 }
     }
 }
 

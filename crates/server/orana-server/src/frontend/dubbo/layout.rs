@@ -54,9 +54,10 @@ impl RegistrationNode {
         }
         Ok(RegistrationNode {
             path: format!("{}/{}", category_path(interface, category), percent::encode(&text)).into(),
-            lifetime: match url.flag_or("dynamic", true) {
-                true => NodeLifetime::Ephemeral,
-                false => NodeLifetime::Persistent,
+            lifetime: if url.flag_or("dynamic", true) {
+                NodeLifetime::Ephemeral
+            } else {
+                NodeLifetime::Persistent
             },
         })
     }

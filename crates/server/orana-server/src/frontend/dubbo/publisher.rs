@@ -142,9 +142,10 @@ impl ListPublisher {
 
     /// Returns the current result of a query without subscribing.
     pub(super) fn lookup(&self, query: &SubscriptionQuery) -> Vec<Arc<NotifyList>> {
-        let services = match query.is_wildcard() {
-            true => self.services(),
-            false => vec![query.interface().clone()],
+        let services = if query.is_wildcard() {
+            self.services()
+        } else {
+            vec![query.interface().clone()]
         };
         let about = |service: Arc<str>| {
             let query = query.for_interface(&service);

@@ -99,9 +99,10 @@ impl ClientSubscription {
     /// Takes the next pending list. `None` ends the delivery task.
     pub(super) fn next_list(&self) -> Option<Arc<NotifyList>> {
         let mut pending = self.pending.lock();
-        let next = match self.ended.load(Ordering::Acquire) {
-            true => None,
-            false => pending.due.pop_first(),
+        let next = if self.ended.load(Ordering::Acquire) {
+            None
+        } else {
+            pending.due.pop_first()
         };
         pending.delivering = next.is_some();
         next.map(|(_, list)| list)

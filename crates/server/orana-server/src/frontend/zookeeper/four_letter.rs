@@ -56,10 +56,13 @@ impl FourLetterReport<'_> {
         match word {
             "ruok" => "imok".into(),
             // A cluster of one has a majority, unless its disk does not work.
-            "isro" => match !self.frontend.member.has_majority() {
-                true => "ro".into(),
-                false => "rw".into(),
-            },
+            "isro" => {
+                if !self.frontend.member.has_majority() {
+                    "ro".into()
+                } else {
+                    "rw".into()
+                }
+            }
             "srvr" => self.server(""),
             "stat" => self.server(&format!("Clients:\n{}\n", self.connections(false))),
             "cons" => format!("{}\n", self.connections(true)),

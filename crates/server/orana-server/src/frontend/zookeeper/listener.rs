@@ -65,9 +65,10 @@ impl ZooKeeperListener {
         }
         drop(self.listener);
         // The clients of a single server have no other place to continue.
-        let drain_timeout = match self.frontend.member.has_other_members() {
-            true => DRAIN_TIMEOUT,
-            false => Duration::ZERO,
+        let drain_timeout = if self.frontend.member.has_other_members() {
+            DRAIN_TIMEOUT
+        } else {
+            Duration::ZERO
         };
         self.frontend.stop(drain_timeout);
         let all = async { while connections.join_next().await.is_some() {} };

@@ -164,15 +164,14 @@ impl ReconfigTask {
         let is_ready =
             |one: &&&MemberSummary| one.is_reachable == Some(true) && one.lag.is_some_and(|lag| lag <= MAX_VOTER_LAG);
         let ready = voters.iter().filter(is_ready).count();
-        match ready > voters.len() / 2 {
-            true => Ok(plan),
-            false => {
-                let reason = format!(
-                    "only {ready} of {} new voters are connected and have the log",
-                    voters.len()
-                );
-                Err((ErrorCode::NewConfigNoQuorum, reason))
-            }
+        if ready > voters.len() / 2 {
+            Ok(plan)
+        } else {
+            let reason = format!(
+                "only {ready} of {} new voters are connected and have the log",
+                voters.len()
+            );
+            Err((ErrorCode::NewConfigNoQuorum, reason))
         }
     }
 }

@@ -337,9 +337,10 @@ impl Model {
         self.check_permission(parent, Permission::Create, &by.identities)?;
         let parent = if parent.is_empty() { "/" } else { parent };
         let up = &self.nodes[parent];
-        let path = match sequential {
-            true => format!("{requested}{:010}", up.created),
-            false => requested.to_owned(),
+        let path = if sequential {
+            format!("{requested}{:010}", up.created)
+        } else {
+            requested.to_owned()
         };
         check_path(&path)?;
         if self.nodes.contains_key(&path) {
@@ -372,9 +373,10 @@ impl Model {
     fn check_permission(&self, path: &str, wanted: Permission, by: &[ClientIdentity]) -> Result<(), RefusalReason> {
         let path = if path.is_empty() { "/" } else { path };
         let node = self.nodes.get(path).ok_or(RefusalReason::NoNode)?;
-        match is_permitted(&node.acl, wanted, by) {
-            true => Ok(()),
-            false => Err(RefusalReason::NoAuth),
+        if is_permitted(&node.acl, wanted, by) {
+            Ok(())
+        } else {
+            Err(RefusalReason::NoAuth)
         }
     }
 
@@ -449,9 +451,10 @@ impl Model {
 }
 
 fn check_path(path: &str) -> Result<(), RefusalReason> {
-    match is_valid_path(path) {
-        true => Ok(()),
-        false => Err(RefusalReason::BadArguments),
+    if is_valid_path(path) {
+        Ok(())
+    } else {
+        Err(RefusalReason::BadArguments)
     }
 }
 

@@ -73,9 +73,10 @@ impl ConnectionTable {
             let is_removed = self.member.removal().is_some();
             let now = Instant::now();
             for connection in self.all() {
-                match is_removed || connection.has_changed_account() {
-                    true => connection.send_elsewhere(),
-                    false => connection.supervise(now),
+                if is_removed || connection.has_changed_account() {
+                    connection.send_elsewhere()
+                } else {
+                    connection.supervise(now)
                 }
             }
         }

@@ -198,12 +198,11 @@ pub(super) async fn answer(context: &RequestContext<'_>, request: FuzzyWatchRequ
     change_watch(connection, watch, |keys| {
         is_complete = keys.restart(&context.caller, &request, &names, revision)
     });
-    match is_complete {
-        true => encode_success(kind, NoFields {}),
-        false => {
-            let message = format!("only {MAX_FUZZY_MATCHES} of the matching names are reported");
-            encode_failure(kind, FAILURE, TOO_MANY_MATCHES, &message)
-        }
+    if is_complete {
+        encode_success(kind, NoFields {})
+    } else {
+        let message = format!("only {MAX_FUZZY_MATCHES} of the matching names are reported");
+        encode_failure(kind, FAILURE, TOO_MANY_MATCHES, &message)
     }
 }
 

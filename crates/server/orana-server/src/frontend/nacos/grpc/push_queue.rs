@@ -174,9 +174,10 @@ impl PushQueue {
         if is_success && matches!(push, Push::Service(_)) {
             ACKNOWLEDGED_LISTS.fetch_add(1, Ordering::Relaxed);
         }
-        match is_success {
-            true => state.failures = 0,
-            false => state.repeat(push),
+        if is_success {
+            state.failures = 0
+        } else {
+            state.repeat(push)
         }
     }
 
@@ -188,9 +189,10 @@ impl PushQueue {
         }
         let sent = std::mem::take(&mut state.sent);
         for (id, (push, deadline)) in sent {
-            match deadline > now {
-                true => drop(state.sent.insert(id, (push, deadline))),
-                false => state.repeat(push),
+            if deadline > now {
+                drop(state.sent.insert(id, (push, deadline)))
+            } else {
+                state.repeat(push)
             }
         }
     }
