@@ -55,6 +55,12 @@ pub fn kind_of_metadata(metadata: &BTreeMap<String, String>) -> InstanceKind {
 const FORMAT: u8 = 2;
 /// Ends after `details`.
 const FIRST_FORMAT: u8 = 1;
+/// Host, port and status, and then the fields of [`FORMAT`], compressed with LZ4.
+const COMPRESSED_FORMAT: u8 = 3;
+/// Smaller records save too little. Larger ones have long lists of similar names, such as methods.
+const MIN_COMPRESSED_BYTES: usize = 512;
+/// LZ4 cannot shrink data further, so a record that claims a larger size is damaged.
+const MAX_COMPRESSION_RATIO: usize = 255;
 /// The encoded defaults of the fields that the first format lacks.
 const ADDED_FIELDS: [u8; 4] = [0; 4];
 
@@ -63,6 +69,17 @@ const ADDED_FIELDS: [u8; 4] = [0; 4];
 pub(crate) struct ReportedStatus {
     pub(crate) enabled: bool,
     pub(crate) healthy: bool,
+}
+
+/// The beginning of a record in [`COMPRESSED_FORMAT`]: what the state reads for each list.
+#[derive(Serialize, Deserialize)]
+struct CompressedHead<'r> {
+    host: &'r str,
+    port: u16,
+    enabled: bool,
+    healthy: bool,
+    /// The size of the fields before compression.
+    field_bytes: usize,
 }
 
 impl InstanceRecord {
@@ -86,7 +103,21 @@ impl InstanceRecord {
     /// The bytes of [`Registration::record`](crate::Registration::record).
     pub fn encode(&self) -> Vec<u8> {
         // Writing to memory cannot fail, and all fields have a known length.
-        postcard::to_extend(&(FORMAT, self), Vec::with_capacity(96)).unwrap_or_default()
+        let plain = postcard::to_extend(&(FORMAT, self), Vec::with_capacity(96)).unwrap_or_default();
+        if plain.len() < MIN_COMPRESSED_BYTES {
+            return plain;
+        }
+        let fields = &plain[1..];
+        let head = CompressedHead {
+            host: &self.host,
+            port: self.port,
+            enabled: self.enabled,
+            healthy: self.healthy,
+            field_bytes: fields.len(),
+        };
+        let mut compressed = postcard::to_allocvec(&(COMPRESSED_FORMAT, head)).unwrap_or_default();
+        compressed.extend(lz4_flex::compress(fields));
+        if compressed.len() < plain.len() { compressed } else { plain }
     }
 
     /// `None` if the record is damaged, or if a newer version has written it.
@@ -94,13 +125,14 @@ impl InstanceRecord {
         match bytes.split_first()? {
             (&FORMAT, fields) => postcard::from_bytes(fields).ok(),
             (&FIRST_FORMAT, fields) => postcard::from_bytes(&[fields, &ADDED_FIELDS].concat()).ok(),
+            (&COMPRESSED_FORMAT, rest) => postcard::from_bytes(&decompress_fields(rest)?).ok(),
             _ => None,
         }
     }
 
-    /// Whether an encoded record has the present format.
+    /// Whether an encoded record has another format than the first one.
     pub(crate) fn has_present_format(bytes: &[u8]) -> bool {
-        bytes.first() == Some(&FORMAT)
+        matches!(bytes.first(), Some(&(FORMAT | COMPRESSED_FORMAT)))
     }
 
     /// Host and port of an encoded record, without the cost of the other fields.
@@ -110,6 +142,10 @@ impl InstanceRecord {
 
     /// The status in an encoded record, without the cost of the other fields.
     pub(crate) fn decode_status(bytes: &[u8]) -> Option<ReportedStatus> {
+        if let Some((&COMPRESSED_FORMAT, rest)) = bytes.split_first() {
+            let CompressedHead { enabled, healthy, .. } = postcard::from_bytes(rest).ok()?;
+            return Some(ReportedStatus { enabled, healthy });
+        }
         let (head, mut rest) = postcard::take_from_bytes::<(&[u8], u16, usize)>(fields_of(bytes)?).ok()?;
         let (_host, _port, metadata_entries) = head;
         for _ in 0..metadata_entries {
@@ -129,10 +165,18 @@ impl InstanceRecord {
     }
 }
 
-/// The fields of a record whose format is known. All formats begin with the same fields.
+/// The fields of a record whose format is known. All formats begin with host and port.
 fn fields_of(record: &[u8]) -> Option<&[u8]> {
     let (format, fields) = record.split_first()?;
-    (FIRST_FORMAT..=FORMAT).contains(format).then_some(fields)
+    (FIRST_FORMAT..=COMPRESSED_FORMAT).contains(format).then_some(fields)
+}
+
+fn decompress_fields(record: &[u8]) -> Option<Vec<u8>> {
+    let (head, compressed) = postcard::take_from_bytes::<CompressedHead<'_>>(record).ok()?;
+    if head.field_bytes / MAX_COMPRESSION_RATIO > compressed.len() {
+        return None;
+    }
+    lz4_flex::decompress(compressed, head.field_bytes).ok()
 }
 
 #[cfg(test)]
@@ -166,7 +210,7 @@ mod tests {
         first.truncate(first.len() - ADDED_FIELDS.len());
         first[0] = FIRST_FORMAT;
         assert_eq!(InstanceRecord::decode(&first), Some(record()));
-        assert_eq!(InstanceRecord::decode(&[FORMAT + 1, 0]), None);
+        assert_eq!(InstanceRecord::decode(&[COMPRESSED_FORMAT + 1, 0]), None);
         assert_eq!(InstanceRecord::decode(&[]), None);
     }
 
@@ -174,5 +218,24 @@ mod tests {
     fn ipv6_addresses_have_brackets() {
         assert_eq!(InstanceRecord::new("::1", 80, BTreeMap::new()).address(), "[::1]:80");
         assert_eq!(InstanceRecord::new("a", 80, BTreeMap::new()).address(), "a:80");
+    }
+
+    #[test]
+    fn a_large_record_is_compressed_and_its_address_and_status_stay_readable() {
+        let methods: Vec<_> = (0..60).map(|number| format!("findOrderByCustomer{number}")).collect();
+        let mut record = InstanceRecord::new("127.0.0.7", 80, [("methods".to_owned(), methods.join(","))].into());
+        record.healthy = false;
+        let bytes = record.encode();
+        assert!(bytes.len() < record.metadata["methods"].len() / 2);
+        assert_eq!(InstanceRecord::decode(&bytes), Some(record));
+        assert_eq!(InstanceRecord::decode_address(&bytes), Some(("127.0.0.7", 80)));
+        let status = ReportedStatus {
+            enabled: true,
+            healthy: false,
+        };
+        assert_eq!(InstanceRecord::decode_status(&bytes), Some(status));
+        for length in 0..bytes.len() {
+            assert_eq!(InstanceRecord::decode(&bytes[..length]), None);
+        }
     }
 }
