@@ -75,7 +75,7 @@ impl ServerServiceArgs {
             Err(_) if !needs_server => return Ok(None),
             services => services?,
         };
-        services.retain(|service| is_named(service, &about.service));
+        services.retain(|service| is_named(service, &about.service) || service.id == about.service.to_string());
         // Only the instances themselves can tell whether they provide such a service.
         if !needs_server && services.iter().any(|service| service.state == ServiceState::Unknown) {
             return Ok(None);
@@ -117,6 +117,7 @@ impl ServerServices<'_> {
             "RELEASE",
             "STARTED",
             "NAMESPACE",
+            "THROUGH",
             "STATE",
         ];
         self.print("providers", &entries, headings, provider_row)
@@ -260,7 +261,7 @@ pub(crate) fn health(process: &Process) -> String {
     text
 }
 
-fn provider_row(provider: &ServiceEntry<'_, ServiceInstance>) -> [String; 9] {
+fn provider_row(provider: &ServiceEntry<'_, ServiceInstance>) -> [String; 10] {
     let process = &provider.entry.process;
     row([
         &process.address,
@@ -271,6 +272,7 @@ fn provider_row(provider: &ServiceEntry<'_, ServiceInstance>) -> [String; 9] {
         &process.release,
         &Time(process.started_at),
         &provider.entry.namespace,
+        &process.registered_through.to_string(),
         &health(process),
     ])
 }

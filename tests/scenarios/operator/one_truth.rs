@@ -9,7 +9,7 @@ use orana_tests::admin_client::{AdminClient, ensure_fields, keep_alive, register
 use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, http, run_scenario, tier};
+use orana_tests::{TestScenario, http, requests, run_scenario, tier};
 use serde_json::{Value, json};
 
 const STOCK: &str = "org.example.Stock";
@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One member with a client of its API and one of its Nacos port.
 struct Registry {
-    _cluster: FrontendCluster,
+    cluster: FrontendCluster,
     ports: FrontendPorts,
     api: AdminClient,
     nacos: AdminClient,
@@ -29,7 +29,7 @@ impl Registry {
         let cluster = FrontendCluster::start(scenario, 1, settings)?;
         let ports = cluster.ports[0];
         Ok(Registry {
-            _cluster: cluster,
+            cluster,
             ports,
             api: AdminClient::new(ports.http),
             nacos: AdminClient::new(ports.nacos).with(http::FORM.trim()),
@@ -375,5 +375,145 @@ fn dead_services_leave_the_list() {
             api.expect(204, &format!("DELETE /v1/instances/job-{number}/a"), "")?;
         }
         registry.wait_for("services", json!({"total": 1, "services": [{"id": "job-0"}]}))
+    });
+}
+
+#[tier(basic)]
+fn operators_see_the_weight_that_dubbo_consumers_use() {
+    run_scenario("truth-weight", 0, |scenario| {
+        let registry = Registry::start(scenario, &[])?;
+        registry.register_nodes(&[provider(1, "&weight=200")])?;
+        let instance = format!("PUT /v1/{SERVICE}/instances/10.0.0.1:20880");
+        let refusal = registry.api.expect(409, &instance, json!({"weight": 7}))?;
+        ensure!(refusal.to_string().contains("orana change weight"));
+
+        // Nacos resets a weight that the request does not name.
+        let update = format!("PUT /nacos/v1/ns/instance?serviceName=providers:{STOCK}::&ip=10.0.0.1&port=20880");
+        registry.nacos.expect(200, &update, "")?;
+        registry.wait_for(
+            &format!("{SERVICE}/instances"),
+            json!({"instances": [{"weight": 200.0}]}),
+        )
+    });
+}
+
+#[tier(basic)]
+fn a_change_and_a_journal_keep_to_their_namespace() {
+    run_scenario("truth-namespace", 0, |scenario| {
+        let registry = Registry::start(scenario, &[])?;
+        let api = &registry.api;
+        registry.register_in_nacos("ip=127.0.0.2&port=80&namespaceId=dev")?;
+        let switch_off = json!({"enabled": false});
+        let refusal = api.expect(404, "PUT /v1/services/shop/instances/127.0.0.2:80", &switch_off)?;
+        ensure!(refusal.to_string().contains("name the namespace `dev`"));
+        api.expect(404, "DELETE /v1/services/shop", "")?;
+        api.expect(
+            200,
+            "PUT /v1/services/shop@DEFAULT_GROUP@dev/instances/127.0.0.2:80",
+            &switch_off,
+        )?;
+
+        registry.register_in_nacos("ip=127.0.0.3&port=80")?;
+        let journal = api.get("journal?subject=shop@DEFAULT_GROUP@dev")?.to_string();
+        ensure!(
+            journal.contains("127.0.0.2") && !journal.contains("127.0.0.3"),
+            "{journal}"
+        );
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn operators_see_and_can_end_a_gray_release_whose_configuration_is_gone() {
+    run_scenario("truth-gray", 0, |scenario| {
+        let Registry { api, nacos, .. } = &Registry::start(scenario, &[])?;
+        let config = "/nacos/v1/cs/configs?group=G&dataId=cart";
+        nacos.expect(200, &format!("POST {config}&content=all"), "")?;
+        api.expect(422, "PUT /v1/configs/public/G/cart/gray?addresses=nonsense", "some")?;
+        api.expect(200, "PUT /v1/configs/public/G/cart/gray?addresses=127.0.0.1", "some")?;
+        nacos.expect(200, &format!("DELETE {config}"), "")?;
+
+        ensure_fields(&api.get("configs")?, json!({"configs": [{"key": "cart"}]}))?;
+        ensure_fields(
+            &api.get("configs/public/G/cart")?,
+            json!({"text": "", "gray_text": "some"}),
+        )?;
+        api.expect(200, "DELETE /v1/configs/public/G/cart", "")?;
+        nacos.expect(404, &format!("GET {config}"), "").map(drop)
+    });
+}
+
+#[tier(basic)]
+fn an_undo_never_writes_substitutes_for_bytes() {
+    run_scenario("truth-binary", 0, |scenario| {
+        let registry = Registry::start(scenario, &[])?;
+        registry
+            .nacos
+            .expect(200, "POST /nacos/v1/cs/configs?group=G&dataId=gbk&content=a", "")?;
+        let mut session = RawClient::connect(registry.ports.zookeeper, 20_000)?;
+        for data in [&b"\xd6\xd0"[..], b"text"] {
+            ensure!(session.call(&requests::set_data("/dubbo/config/G/gbk", data))?.is_ok());
+        }
+        let change = &registry.api.get("changes")?["changes"][0]["revision"];
+        registry
+            .api
+            .expect(409, &format!("POST /v1/changes/{change}/undo"), "")
+            .map(drop)
+    });
+}
+
+#[tier(basic)]
+fn nacos_pollers_of_one_host_count_apart_and_only_for_their_version() {
+    run_scenario("truth-pollers", 0, |scenario| {
+        let registry = Registry::start(scenario, &[])?;
+        registry.register_nodes(&[provider(1, "&version=1"), provider(2, "&version=2")])?;
+        for (version, port) in [(1, 1), (1, 2), (2, 3)] {
+            let query = format!("serviceName=providers:{STOCK}:{version}:&udpPort={port}&app=web{port}");
+            registry
+                .nacos
+                .expect(200, &format!("GET /nacos/v1/ns/instance/list?{query}"), "")?;
+        }
+        let first = json!({"total": 2, "consumers": [{"application": "web1"}, {"application": "web2"}]});
+        registry.wait_for(&format!("services/{STOCK}:1:/consumers"), first)?;
+        let second = json!({"total": 1, "consumers": [{"application": "web3"}]});
+        registry.wait_for(&format!("services/{STOCK}:2:/consumers"), second)
+    });
+}
+
+#[tier(basic)]
+fn an_account_of_one_namespace_learns_no_names_of_another() {
+    run_scenario("truth-names", 0, |scenario| {
+        let mut registry = Registry::start(scenario, &[])?;
+        registry.register_in_nacos("ip=127.0.0.2&port=80&namespaceId=secret")?;
+        let nacos = &registry.nacos;
+        nacos.expect(
+            200,
+            "POST /nacos/v1/console/namespaces?customNamespaceId=secret&namespaceName=n",
+            "",
+        )?;
+        nacos.expect(
+            200,
+            "POST /nacos/v1/cs/configs?tenant=secret&group=G&dataId=k&content=a",
+            "",
+        )?;
+        let change = registry.api.get("changes")?["changes"][0]["revision"].clone();
+        let admin = registry.api.set_up(&registry.cluster.members.server(0).data())?;
+        let account = json!({"name": "dev", "role": "operator", "patterns": ["namespace:dev"]});
+        let limited = registry
+            .api
+            .with_bearer(&admin.expect(201, "POST /v1/tokens", account)?["token"]);
+
+        for (status, line, body) in [
+            (200, "GET /nacos/v1/console/namespaces".to_owned(), ""),
+            (403, "POST /v1/drains".to_owned(), r#"{"address":"127.0.0.2:80"}"#),
+            (403, "GET /v1/services/shop".to_owned(), ""),
+            (403, format!("GET /v1/changes/{change}"), ""),
+            (403, format!("POST /v1/changes/{change}/undo"), ""),
+            (200, "GET /v1/audit".to_owned(), ""),
+        ] {
+            let answer = limited.expect(status, &line, body)?;
+            ensure!(!answer.to_string().contains("secret"), "{line}: {answer}");
+        }
+        Ok(())
     });
 }

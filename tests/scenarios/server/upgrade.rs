@@ -215,7 +215,6 @@ impl GoldenData {
         Ok(())
     }
 
-    /// The server removes versions older than 90 days, for the first time a minute after its start.
     fn check_history(&self) -> Result<()> {
         let name = self.name;
         for (configuration, first) in [

@@ -211,6 +211,19 @@ impl Caller {
         }
     }
 
+    /// Refuses a request that leads to a place outside the patterns, without naming that place. `subject` is what
+    /// the request has named.
+    pub fn refuse_foreign(&self, subject: &str) -> AccessDenied {
+        let reason = format!("`{subject}` is outside the patterns of `{}`", self.name());
+        self.refuse("access", subject, AccessDenied::Forbidden(reason))
+    }
+
+    /// Whether the patterns allow any place in a namespace.
+    pub fn may_use_namespace(&self, namespace: &str) -> bool {
+        self.patterns()
+            .is_none_or(|patterns| patterns.include_namespace(namespace))
+    }
+
     /// Writes a refusal to the audit log, and returns it.
     pub fn refuse(&self, action: &str, subject: &str, denial: AccessDenied) -> AccessDenied {
         self.0.control.audit_refusal(self, action, subject, &denial);

@@ -94,13 +94,18 @@ impl AccessPatterns {
         self.of_kind(kind).next().is_none() || self.of_kind(kind).any(matches)
     }
 
+    /// Whether the patterns for namespaces allow this one.
+    pub fn include_namespace(&self, namespace: &str) -> bool {
+        // Services of Nacos that have no place in the tree are in `NAMESPACE@nacos`.
+        self.allows("namespace", namespace.trim_end_matches("@nacos"))
+    }
+
     /// Whether the place is allowed.
     pub fn permit(&self, namespace: &str, path: &str) -> bool {
         if self.is_empty() {
             return true;
         }
-        // Services of Nacos that have no place in the tree are in `NAMESPACE@nacos`.
-        if !self.allows("namespace", namespace.trim_end_matches("@nacos")) {
+        if !self.include_namespace(namespace) {
             return false;
         }
         let below = format!("{path}/");

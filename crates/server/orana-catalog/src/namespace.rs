@@ -9,7 +9,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{CommandAction, RecordWrite, RefusalReason, State, Zxid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Author, Catalog, CatalogError, DamagedRecord, Snapshot, record};
+use crate::{Author, Catalog, CatalogError, ConfigId, DamagedRecord, Snapshot, record};
 
 const AREA: &str = "namespaces";
 
@@ -53,6 +53,7 @@ impl Namespace {
     /// If a record cannot be read.
     pub fn all(snapshot: &Snapshot) -> Result<Vec<Namespace>, DamagedRecord> {
         let state = &snapshot.state;
+        let released = ConfigId::with_gray_release(state, None);
         let has_configs = |namespace: &&str| {
             let names = [CONFIG_AREA, namespace];
             let mut groups = state.record_names(&names);
@@ -63,7 +64,8 @@ impl Namespace {
             .services
             .iter()
             .map(|service| &*service.id.namespace)
-            .chain(of_configs);
+            .chain(of_configs)
+            .chain(released.iter().map(|config| &*config.namespace));
         let used: std::collections::BTreeSet<&str> = used.chain([PUBLIC_NAMESPACE]).collect();
         let mut labels: BTreeMap<String, Option<NamespaceLabel>> =
             used.iter().map(|id| ((*id).to_owned(), None)).collect();

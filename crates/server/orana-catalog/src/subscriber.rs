@@ -39,7 +39,7 @@ pub struct ClientLabel {
 pub struct Subscriber {
     /// Its protocol.
     pub frontend: Frontend,
-    /// Its connection. The port is 0 for a client that polls, because it uses many connections.
+    /// Its connection. A client that polls uses many connections; it has its port for pushes, or 0.
     pub address: SocketAddr,
     /// What it has said about itself.
     pub label: ClientLabel,
@@ -187,16 +187,28 @@ struct ClientReads {
     caller: Caller,
     label: ClientLabel,
     lease: Option<LeaseId>,
-    /// The revision and the time, by the hash of the directory.
-    lists: HashMap<u64, (i64, Instant), RandomState>,
+    polls: bool,
+    /// By the hash of directory and service.
+    lists: HashMap<u64, LastRead, RandomState>,
+}
+
+struct LastRead {
+    directory_hash: u64,
+    service: Option<Arc<str>>,
+    revision: i64,
+    at: Instant,
 }
 
 /// A client has received a list.
 pub struct ListRead<'r> {
     /// The client.
     pub caller: &'r Caller,
-    /// With 0, the client is a subscriber while it polls; otherwise until [`ListReads::forget`].
+    /// Tells the clients of one host apart; 0 if nothing does.
     pub port: u16,
+    /// Whether the client is a subscriber while it polls. Otherwise it is one until [`ListReads::forget`].
+    pub polls: bool,
+    /// As in [`Subscriber::service`].
+    pub service: Option<&'r Arc<str>>,
     /// `None` for all applications at once, as Eureka clients read them.
     pub directory: Option<&'r ServiceDirectory>,
     /// The list contains all changes up to this revision.
@@ -209,7 +221,7 @@ impl ListReads {
     /// Notes a read. `label` is called for a new client.
     pub fn record(&self, read: &ListRead<'_>, now: Instant, label: impl FnOnce() -> ClientLabel) {
         let origin = read.caller.origin();
-        let hash = self.hasher.hash_one(read.directory);
+        let hash = self.hasher.hash_one((read.directory, read.service));
         let mut table = self.clients.lock();
         let has_room = table.reads < MAX_READS;
         let key = (origin.frontend, (origin.address, read.port).into());
@@ -220,11 +232,18 @@ impl ListReads {
             caller: read.caller.clone(),
             label: label(),
             lease: read.lease,
+            polls: read.polls,
             lists: HashMap::default(),
         });
         let is_new = !client.lists.contains_key(&hash);
         if has_room || !is_new {
-            client.lists.insert(hash, (read.revision, now));
+            let last = LastRead {
+                directory_hash: self.hasher.hash_one(read.directory),
+                service: read.service.cloned(),
+                revision: read.revision,
+                at: now,
+            };
+            client.lists.insert(hash, last);
             table.reads += usize::from(is_new);
         }
     }
@@ -243,9 +262,9 @@ impl ListReads {
 
     pub(crate) fn prune(&self, now: Instant) {
         let mut table = self.clients.lock();
-        table.by_client.retain(|(_, address), client| {
-            if address.port() == 0 {
-                client.lists.retain(|_, (_, at)| now < *at + POLL_TIMEOUT);
+        table.by_client.retain(|_, client| {
+            if client.polls {
+                client.lists.retain(|_, last| now < last.at + POLL_TIMEOUT);
             }
             !client.lists.is_empty()
         });
@@ -264,26 +283,33 @@ impl ListReads {
         positions.insert(self.hasher.hash_one(None::<&ServiceDirectory>), applications.to_vec());
         let mut found = Vec::new();
         for ((frontend, address), client) in &self.clients.lock().by_client {
-            let mut by_revision: BTreeMap<i64, Vec<usize>> = BTreeMap::new();
-            for (hash, (revision, _)) in &client.lists {
-                for position in positions.get(hash).into_iter().flatten() {
+            let mut by_revision: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+            for last in client.lists.values() {
+                for position in positions.get(&last.directory_hash).into_iter().flatten() {
                     let directory = &directories[*position];
                     if client.caller.sees(&directory.namespace, &directory.path) {
-                        by_revision.entry(*revision).or_default().push(*position);
+                        by_revision
+                            .entry((last.revision, &last.service))
+                            .or_default()
+                            .push(*position);
                     }
                 }
             }
-            found.extend(by_revision.into_iter().map(|(revision, directories)| Following {
-                subscriber: Subscriber {
-                    frontend: *frontend,
-                    address: *address,
-                    label: client.label.clone(),
-                    revision,
-                    lease: client.lease,
-                    service: None,
-                },
-                directories,
-            }));
+            found.extend(
+                by_revision
+                    .into_iter()
+                    .map(|((revision, service), directories)| Following {
+                        subscriber: Subscriber {
+                            frontend: *frontend,
+                            address: *address,
+                            label: client.label.clone(),
+                            revision,
+                            lease: client.lease,
+                            service: service.clone(),
+                        },
+                        directories,
+                    }),
+            );
         }
         found
     }

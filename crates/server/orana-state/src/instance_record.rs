@@ -117,7 +117,11 @@ impl InstanceRecord {
         };
         let mut compressed = postcard::to_allocvec(&(COMPRESSED_FORMAT, head)).unwrap_or_default();
         compressed.extend(lz4_flex::compress(fields));
-        if compressed.len() < plain.len() { compressed } else { plain }
+        if compressed.len() < plain.len() {
+            compressed
+        } else {
+            plain
+        }
     }
 
     /// `None` if the record is damaged, or if a newer version has written it.

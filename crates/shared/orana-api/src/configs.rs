@@ -236,6 +236,8 @@ pub struct Config {
     pub listeners: Vec<ConfigListener>,
     /// The clients that get the text of a gray release.
     pub gray_addresses: Option<Vec<String>>,
+    /// The text that these clients get.
+    pub gray_text: Option<String>,
 }
 
 /// A client that follows a configuration.

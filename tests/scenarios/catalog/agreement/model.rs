@@ -274,7 +274,13 @@ impl Model {
                     description,
                 }));
             }
-            Operation::Delete { config, .. } => self.config(config).history.push(None),
+            Operation::Delete { config, channel } => {
+                let config = self.config(config);
+                config.history.push(None);
+                if channel == Channel::Api {
+                    config.gray = None;
+                }
+            }
             Operation::Undo { config } => {
                 let history = &mut self.config(config).history;
                 let before = history.iter().nth_back(1).cloned().flatten();

@@ -252,11 +252,9 @@ impl<'v> MemberViews<'v> {
             })?;
             let configs = configs.into_iter().flat_map(|list| list.configs);
             let configs: BTreeSet<_> = configs.map(|config| (config.name.group, config.name.key)).collect();
-            let existing = self
-                .model
-                .configs
-                .iter()
-                .filter(|(name, config)| name.namespace == namespace && config.current().is_some());
+            let existing = self.model.configs.iter().filter(|(name, config)| {
+                name.namespace == namespace && (config.current().is_some() || config.gray.is_some())
+            });
             let existing = existing
                 .map(|(name, _)| (name.group.to_owned(), name.name.to_owned()))
                 .collect();
@@ -310,9 +308,11 @@ impl<'v> MemberViews<'v> {
                 one.gray_addresses.is_some(),
             )
         });
-        let expected = config
-            .current()
-            .map(|one| (one.text.clone(), one.description.clone(), config.gray.is_some()));
+        let has_gray = config.gray.is_some();
+        let expected = match config.current() {
+            Some(one) => Some((one.text.clone(), one.description.clone(), has_gray)),
+            None => has_gray.then(|| (String::new(), String::new(), true)),
+        };
         ensure_equal("text, description and gray release in the API", shown, expected)?;
         self.check_history(name, config)
     }

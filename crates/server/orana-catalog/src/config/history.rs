@@ -32,6 +32,8 @@ pub struct RecordedWrite {
     pub before: Option<Version>,
     /// `None` if the command has deleted it.
     pub after: Option<Version>,
+    /// Whether a ZooKeeper client had written bytes that are no UTF-8. `before` has substitutes for them.
+    pub was_binary: bool,
 }
 
 /// The kept versions of a configuration, the newest one first. No rights are checked.
@@ -77,13 +79,20 @@ pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<Recorded
         let (Some(id), Some(after)) = (ConfigId::of_path(path), versions.next()) else {
             continue;
         };
-        let before = match versions.next() {
+        let previous = versions.next();
+        let was_binary = previous.is_some_and(|previous| str::from_utf8(previous.data).is_err());
+        let before = match previous {
             Some(before) => decode(path, &before)?,
             None if after.number == 1 => None,
             None => continue,
         };
         let after = decode(path, &after)?;
-        writes.push(RecordedWrite { id, before, after });
+        writes.push(RecordedWrite {
+            id,
+            before,
+            after,
+            was_binary,
+        });
     }
     Ok(writes)
 }

@@ -234,6 +234,30 @@ impl ConfigId {
         ids.into_iter().collect()
     }
 
+    /// [`ConfigId::all`], and the configurations of which only a gray release is left.
+    pub fn all_in_use(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
+        let mut ids = ConfigId::all(state, namespace);
+        ids.extend(ConfigId::with_gray_release(state, namespace));
+        ids.sort();
+        ids.dedup();
+        ids
+    }
+
+    pub(crate) fn with_gray_release(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
+        let mut ids = Vec::new();
+        let is_wanted = |name: &&str| namespace.is_none_or(|wanted| wanted == *name);
+        for namespace in state.record_names(&[GRAY_AREA]).filter(is_wanted) {
+            for group in state.record_names(&[GRAY_AREA, namespace]) {
+                for key in state.record_names(&[GRAY_AREA, namespace, group]) {
+                    if state.records(&[GRAY_AREA, namespace, group, key]).next().is_some() {
+                        ids.push(ConfigId::of_names(namespace, group, key));
+                    }
+                }
+            }
+        }
+        ids
+    }
+
     /// The mappings and metadata documents in the tree. Dubbo applications write them, and Nacos clients list
     /// them as configurations.
     pub fn generated(state: &State) -> Vec<ConfigId> {

@@ -180,6 +180,11 @@ impl Config {
         Ok(())
     }
 
+    /// Whether it has a version for all clients, or a gray release.
+    pub fn exists(&self) -> bool {
+        self.current.is_some() || !self.gray.is_empty()
+    }
+
     /// The version for all clients.
     pub fn version(&self) -> Option<&Version> {
         self.current.as_ref().map(|stored| &stored.version)

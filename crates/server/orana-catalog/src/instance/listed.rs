@@ -142,10 +142,14 @@ impl ListedEntry<'_> {
 
     /// The facts of the instance with its setting, in the form that the reader knows.
     pub fn record(&self) -> InstanceRecord {
-        let mut record = self.instance.record_of(self.registration);
         if self.reader != ListReader::Nacos {
+            let mut record = self.instance.record_of(self.registration);
             zone_to_metadata(&mut record);
-        } else if !self.reader.owns(self.registration) {
+            return record;
+        }
+        // Nacos clients read back what they have set, also for a Dubbo interface.
+        let mut record = self.instance.record_with_setting(self.registration);
+        if !self.reader.owns(self.registration) {
             record.zone = record.zone.or_else(|| record.metadata.get(ZONE_KEY).cloned());
             if record.tls_port == Some(record.port) {
                 record.metadata.insert(SECURE_KEY.to_owned(), "true".to_owned());

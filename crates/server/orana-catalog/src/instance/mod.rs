@@ -144,7 +144,18 @@ impl Instance {
         record
     }
 
+    /// The facts that consumers use. Those of a Dubbo interface read only the URL, which no setting changes.
     pub(crate) fn record_of(&self, registration: &Registration) -> InstanceRecord {
+        let Some(url) = registration.url() else {
+            return self.record_with_setting(registration);
+        };
+        InstanceRecord {
+            weight: tree_node::weight_of_url(&url),
+            ..registration.record(&self.address)
+        }
+    }
+
+    pub(crate) fn record_with_setting(&self, registration: &Registration) -> InstanceRecord {
         let mut record = registration.record(&self.address);
         if let Some(setting) = &self.setting {
             setting.apply_to(&mut record);

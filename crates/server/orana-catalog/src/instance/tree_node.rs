@@ -112,7 +112,7 @@ pub(super) fn record_of_url(url: &ServiceUrl) -> Option<InstanceRecord> {
     Some(record)
 }
 
-fn weight_of_url(url: &ServiceUrl) -> f64 {
+pub(super) fn weight_of_url(url: &ServiceUrl) -> f64 {
     let weight = url.number::<f64>("weight").filter(|weight| weight.is_finite());
     weight.map_or(DEFAULT_WEIGHT, |weight| weight.max(0.0))
 }

@@ -8,7 +8,7 @@ mod snapshot;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orana_access::{AccessDenied, Caller};
+use orana_access::Caller;
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceUrl, percent};
 use orana_state::{ServiceDirectory, path};
@@ -159,18 +159,6 @@ impl Service {
             || (*self.id.group == *DEFAULT_GROUP
                 && !self.provided_by.is_empty()
                 && self.provided_by.iter().all(sees_application))
-    }
-
-    /// Like [`Service::is_visible`]. A refusal is audited.
-    ///
-    /// # Errors
-    /// If the service is outside the patterns of the caller.
-    pub fn check_access(&self, caller: &Caller) -> Result<(), AccessDenied> {
-        if self.is_visible(caller) {
-            return Ok(());
-        }
-        let directory = self.id.directory();
-        caller.check_path(&directory.namespace, &directory.path)
     }
 }
 

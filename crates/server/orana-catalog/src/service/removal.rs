@@ -95,7 +95,7 @@ impl Catalog {
             Some(RefusalReason::NoAuth) => {
                 return Err(CatalogError::Conflict(format!(
                     "ZooKeeper clients have made the directory `{}` and may rely on it; remove it with \
-                     `orana clean` or a ZooKeeper client",
+                     a ZooKeeper client",
                     directory.path
                 )));
             }

@@ -56,7 +56,7 @@ pub(super) async fn show(request: &PageRequest<'_>, host: &str) -> PageResult {
     let table = DataTable::new(request, words.registrations, rows).or_say(words.not_registered);
     page.add(table.paged(request, &found.page).sorted(request));
     page.heading(words.journal);
-    page.add(journal(request, &found.address).await?);
+    page.add(journal(request, &found.address, request.text("namespace")).await?);
     Ok(page)
 }
 
@@ -155,11 +155,15 @@ fn consumer_name(consumer: &MissingConsumer) -> String {
 }
 
 /// `subject` has addresses, hosts or names of services, with commas between them.
-pub(super) async fn journal(request: &PageRequest<'_>, subject: &str) -> ApiResult<DataTable> {
+pub(super) async fn journal(
+    request: &PageRequest<'_>,
+    subject: &str,
+    namespace: Option<String>,
+) -> ApiResult<DataTable> {
     let words = request.words;
     let query = ListJournal {
         subject: Some(subject.to_owned()),
-        namespace: request.text("namespace"),
+        namespace,
         to: request.parsed("to")?,
         ..ListJournal::default()
     };

@@ -122,7 +122,7 @@ pub(super) async fn show(request: &PageRequest<'_>, name: &str) -> PageResult {
         }
         "journal" => {
             let subject = format!("{name},{}", application.provides.join(","));
-            page.add(addresses::journal(request, &subject).await?);
+            page.add(addresses::journal(request, &subject, request.text("namespace")).await?);
         }
         _ => {
             let instances = application.instances.iter();

@@ -211,6 +211,7 @@ async fn consumers(request: &PageRequest<'_>, service: &Service) -> ApiResult<Da
 async fn add_journal(request: &PageRequest<'_>, page: &mut PageContent, service: &Service) -> ApiResult<()> {
     let query = ListChanges {
         q: Some(service.interface.clone()),
+        namespace: Some(service.namespace.clone()),
         size: Some(MAX_CHANGES),
         ..ListChanges::default()
     };
@@ -218,7 +219,7 @@ async fn add_journal(request: &PageRequest<'_>, page: &mut PageContent, service:
     page.heading(request.words.last_changes);
     page.add(changes::table(request, &list.changes));
     page.heading(request.words.instances);
-    page.add(addresses::journal(request, &service.interface).await?);
+    page.add(addresses::journal(request, &service.interface, Some(service.namespace.clone())).await?);
     Ok(())
 }
 

@@ -186,10 +186,13 @@ impl Operations {
         target: &InstanceAddress<'static>,
         request: &StartDrain,
     ) -> OperationResult<DrainRecord> {
-        for (service, _) in snapshot.instances_at(target) {
-            service.check_access(caller)?;
-        }
         let address = target.to_string();
+        if snapshot
+            .instances_at(target)
+            .any(|(service, _)| !service.is_visible(caller))
+        {
+            return Err(caller.refuse_foreign(&address).into());
+        }
         let existing = DrainRecord::read(&snapshot.state, &address)?;
         let situation = DrainSituation {
             author: caller.name(),

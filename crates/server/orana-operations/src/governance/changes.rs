@@ -9,6 +9,7 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_rights, recorded_writes};
 use orana_member::unix_ms;
 use orana_state::Zxid;
+use orana_state::audit::AuditEntry;
 
 use super::RuleBook;
 use super::configs::next_version;
@@ -39,18 +40,18 @@ fn parse_change_id(text: &str) -> OperationResult<Zxid> {
     }
 }
 
-/// The interfaces that an application provides. Of several namespaces, the default one wins.
+/// The interfaces that an application provides in one namespace.
 fn provided_interfaces(
     snapshot: &Snapshot,
     caller: &Caller,
     name: &str,
-    namespace: Option<&str>,
+    namespace: &str,
 ) -> OperationResult<Vec<Arc<Service>>> {
-    let mut services = visible_services(snapshot, caller, namespace);
+    let mut services = visible_services(snapshot, caller, Some(namespace));
     services.retain(|service| service.involves(name));
     if services.is_empty() {
         return Err(OperationError::not_found(format!(
-            "no process of the application `{name}` is registered"
+            "no process of the application `{name}` is registered in the namespace `{namespace}`"
         )));
     }
     services.retain(|service| {
@@ -58,9 +59,9 @@ fn provided_interfaces(
             && service.provided_by.contains(name)
             && may_read_details(service, caller)
     });
-    let is_default = |service: &Arc<Service>| *service.id.namespace == *DEFAULT_NAMESPACE;
-    if services.iter().any(is_default) {
-        services.retain(is_default);
+    if services.is_empty() {
+        let reason = format!("`{name}` provides no Dubbo interface; name the `service` that it calls, or use a drain");
+        return Err(OperationError::field("application", reason));
     }
     Ok(services)
 }
@@ -71,10 +72,21 @@ impl IntentScope {
         let (subject, services) = match &request.application {
             Some(name) if ids.is_empty() => (
                 name.clone(),
-                provided_interfaces(snapshot, caller, name, request.namespace.as_deref())?,
+                provided_interfaces(
+                    snapshot,
+                    caller,
+                    name,
+                    request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE),
+                )?,
             ),
             None if (1..=MAX_SERVICES).contains(&ids.len()) => {
-                let find = |id: &String| find_service(snapshot, caller, ServiceRef::new(id, &request.namespace, &None));
+                let find = |id: &String| {
+                    find_service(
+                        snapshot,
+                        caller,
+                        ServiceRef::new(id, &request.namespace, &None).for_change(),
+                    )
+                };
                 (ids.join(", "), ids.iter().map(find).collect::<OperationResult<_>>()?)
             }
             _ => {
@@ -127,16 +139,25 @@ impl IntentScope {
     }
 }
 
-/// Shows a change. A caller with patterns must be able to read all of its configurations.
+/// The caller must be able to read all configurations of a change. It has named only a number, so a refusal does
+/// not name a configuration outside its patterns.
+fn check_change_rights(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> OperationResult<()> {
+    for config in audit::configs_of(entry) {
+        if !config.is_visible(&snapshot.services, caller) {
+            return Err(caller.refuse_foreign(&format!("change {}", entry.zxid.0)).into());
+        }
+        check_rights(&snapshot.state, &snapshot.services, caller, &config, Access::Read)?;
+    }
+    Ok(())
+}
+
 fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationResult<ChangeDetails> {
     let state = &snapshot.state;
     let entry = find_change(state, id)?;
     if entry.texts.is_empty() && !audit::is_visible(&entry, caller) {
         return Err(unknown_change(id.0));
     }
-    for config in audit::configs_of(&entry) {
-        check_rights(state, &snapshot.services, caller, &config, Access::Read)?;
-    }
+    check_change_rights(snapshot, caller, &entry)?;
     let writes = recorded_writes(state, &entry)?.into_iter().map(|made| {
         let write = PlannedWrite {
             id: made.id,
@@ -215,9 +236,7 @@ impl Operations {
         let id = parse_change_id(&request.id)?;
         let snapshot = self.catalog.snapshot().await?;
         // Before the plan, whose refusals name the configurations.
-        for config in audit::configs_of(&find_change(&snapshot.state, id)?) {
-            check_rights(&snapshot.state, &snapshot.services, caller, &config, Access::Read)?;
-        }
+        check_change_rights(&snapshot, caller, &find_change(&snapshot.state, id)?)?;
         let undo = plan_undo(&snapshot.state, id)?;
         self.publish(
             snapshot,

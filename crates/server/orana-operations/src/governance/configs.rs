@@ -1,5 +1,6 @@
 //! Lists, shows, writes and deletes configurations, and starts and ends their gray releases.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -52,7 +53,9 @@ impl Precondition<'_> {
     /// Refuses a write that is not based on the present text.
     fn check(self, write: &PlannedWrite, caller: &Caller) -> OperationResult<()> {
         let tag = write.before.as_ref().map(|_| etag(write.changed));
-        if self.holds(tag.as_deref()) {
+        // A configuration with only a gray release has a tag, but no version for all clients.
+        let has_own_tag = matches!(self, Precondition::Matches(known) if known == etag(write.changed));
+        if has_own_tag || self.holds(tag.as_deref()) {
             return Ok(());
         }
         let present = text_of(write.before.as_ref());
@@ -156,7 +159,7 @@ impl Operations {
                 let text = mask_text(text, sees_secrets(&caller));
                 words.occur_in(&format!("{} {} {text}", attributes.tags, attributes.description))
             };
-            let mut ids = ConfigId::all(&state, request.namespace.as_deref());
+            let mut ids = ConfigId::all_in_use(&state, request.namespace.as_deref());
             ids.retain(|id| {
                 let is_in_group = request.group.as_ref().is_none_or(|group| *id.group == **group);
                 is_in_group && !id.is_rule() && id.is_visible(&[], &caller) && has_words(id)
@@ -177,7 +180,14 @@ impl Operations {
     pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> OperationResult<api::Config> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = Config::read(&snapshot.state, &id)?;
-        let version = config.version().ok_or_else(|| missing(&id))?;
+        if !config.exists() {
+            return Err(missing(&id));
+        }
+        let warnings = match config.version() {
+            Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.to_string()]),
+            None => vec!["only the clients of a gray release get this configuration".to_owned()],
+        };
+        let masked = |version: Option<&Version>| mask_text(text_of(version), sees_secrets(caller)).into_owned();
         let current = describe_current(&snapshot.state, &config)?;
         drop(snapshot);
         let listeners = self
@@ -201,12 +211,15 @@ impl Operations {
                 name: describe_config_id(&id),
                 current,
             },
-            text: mask_text(&version.text, sees_secrets(caller)).into_owned(),
+            text: masked(config.version()),
             etag: etag(config.changed),
             revision: config.changed.0,
-            warnings: validation::check_version(&id, version).unwrap_or_else(|error| vec![error.to_string()]),
+            warnings,
             listeners: listeners.collect(),
             gray_addresses,
+            gray_text: config
+                .gray_like(&BY_ADDRESS)
+                .map(|gray| masked(Some(&gray.stored.version))),
         })
     }
 
@@ -254,7 +267,7 @@ impl Operations {
         })
     }
 
-    /// Deletes a configuration.
+    /// Deletes a configuration, and ends its gray releases.
     pub async fn delete_config(
         self: &Arc<Self>,
         caller: &Caller,
@@ -262,7 +275,7 @@ impl Operations {
     ) -> OperationResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = Config::read(&snapshot.state, &id)?;
-        if config.current.is_none() {
+        if !config.exists() {
             return Err(missing(&id));
         }
         let write = PlannedWrite::new(&config, None);
@@ -270,13 +283,13 @@ impl Operations {
             Precondition::Matches(known).check(&write, caller)?;
         }
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
-        self.publish(
-            snapshot,
-            caller,
-            PlannedChange::new("delete", &id.shown_key(), vec![write]),
-            &options,
-        )
-        .await
+        let mut change = PlannedChange::new("delete", &id.shown_key(), vec![write]);
+        let ends = config
+            .gray
+            .iter()
+            .map(|gray| gray_write(&id, gray.audience.clone(), None));
+        change.gray_writes.extend(ends);
+        self.publish(snapshot, caller, change, &options).await
     }
 
     /// Shows a text to the Nacos clients at some addresses first.
@@ -287,10 +300,11 @@ impl Operations {
     ) -> OperationResult<GrayResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let TextList(addresses) = TextList::split(&request.addresses);
-        if !(1..=MAX_GRAY_ADDRESSES).contains(&addresses.len()) {
+        let are_addresses = addresses.iter().all(|address| address.parse::<IpAddr>().is_ok());
+        if !are_addresses || !(1..=MAX_GRAY_ADDRESSES).contains(&addresses.len()) {
             return Err(OperationError::field(
                 "addresses",
-                format_args!("expected 1 to {MAX_GRAY_ADDRESSES} addresses"),
+                format_args!("expected 1 to {MAX_GRAY_ADDRESSES} IP addresses"),
             ));
         }
         if request.text.is_empty() {

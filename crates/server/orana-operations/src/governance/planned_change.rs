@@ -42,6 +42,8 @@ pub(crate) struct PlannedChange {
     /// Timers that start or end with the change.
     pub(super) records: Vec<RecordWrite>,
     pub(super) warnings: Vec<String>,
+    /// Whether it brings back earlier versions. Client protocols store any text, so findings do not stop it.
+    pub(super) restores_versions: bool,
 }
 
 #[derive(Default)]
@@ -153,8 +155,7 @@ impl PlannedChange {
             let Some(version) = &write.after else { continue };
             match validation::check_version(&write.id, version) {
                 Ok(warnings) => self.warnings.extend(warnings),
-                // Client protocols store any text, and an undo brings back what they have stored.
-                Err(error) if self.action == "undo" => self.warnings.push(error.to_string()),
+                Err(error) if self.restores_versions => self.warnings.push(error.to_string()),
                 Err(error) => return Err(error),
             }
             if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.text) {

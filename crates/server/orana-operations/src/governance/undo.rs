@@ -55,6 +55,12 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
     }
     let mut writes = Vec::new();
     for made in &recorded {
+        if made.was_binary {
+            return Err(OperationError::conflict(format!(
+                "the previous version of `{}` is no UTF-8 text; write it again with a ZooKeeper client",
+                made.id.shown_key()
+            )));
+        }
         let present = Config::read(state, &made.id)?;
         let Ok(after) = reverse(made, present.version()) else {
             let key = made.id.shown_key();
@@ -65,6 +71,7 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
         writes.push(PlannedWrite::new(&present, after));
     }
     let mut change = PlannedChange::new("undo", &entry.note.subject, writes);
+    change.restores_versions = true;
     let timers = Timer::all(state, REVERTS)
         .into_iter()
         .filter(|timer| timer.created == id);
@@ -128,6 +135,7 @@ mod tests {
             ),
         ] {
             let made = RecordedWrite {
+                was_binary: false,
                 id: ConfigId::new("public", "dubbo", key).unwrap(),
                 before,
                 after,

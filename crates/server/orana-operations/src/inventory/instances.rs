@@ -199,7 +199,7 @@ impl Operations {
         request: ChangeInstance,
     ) -> OperationResult<ServiceInstance> {
         let address = parse_address("address", &request.address)?;
-        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
+        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
         // A provider that Dubbo 3 maps to an interface is an instance of its application.
@@ -213,6 +213,13 @@ impl Operations {
             )
         };
         let change = setting_change(&request, provider.weight_unit())?;
+        let sets_parameters = change.weight.is_some() || change.metadata.is_some() || !change.added_metadata.is_empty();
+        if sets_parameters && service.id.key().is_some() {
+            return Err(OperationError::conflict(
+                "Dubbo consumers take weight and parameters from the URL of a provider and from rules; use \
+                 `orana change weight`, or write a rule",
+            ));
+        }
         self.catalog
             .change_setting(caller, &owner, &provider.key(), &change)
             .await?;

@@ -19,6 +19,7 @@ pub(crate) struct ServiceRef<'a> {
     id: &'a str,
     namespace: Option<&'a str>,
     group: Option<&'a str>,
+    is_change: bool,
 }
 
 impl<'a> ServiceRef<'a> {
@@ -27,7 +28,24 @@ impl<'a> ServiceRef<'a> {
             id,
             namespace: namespace.as_deref(),
             group: group.as_deref(),
+            is_change: false,
         }
+    }
+
+    /// A read finds a service in whichever namespace it is. A change must name a namespace other than the default.
+    pub(crate) fn for_change(self) -> ServiceRef<'a> {
+        ServiceRef {
+            is_change: true,
+            ..self
+        }
+    }
+
+    fn names_namespace_of(&self, found: &ServiceId) -> bool {
+        let is_in_id = self
+            .id
+            .rsplit_once('@')
+            .is_some_and(|(_, last)| *last == *found.namespace);
+        self.namespace.is_some() || is_in_id || *found.namespace == *DEFAULT_NAMESPACE
     }
 
     /// The services that fit best: by their id, by their name or `GROUP/INTERFACE:VERSION`, or by their
@@ -130,14 +148,20 @@ pub(crate) fn find_service(
             )));
         }
         [] => {
-            if let Some(foreign) = wanted.candidates(&snapshot.services).first() {
-                foreign.check_access(caller)?;
+            if !wanted.candidates(&snapshot.services).is_empty() {
+                return Err(caller.refuse_foreign(id).into());
             }
             let nearest = nearest_service(&visible, id);
             let hint = nearest.map_or(String::new(), |nearest| format!("; did you mean `{nearest}`?"));
             return Err(OperationError::not_found(format!("there is no service `{id}`{hint}")));
         }
     };
+    if wanted.is_change && !wanted.names_namespace_of(&service.id) {
+        return Err(OperationError::not_found(format!(
+            "there is no service `{id}` in the namespace `{DEFAULT_NAMESPACE}`; name the namespace `{}` to change it there",
+            service.id.namespace
+        )));
+    }
     if !may_read_details(&service, caller) {
         let reason = format!("a ZooKeeper access list protects `{id}`; only administrators see its details");
         return Err(AccessDenied::Forbidden(reason).into());
@@ -168,6 +192,7 @@ mod tests {
             ("a.Cart", Some("dev"), ""),
         ] {
             let found = ServiceRef {
+                is_change: false,
                 id,
                 namespace,
                 group: None,

@@ -168,7 +168,7 @@ impl Operations {
             let mut namespaces = Vec::new();
             for namespace in Namespace::all(&snapshot)? {
                 let services = visible_services(&snapshot, &caller, Some(&namespace.id));
-                let mut configs = ConfigId::all(&snapshot.state, Some(&namespace.id));
+                let mut configs = ConfigId::all_in_use(&snapshot.state, Some(&namespace.id));
                 configs.retain(|id| id.is_visible(&services, &caller));
                 if caller.patterns().is_some() && services.is_empty() && configs.is_empty() {
                     continue;

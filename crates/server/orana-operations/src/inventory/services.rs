@@ -197,7 +197,7 @@ impl Operations {
         let service = find_service(
             &snapshot,
             caller,
-            ServiceRef::new(&request.id, &request.namespace, &request.group),
+            ServiceRef::new(&request.id, &request.namespace, &request.group).for_change(),
         )?;
         drop(snapshot);
         let reason = shorten(&request.reason.unwrap_or_default());

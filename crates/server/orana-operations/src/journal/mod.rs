@@ -74,14 +74,24 @@ fn subjects_of(text: &str) -> Vec<String> {
     subjects
 }
 
+/// The namespace in the id of a service, if the text has one subject.
+fn namespace_of(text: &str) -> Option<String> {
+    let parts: Vec<&str> = text.rsplitn(3, '@').collect();
+    match parts[..] {
+        [namespace, _, _] if !text.contains(',') => Some(namespace.to_owned()),
+        _ => None,
+    }
+}
+
 impl Operations {
     /// Lists the newest entries of the journal.
     pub async fn list_journal(self: &Arc<Self>, caller: &Caller, request: ListJournal) -> OperationResult<Journal> {
         let pages = self.pages(&request);
         let now = unix_ms();
+        let subject = request.subject.as_deref().unwrap_or_default();
         let query = JournalQuery {
-            subjects: subjects_of(request.subject.as_deref().unwrap_or_default()),
-            namespace: request.namespace,
+            subjects: subjects_of(subject),
+            namespace: request.namespace.or_else(|| namespace_of(subject)),
             from: request.from.map(|time| time.resolve(now)),
             to: request.to.map(|time| time.resolve(now)),
             limit: pages.size()?,

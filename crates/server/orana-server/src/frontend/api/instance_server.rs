@@ -83,6 +83,8 @@ impl InstanceServer {
         let read = ListRead {
             caller: &self.caller,
             port,
+            polls: port == 0,
+            service: None,
             directory: Some(directory),
             revision,
             lease,

@@ -147,6 +147,8 @@ impl<'r> RequestHandler<'r> {
         let read = ListRead {
             caller: self.caller,
             port: 0,
+            polls: true,
+            service: None,
             directory: None,
             revision,
             lease: None,

@@ -139,7 +139,9 @@ fn list_query(request: &NamingRequest) -> Result<(ServiceId, InstanceFilter, Nam
     if request.parameters.find(&["udpPort", "clientIP"]).is_some() {
         let read = ListRead {
             caller: &request.caller,
-            port: 0,
+            port,
+            polls: true,
+            service: Some(&service.name),
             directory: Some(service.directory()),
             revision: request.catalog().revision(),
             lease: None,

@@ -1,6 +1,9 @@
 //! The namespaces that were created, for consoles.
 
-use orana_catalog::{CatalogError, Namespace, NamespaceLabel};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use serde_json::{Value, json};
 
@@ -9,6 +12,9 @@ use crate::frontend::nacos::naming::{NamingError, check_namespace};
 
 /// The number that consoles show.
 const QUOTA: u32 = 200;
+/// The types of the namespace `public` and of all others.
+const GLOBAL_TYPE: u8 = 0;
+const CUSTOM_TYPE: u8 = 2;
 
 /// Version 1 has an envelope of its own, and further questions at the same path.
 pub(super) async fn list_v1(request: NamingRequest) -> Answered {
@@ -21,22 +27,23 @@ pub(super) async fn list_v1(request: NamingRequest) -> Answered {
     if parameters.text("show") == "all" {
         return get(request).await;
     }
-    let namespaces = namespaces(&request, "")?;
+    let namespaces = namespaces(&request, "").await?;
     Ok(Answer::Json(json!({"code": 200, "message": null, "data": namespaces})))
 }
 
 pub(super) async fn list_v2(request: NamingRequest) -> Answered {
-    Ok(Answer::Json(namespaces(&request, "")?.into()))
+    Ok(Answer::Json(namespaces(&request, "").await?.into()))
 }
 
 /// Version 3 calls the public namespace by its name.
 pub(super) async fn list_v3(request: NamingRequest) -> Answered {
-    Ok(Answer::Json(namespaces(&request, PUBLIC_NAMESPACE)?.into()))
+    Ok(Answer::Json(namespaces(&request, PUBLIC_NAMESPACE).await?.into()))
 }
 
 pub(super) async fn get(request: NamingRequest) -> Answered {
     let id = request.parameters.text("namespaceId");
-    let found = namespaces(&request, "")?
+    let found = namespaces(&request, "")
+        .await?
         .into_iter()
         .find(|namespace| namespace["namespace"] == id);
     found
@@ -44,28 +51,41 @@ pub(super) async fn get(request: NamingRequest) -> Answered {
         .ok_or_else(|| NamingError::UnknownNamespace(id.to_owned()))
 }
 
+/// The namespaces that were created, as far as the caller may use them.
 fn created(request: &NamingRequest) -> Result<Vec<Namespace>, NamingError> {
-    Ok(request.catalog().member().read(Namespace::created)?)
-}
-
-fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Value>, NamingError> {
-    let mut namespaces = vec![namespace(public_id, PUBLIC_NAMESPACE, Value::Null, 0)];
-    for Namespace { id, label } in created(request)? {
-        let label = label.unwrap_or_default();
-        namespaces.push(namespace(&id, &label.name, label.description.into(), 2));
-    }
+    let mut namespaces = request.catalog().member().read(Namespace::created)?;
+    namespaces.retain(|namespace| request.caller.may_use_namespace(&namespace.id));
     Ok(namespaces)
 }
 
-fn namespace(id: &str, name: &str, description: Value, kind: u8) -> Value {
-    json!({
-        "namespace": id,
-        "namespaceShowName": name,
-        "namespaceDesc": description,
-        "quota": QUOTA,
-        "configCount": 0,
-        "type": kind,
-    })
+async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Value>, NamingError> {
+    let caller = request.caller.clone();
+    let counts = request.catalog().blocking(move |catalog| {
+        let mut counts: HashMap<Arc<str>, usize> = HashMap::new();
+        let configs = ConfigId::all(&catalog.member().clone_state(), None);
+        for config in configs.into_iter().filter(|config| config.is_visible(&[], &caller)) {
+            *counts.entry(config.namespace).or_default() += 1;
+        }
+        counts
+    });
+    let counts = counts.await?;
+    let describe = |id: &str, name: &str, description: Option<&str>| {
+        let is_public = id == PUBLIC_NAMESPACE;
+        json!({
+            "namespace": if is_public { public_id } else { id },
+            "namespaceShowName": name,
+            "namespaceDesc": description,
+            "quota": QUOTA,
+            "configCount": counts.get(id).unwrap_or(&0),
+            "type": if is_public { GLOBAL_TYPE } else { CUSTOM_TYPE },
+        })
+    };
+    let mut namespaces = vec![describe(PUBLIC_NAMESPACE, PUBLIC_NAMESPACE, None)];
+    for Namespace { id, label } in created(request)? {
+        let label = label.unwrap_or_default();
+        namespaces.push(describe(&id, &label.name, Some(&label.description)));
+    }
+    Ok(namespaces)
 }
 
 /// Version 1 answers `false` if the namespace exists, version 2 an error.
