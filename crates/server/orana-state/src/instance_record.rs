@@ -139,6 +139,11 @@ impl InstanceRecord {
         matches!(bytes.first(), Some(&(FORMAT | COMPRESSED_FORMAT)))
     }
 
+    /// False if an encoded record certainly lacks the text that `finder` looks for. Much faster than decoding it.
+    pub fn may_contain(bytes: &[u8], finder: &memchr::memmem::Finder<'_>) -> bool {
+        bytes.first() == Some(&COMPRESSED_FORMAT) || finder.find(bytes).is_some()
+    }
+
     /// Host and port of an encoded record, without the cost of the other fields.
     pub(crate) fn decode_address(bytes: &[u8]) -> Option<(&str, u16)> {
         postcard::from_bytes(fields_of(bytes)?).ok()

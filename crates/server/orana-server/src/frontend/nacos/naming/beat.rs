@@ -77,8 +77,9 @@ impl NamingService {
 
 /// Few instances have their own schedule, and the other records need no decoding.
 fn schedule_of(registration: &RegistrationRef<'_>) -> Option<BeatSchedule> {
-    let mut texts = [registration.record, registration.name.as_bytes()].into_iter();
-    let metadata = if texts.any(|text| SCHEDULE_KEYS.find(text).is_some()) {
+    let may_have_keys = InstanceRecord::may_contain(registration.record, &SCHEDULE_KEYS)
+        || SCHEDULE_KEYS.find(registration.name.as_bytes()).is_some();
+    let metadata = if may_have_keys {
         full_record(registration)?.metadata
     } else {
         BTreeMap::new()
