@@ -121,7 +121,8 @@ fn trace_writes(scenario: &TestScenario, work: impl FnOnce(u16) -> Result<Vec<Tr
     let writes = work(server.port());
     let calls = tracer.detach()?;
     let writes = writes?;
-    let log = server.data().join("log");
+    // The trace has the path without symbolic links.
+    let log = server.data().join("log").canonicalize()?;
     let mut flushes: BTreeMap<usize, usize> = BTreeMap::new();
     for write in &writes {
         *flushes.entry(check(&calls, write, &log)?).or_default() += 1;
