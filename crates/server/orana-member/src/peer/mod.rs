@@ -12,6 +12,7 @@ mod frame;
 mod handshake;
 mod incarnations;
 mod links;
+mod pending_handshakes;
 mod server;
 mod transport;
 mod warning_limiter;

@@ -8,13 +8,14 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::io::{AsyncWriteExt, BufReader, BufWriter, ReadHalf};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::connection::{BUFFER_BYTES, HELLO_METHOD, MAX_HANDSHAKE_BYTES, MAX_MESSAGE_BYTES};
 use super::frame::{Frame, FrameKind};
 use super::handshake::{HandshakeRefusal, PeerHello};
 use super::incarnations::{IncarnationTable, PeerIncarnation};
+use super::pending_handshakes::{MAX_PENDING_HANDSHAKES, PendingHandshakes};
 use super::transport::{IncomingStream, PeerListener, PeerStream};
 use super::warning_limiter::WarningLimiter;
 
@@ -24,8 +25,9 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Interval at which the server checks whether the other member may stay connected.
 const MEMBER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// Maximum number of connections. A cluster of nine members needs fewer than forty.
-const MAX_CONNECTIONS: usize = 256;
+/// Maximum number of connections. A cluster of nine members needs fewer than forty; strangers can only have those
+/// in their handshake.
+const MAX_CONNECTIONS: usize = 192 + MAX_PENDING_HANDSHAKES;
 /// Maximum number of calls of one connection that are executed at the same time.
 const MAX_CONCURRENT_CALLS: usize = 256;
 
@@ -64,7 +66,12 @@ pub async fn serve(
     let mut connections = JoinSet::new();
     let warnings = Arc::new(WarningLimiter::default());
     let incarnations = Arc::new(IncarnationTable::default());
+    let mut pending = PendingHandshakes::default();
     loop {
+        // A member that has just connected gets its turn before a flood displaces it.
+        if pending.is_full() {
+            tokio::task::yield_now().await;
+        }
         let accepted = tokio::select! {
             biased;
             () = wait_for_stop(&mut stopping) => break,
@@ -77,6 +84,7 @@ pub async fn serve(
                 let incarnations = incarnations.clone();
                 connections.spawn(serve_connection(
                     stream,
+                    pending.insert(&address),
                     address,
                     service,
                     warnings,
@@ -90,7 +98,7 @@ pub async fn serve(
             }
         }
     }
-    drop(listener);
+    drop((listener, pending));
     while connections.join_next().await.is_some() {}
 }
 
@@ -101,6 +109,7 @@ async fn wait_for_stop(stopping: &mut watch::Receiver<bool>) {
 
 async fn serve_connection(
     incoming: IncomingStream,
+    displaced: oneshot::Receiver<()>,
     address: String,
     service: Arc<dyn PeerService>,
     warnings: Arc<WarningLimiter>,
@@ -113,22 +122,27 @@ async fn serve_connection(
         let peer = receive_hello(&mut stream, &*service, &incarnations).await?;
         Ok::<_, Error>(peer.map(|peer| (stream, peer)))
     };
-    let (stream, (peer, incarnation)) = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
-        Ok(Ok(Ok(connected))) => connected,
-        Ok(Ok(Err(refusal))) => {
+    let outcome = tokio::select! {
+        biased;
+        outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake) => outcome.ok(),
+        _ = displaced => None,
+    };
+    let (stream, (peer, incarnation)) = match outcome {
+        Some(Ok(Ok(connected))) => connected,
+        Some(Ok(Err(refusal))) => {
             if refusal != HandshakeRefusal::Itself && admit(refusal.member().map_or(0, |member| member.0)) {
                 tracing::warn!(%address, "refused the connection of a member: {refusal}");
             }
             return;
         }
-        Ok(Err(error)) => {
+        Some(Err(error)) => {
             // A member that ends closes its connections at any time.
             if !is_closed(&error) && admit(0) {
                 tracing::warn!(%address, %error, "a connection to the peer port has failed");
             }
             return;
         }
-        Err(_elapsed) => {
+        None => {
             if admit(0) {
                 tracing::warn!(%address, "a connection to the peer port sent no handshake");
             }
