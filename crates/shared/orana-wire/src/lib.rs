@@ -13,6 +13,7 @@ pub mod hessian;
 mod lenient_json;
 pub mod multicast;
 pub mod nacos;
+pub mod proxy;
 pub mod redis;
 pub mod rule;
 pub mod triple;
