@@ -30,6 +30,7 @@ pub mod paths;
 pub mod peer;
 pub mod peer_network;
 pub mod peer_suite;
+pub mod port_client;
 pub mod ports;
 pub mod process;
 pub mod program;

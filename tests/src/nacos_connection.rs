@@ -29,11 +29,36 @@ pub struct NacosConnection {
 impl NacosConnection {
     /// Connects to the server with this HTTP port, and waits until it knows the connection.
     pub fn open(http_port: u16) -> Result<NacosConnection> {
+        NacosConnection::open_at(http_port + GRPC_PORT_OFFSET)
+    }
+
+    /// Like [`open`](Self::open), with the port for gRPC itself.
+    pub fn open_at(port: u16) -> Result<NacosConnection> {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let requests = runtime.block_on(set_up(http_port + GRPC_PORT_OFFSET))?;
+        let requests = runtime.block_on(set_up(port))?;
         let connection = NacosConnection { requests, runtime };
         eventually(TIMEOUT, || connection.call(&HealthCheckRequest {}))?;
         Ok(connection)
+    }
+
+    /// Sends a `POST` that is no gRPC call on the same connection. Returns the status and the body.
+    pub fn post_form(&self, path: &str, form: &str) -> Result<(u16, String)> {
+        let head = http::Request::post(format!("http://localhost{path}"));
+        let head = head
+            .header("content-type", "application/x-www-form-urlencoded")
+            .body(())?;
+        let exchange = async {
+            let (response, mut body) = self.requests.clone().ready().await?.send_request(head, false)?;
+            body.send_data(Bytes::from(form.to_owned()), true)?;
+            let (head, mut body) = response.await?.into_parts();
+            let mut text = Vec::new();
+            while let Some(part) = body.data().await {
+                text.extend(part?);
+            }
+            anyhow::Ok((head.status.as_u16(), String::from_utf8(text)?))
+        };
+        self.runtime
+            .block_on(async { tokio::time::timeout(TIMEOUT, exchange).await })?
     }
 
     /// Sends a request, and fails unless the server accepts it.
@@ -88,7 +113,8 @@ fn head(path: &str) -> Result<http::Request<()>> {
         .body(())?)
 }
 
-fn frame(payload: &Payload) -> Bytes {
+/// A message with the prefix of gRPC.
+pub fn frame(payload: &Payload) -> Bytes {
     let message = payload.write();
     let mut frame = BytesMut::new();
     frame.put_u8(0);

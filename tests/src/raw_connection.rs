@@ -50,6 +50,11 @@ impl RawConnector {
 }
 
 impl RawConnection {
+    /// The socket, for other protocols.
+    pub fn into_stream(self) -> TcpStream {
+        self.stream
+    }
+
     /// Sends bytes. A connection that the server has already closed is not an error.
     pub fn send(&mut self, bytes: &[u8]) -> Result<()> {
         match self.stream.write_all(bytes) {

@@ -140,6 +140,11 @@ impl TestCluster {
         self.members.iter().map(|(_, port)| port.clone()).collect()
     }
 
+    /// The ports for the other members.
+    pub fn peer_ports(&self) -> &[u16] {
+        &self.peers
+    }
+
     /// The addresses for clients.
     pub fn addresses(&self) -> Vec<String> {
         self.members.iter().map(|(server, _)| server.address()).collect()

@@ -52,6 +52,8 @@ const REQUIREMENTS: &[Requirement] = &[
     peers("zookeeper", Evidence::File("/usr/share/java/zookeeper.jar")),
     peers("libslf4j-java", Evidence::File("/usr/share/java/slf4j-simple.jar")),
     peers("redis-server", Evidence::Command(&["redis-server", "--version"])),
+    peers("nginx", Evidence::File("/usr/sbin/nginx")),
+    peers("haproxy", Evidence::File("/usr/sbin/haproxy")),
     peers("prometheus", Evidence::Command(&["prometheus", "--version"])),
     peers("chromium", Evidence::File("/usr/bin/chromium")),
     peers("fonts-inter", Evidence::File("/usr/share/fonts/opentype/inter")),

@@ -1,6 +1,7 @@
 //! One server and its protocols, request by request: sessions, rights, hostile clients, disks and restarts.
 
 mod access_control;
+mod admission;
 mod deliberate;
 mod differential;
 mod disk_full;
@@ -13,6 +14,8 @@ mod io_errors;
 mod leases;
 mod lifecycle;
 mod nacos_requests;
+mod proxies;
+mod real_proxies;
 mod rig;
 mod simple_registry_clients;
 mod slow_clients;

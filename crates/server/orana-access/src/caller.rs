@@ -56,11 +56,13 @@ pub struct ClientOrigin {
     pub frontend: Frontend,
     /// Its address.
     pub address: IpAddr,
-    /// Whether the port listens on loopback only. The address of the client proves nothing, because a proxy
-    /// on this machine has a loopback address, too.
+    /// Whether the port listens on loopback only, and no proxy says that it has forwarded the client. The address of
+    /// the client proves nothing, because a proxy on this machine has a loopback address, too.
     pub is_loopback_port: bool,
     /// Whether the connection uses TLS.
     pub is_encrypted: bool,
+    /// Whether the connection comes from an address in `trusted-proxies`. Its end says nothing about the client.
+    pub is_proxied: bool,
 }
 
 /// Why a request is refused.

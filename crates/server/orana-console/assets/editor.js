@@ -1,6 +1,8 @@
 // Adds line numbers, the mark of an error, and the keys for "try" and "publish" to the text area.
 // Saves a draft while the user types, which also tells other users that the text is being edited.
 
+import { PREFIX } from './prefix.js';
+
 const SAVE_DELAY = 3000;
 
 function saveDrafts(area) {
@@ -9,7 +11,8 @@ function saveDrafts(area) {
     timer = null;
     const query = new URLSearchParams({ based_on: area.form.elements.etag?.value ?? '' });
     if (!area.value) return;
-    const request = fetch(`/v1${location.pathname}/draft?${query}`, { method: 'PUT', body: area.value });
+    const page = location.pathname.slice(location.pathname.startsWith(`${PREFIX}/`) ? PREFIX.length : 0);
+    const request = fetch(`${PREFIX}/v1${page}/draft?${query}`, { method: 'PUT', body: area.value });
     // After a failure the text stays in the page, and the next input tries again.
     document.getElementById('unsaved').hidden = await request.then(response => response.ok, () => false);
   };

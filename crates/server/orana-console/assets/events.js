@@ -1,6 +1,8 @@
 // Keeps a page up to date: after an event it loads the page again and replaces the parts marked `data-live`.
 // Rows never move under the pointer. If a table has other rows, a button offers them.
 
+import { PREFIX } from './prefix.js';
+
 const MIN_INTERVAL = 1000;
 // Statistics change without an event.
 const MAX_INTERVAL = 20000;
@@ -68,7 +70,7 @@ export function followChanges(prepare) {
   function connect() {
     stream?.close();
     if (document.hidden) return;
-    stream = new EventSource('/v1/events?topics=revision');
+    stream = new EventSource(`${PREFIX}/v1/events?topics=revision`);
     stream.onerror = () => { isStale = true; };
     stream.onmessage = ({ lastEventId }) => {
       isStale ||= lastEventId !== revision;

@@ -1,5 +1,7 @@
 // Keyboard shortcuts. They never act while the user types, and they can be switched off (WCAG 2.1.4).
 
+import { PREFIX } from './prefix.js';
+
 const SECTIONS = { n: '/', s: '/services', a: '/applications', r: '/rules', c: '/configs', m: '/monitor' };
 const toggle = document.getElementById('use-keys');
 let previousKey;
@@ -19,7 +21,7 @@ function act(key, focused) {
   const marked = `[data-key="${CSS.escape(key)}"]`;
   const selection = key === 'w' && document.querySelector('main:has(th :checked) #selection [value=weight]');
   const control = selection || row?.querySelector(marked) || document.querySelector(`${marked}:not(tr *)`);
-  if (previousKey === 'g' && SECTIONS[key]) location.href = SECTIONS[key];
+  if (previousKey === 'g' && SECTIONS[key]) location.href = PREFIX + SECTIONS[key];
   else if (key === '/') document.getElementById('search')?.focus();
   else if (key === '?') document.getElementById('keys').togglePopover();
   else if (key === 'j' || key === 'k') move(all('tbody tr:has(a)'), row, key === 'j' ? 1 : -1);

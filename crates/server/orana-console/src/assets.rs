@@ -9,7 +9,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
-const FILES: [(&str, &str, &str); 7] = [
+const FILES: [(&str, &str, &str); 8] = [
     (
         "console.css",
         "text/css; charset=utf-8",
@@ -17,6 +17,7 @@ const FILES: [(&str, &str, &str); 7] = [
     ),
     ("icon.svg", "image/svg+xml", include_str!("../assets/icon.svg")),
     ("page.js", SCRIPT, include_str!("../assets/page.js")),
+    ("prefix.js", SCRIPT, include_str!("../assets/prefix.js")),
     ("events.js", SCRIPT, include_str!("../assets/events.js")),
     ("keys.js", SCRIPT, include_str!("../assets/keys.js")),
     ("editor.js", SCRIPT, include_str!("../assets/editor.js")),

@@ -25,6 +25,8 @@ pub struct ConsoleContext {
     pub is_limited: bool,
     /// Whether the browser uses TLS.
     pub is_encrypted: bool,
+    /// The path below which the browser finds the console, without a slash at its end; empty for none.
+    pub prefix: std::sync::Arc<str>,
     /// The number of the latest applied command. The browser loads the page again when there is a later one.
     pub revision: i64,
 }
@@ -126,11 +128,12 @@ async fn read_request<'a>(mut context: ConsoleContext, head: &'a Parts, body: &[
         Some(authority) => authority.to_string(),
         None => header_text(head, header::HOST),
     };
+    let origin = format!("{scheme}://{host}{}", context.prefix);
     let mut request = PageRequest {
         context,
         words: if language.starts_with("zh") { &CHINESE } else { &ENGLISH },
         path: head.uri.path(),
-        origin: format!("{scheme}://{host}"),
+        origin,
         query,
         form: parse_form(&String::from_utf8_lossy(form))?,
         session: Session::default(),
@@ -159,6 +162,7 @@ async fn respond(context: ConsoleContext, head: &Parts, body: &[u8]) -> ApiResul
             let theme = preference(head, &request.query, "theme").unwrap_or_default();
             let html = render(&request, &page, &theme);
             let html = html.map_err(|error| Problem::new(ProblemCode::Internal, error.to_string()))?;
+            let html = move_links(html, &request.context.prefix);
             let content = assets::compressed(&head.headers, "text/html; charset=utf-8", html);
             (page.status, content).into_response()
         }
@@ -169,6 +173,17 @@ async fn respond(context: ConsoleContext, head: &Parts, body: &[u8]) -> ApiResul
         response.headers_mut().append(header::SET_COOKIE, cookie);
     }
     Ok(response)
+}
+
+/// Puts the prefix before each path of this server, so that no page needs to know it. Texts cannot contain such an
+/// attribute, because the templates escape quotation marks.
+fn move_links(html: String, prefix: &str) -> String {
+    if prefix.is_empty() {
+        return html;
+    }
+    ["href", "action", "src"].into_iter().fold(html, |html, attribute| {
+        html.replace(&format!("{attribute}=\"/"), &format!("{attribute}=\"{prefix}/"))
+    })
 }
 
 fn error_page(request: &PageRequest<'_>, problem: &Problem) -> PageContent {

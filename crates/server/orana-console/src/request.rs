@@ -30,7 +30,7 @@ pub(crate) struct PageRequest<'a> {
     pub(crate) words: &'static ConsoleWords,
     /// As the browser has sent it, with escapes.
     pub(crate) path: &'a str,
-    /// `http://HOST:PORT`.
+    /// `http://HOST:PORT`, with the prefix of the paths.
     pub(crate) origin: String,
     pub(crate) query: FormValues,
     /// Empty unless the method is POST.

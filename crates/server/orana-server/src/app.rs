@@ -31,10 +31,11 @@ use self::certificates::load_identity;
 use self::frontends::Frontends;
 use self::http_port::HttpPort;
 use self::member::{MemberRuntime, cluster_config, member_config};
-use self::ports::{ACCEPT_BACKLOG, BoundPorts, ReservedPorts};
+use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
+use crate::admission::{Admission, RpcSupervisor};
 use crate::config::ServerConfig;
 use crate::frontend::{dubbo, nacos, zookeeper};
-use crate::http::{self, HttpListener};
+use crate::http;
 use crate::member_addresses::announce_address;
 
 /// Maximum time for connections to close, and then again for accepted writes to finish.
@@ -83,21 +84,28 @@ pub async fn run(
     let started = Instant::now();
     let config = Arc::new(config);
     let mut shutdown = pin!(shutdown);
-    raise_descriptor_limit();
+    let admission = Admission::new(&config, raise_descriptor_limit());
     let mut member_runtime = MemberRuntime::default();
     let (stop, stopping) = watch::channel(false);
     let mut tasks = JoinSet::new();
 
     // Before the data directory is touched, so that an address in use is the only error.
     let identity = load_identity(&config, &mut tasks, stopping.clone())?;
-    let ports = BoundPorts::bind(&config, identity.as_ref()).await?;
+    let ports = BoundPorts::bind(&config, identity.as_ref(), &admission).await?;
+    tasks.spawn(admission.clone().run(stopping.clone()));
     let cluster = cluster_config(&config, identity.as_ref()).await?;
     let (progress, starting) = watch::channel(StartProgress::default());
     let mut http_ports = Vec::new();
-    for (frontend, (listener, bound)) in ports.http {
-        let address = listener.local_addr().map_err(|source| bound.error(source))?;
-        let port = HttpPort::new(frontend, address, &config, starting.clone(), stopping.clone());
-        let listener = HttpListener::new(listener, ports.http_tls.clone());
+    for (frontend, listener) in ports.http {
+        let address = listener.address();
+        let port = HttpPort::new(
+            frontend,
+            address,
+            &config,
+            identity.clone(),
+            starting.clone(),
+            stopping.clone(),
+        );
         tasks.spawn(http::serve(listener, port.site.clone(), SHUTDOWN_TIMEOUT));
         http_ports.push(port);
     }
@@ -106,7 +114,7 @@ pub async fn run(
         member = member_runtime.start_member(member_config(&config), cluster, progress) => member?,
         () = &mut shutdown => return Ok(()),
     };
-    let frontends = Frontends::start(&member, &config, &http_ports, &stopping, &mut tasks).await;
+    let frontends = Frontends::start(&member, &config, admission, &http_ports, &stopping, &mut tasks).await;
     let addresses = accept_clients(ports.reserved, &http_ports, &frontends, &config, &stopping, &mut tasks)?;
     // A member that was removed serves no clients; the log and `srvr` give the reason.
     if member.removal().is_none() {
@@ -143,12 +151,11 @@ fn accept_clients(
 
     // Scripts expect the first two entries of the line in any case.
     let mut addresses = Vec::new();
-    if let Some((socket, bound)) = ports.zookeeper {
-        let listener = socket.listen(ACCEPT_BACKLOG).map_err(|source| bound.error(source))?;
-        let address = listener.local_addr().map_err(|source| bound.error(source))?;
-        addresses.push(format!("zookeeper={address}"));
-        let listener = zookeeper::ZooKeeperListener::new(listener, connected.zookeeper.clone(), ports.zookeeper_tls);
-        tasks.spawn(listener.run(stopping.clone(), SHUTDOWN_TIMEOUT));
+    if let Some(port) = ports.zookeeper {
+        let listener = port.listen()?;
+        addresses.push(format!("zookeeper={}", listener.address()));
+        let frontend = connected.zookeeper.clone();
+        tasks.spawn(zookeeper::serve(listener, frontend, stopping.clone(), SHUTDOWN_TIMEOUT));
     } else {
         addresses.push("zookeeper=off".to_owned());
     }
@@ -160,28 +167,39 @@ fn accept_clients(
         addresses.push(format!("{}={}", port.frontend.name(), port.address));
         port.site
             .routes
-            .get_or_init(|| frontends.routes(port.frontend, &port.site.guard));
+            .get_or_init(|| frontends.routes(port.frontend, &port.site));
     }
-    if let Some((port, bound)) = ports.dubbo {
-        let listener =
-            dubbo::DubboListener::open(port, connected.dubbo.clone()).map_err(|source| bound.error(source))?;
+    if let Some(port) = ports.dubbo {
+        let bound = port.bound;
+        let listener = port.listen()?;
         addresses.push(format!("dubbo={}", listener.address()));
-        tasks.spawn(listener.run(stopping.clone(), SHUTDOWN_TIMEOUT));
+        let registry = dubbo::DubboListener::open(listener, connected.dubbo.clone());
+        let registry = registry.map_err(|source| bound.error(source))?;
+        tasks.spawn(registry.run(stopping.clone(), SHUTDOWN_TIMEOUT));
     }
-    if let Some((port, bound)) = ports.monitor {
-        let monitor = port.open().map_err(|source| bound.error(source))?;
-        addresses.push(format!("monitor={}", monitor.local_addr()));
+    if let Some(port) = ports.monitor {
+        let bound = port.bound;
+        let listener = port.listen()?;
+        addresses.push(format!("monitor={}", listener.address()));
+        let monitor = dubbo::rpc_server(&listener, config).map_err(|source| bound.error(source))?;
+        let access = frontends.access.clone();
+        let accepting =
+            RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, stopping.clone());
         let host = client_host.map_or(bound.address.ip().to_string(), str::to_owned);
-        let task = orana_operations::serve_monitor(frontends.operations.clone(), monitor, &host);
-        tasks.spawn(task.map_err(|source| bound.error(source))?);
+        let service = orana_operations::serve_monitor(frontends.operations.clone(), monitor, &host);
+        let service = service.map_err(|source| bound.error(source))?;
+        tasks.spawn(async move { drop(tokio::join!(accepting, service)) });
     }
-    if let Some((port, bound)) = ports.nacos_grpc {
-        let listener = nacos::grpc::NacosGrpcListener::open(port, connected.nacos.grpc.clone());
-        tasks.spawn(
-            listener
-                .map_err(|source| bound.error(source))?
-                .run(stopping.clone(), SHUTDOWN_TIMEOUT),
-        );
+    if let Some(port) = http_ports.iter().find(|port| port.frontend == Frontend::Nacos) {
+        let grpc = nacos::grpc::NacosGrpcListener::open(port.address, connected.nacos.grpc.clone());
+        let grpc = grpc.map_err(|source| ServerError::Bind {
+            key: "nacos",
+            address: port.address,
+            source,
+        })?;
+        port.site.grpc.get_or_init(|| grpc.connection_server());
+        let listener = ports.nacos_grpc.map(ReservedSocket::listen).transpose()?;
+        tasks.spawn(grpc.run(listener, stopping.clone(), SHUTDOWN_TIMEOUT));
     }
 
     let announced = client_host
@@ -198,8 +216,9 @@ async fn shut_down(member: &MemberHandle, stop: &watch::Sender<bool>, mut tasks:
     member.stop(SHUTDOWN_TIMEOUT).await;
 }
 
-/// Raises the soft limit of open files to the hard limit: each connection needs a file descriptor.
-fn raise_descriptor_limit() {
+/// Raises the soft limit of open files to the hard limit: each connection needs a file descriptor. Returns the
+/// limit that is then in force, if there is one.
+fn raise_descriptor_limit() -> Option<u64> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);
     if limit.current != limit.maximum
@@ -213,4 +232,5 @@ fn raise_descriptor_limit() {
     {
         tracing::warn!(%error, "cannot raise the limit of open files");
     }
+    getrlimit(Resource::Nofile).current
 }

@@ -5,6 +5,7 @@
 
 mod error;
 mod key;
+mod network;
 mod print;
 mod source;
 #[cfg(test)]
@@ -22,6 +23,7 @@ use tracing::level_filters::LevelFilter;
 pub use self::error::ServerConfigError;
 use self::key::SettingField;
 pub use self::key::{KEYS, SettingKey};
+pub use self::network::GrpcAddress;
 pub use self::source::{ConfigFile, ConfigSources, SettingOrigin};
 pub use self::value::{FOUR_LETTER_WORDS, FourLetterWords, LogFormat, SessionBound, TlsMode};
 pub(crate) use self::value::{format_duration, parse_duration};
@@ -35,16 +37,21 @@ pub struct ServerConfig {
     pub dubbo: Option<SocketAddr>,
     /// Address of the HTTP API; `None` if it is off.
     pub http: Option<SocketAddr>,
-    /// Address for Nacos clients over HTTP; those over gRPC use the port 1,000 higher. `None` if the
-    /// front-end is off.
+    /// Address for Nacos clients; `None` if the front-end is off.
     pub nacos: Option<SocketAddr>,
+    /// The second address for Nacos clients, which serves only gRPC.
+    pub nacos_grpc: GrpcAddress,
     /// Address for Eureka clients; `None` if the front-end is off.
     pub eureka: Option<SocketAddr>,
     /// The settings above whose address is a default that another process may use. The server then starts
     /// without this front-end.
     pub optional_ports: Vec<&'static str>,
-    /// Host names under which browsers may reach an HTTP address on loopback, in lowercase.
+    /// Host names under which browsers may reach an HTTP address, in lowercase.
     pub host_names: Vec<String>,
+    /// The proxies whose word about the address and the scheme of a client counts.
+    pub trusted_proxies: Vec<ipnet::IpNet>,
+    /// The path below which console and API are mounted, such as `/orana`; empty for none.
+    pub http_prefix: String,
     /// Address for the other members of a cluster; `None` for a cluster of one.
     pub peer: Option<SocketAddr>,
     /// The peer addresses of all members, this one included.
@@ -110,10 +117,12 @@ pub struct ServerConfig {
     pub lost_connection_grace: Duration,
     /// Maximum length of a request frame, without the length prefix.
     pub max_request_bytes: usize,
-    /// Maximum number of connections.
+    /// Maximum number of connections over all client ports.
     pub max_connections: usize,
-    /// Maximum number of connections from one address; 0 means no limit.
+    /// Maximum number of connections from one address; 0 chooses it by the present use.
     pub max_connections_per_address: usize,
+    /// Maximum bytes of requests that are incomplete or wait for their turn, over all ports.
+    pub max_received_bytes: usize,
     /// Maximum bytes of accepted but unanswered requests, over all connections.
     pub max_outstanding_bytes: usize,
     /// Maximum number of accepted but unanswered requests of one connection.
@@ -124,7 +133,7 @@ pub struct ServerConfig {
     pub max_unread_bytes: usize,
     /// Maximum number of watches of one connection.
     pub max_watches_per_connection: usize,
-    /// Time in which a new connection must open a session or send a four-letter word.
+    /// Time in which a new connection must send its first request.
     pub handshake_timeout: Duration,
     /// Time after which a silent connection of a `dubbo://` application is closed; also the period of its
     /// lease.
@@ -248,7 +257,7 @@ impl ServerConfig {
         }
     }
 
-    /// The origin of a client at the own port of a front-end.
+    /// The origin of a client that has no connection at a port, as in a test. `ClientRoute` has that of the others.
     pub(crate) fn origin(
         &self,
         frontend: Frontend,
@@ -261,6 +270,7 @@ impl ServerConfig {
             address: client.ip(),
             is_loopback_port,
             is_encrypted,
+            is_proxied: false,
         }
     }
 
@@ -306,9 +316,12 @@ impl Default for ServerConfig {
             dubbo: None,
             http: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7710))),
             nacos: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8848))),
+            nacos_grpc: GrpcAddress::Derived,
             eureka: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8761))),
             optional_ports: vec!["nacos", "eureka"],
             host_names: Vec::new(),
+            trusted_proxies: Vec::new(),
+            http_prefix: String::new(),
             peer: None,
             peers: Vec::new(),
             join: None,
@@ -343,10 +356,10 @@ impl Default for ServerConfig {
             lost_connection_grace: Duration::ZERO,
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
             max_request_bytes: 1_048_575,
-            // One misbehaving host is expected to open up to 10,000 idle connections. The other half stays
-            // free for other clients, at a few KiB for each connection.
+            // Each connection takes a few KiB. One address gets at most three quarters of them.
             max_connections: 20_000,
             max_connections_per_address: 0,
+            max_received_bytes: 64 << 20,
             max_outstanding_bytes: 64 << 20,
             // ZooKeeper's default (`globalOutstandingLimit`), but applied to each connection.
             max_requests_per_connection: 1_000,
@@ -412,6 +425,8 @@ impl LoadedConfig {
         } else if config.monitor.is_some_and(|address| address.ip().is_unspecified()) && config.client_address.is_none()
         {
             "`monitor` listens on all addresses; set `client-address`, so that applications learn the host".to_owned()
+        } else if config.nacos.is_none() && matches!(config.nacos_grpc, GrpcAddress::At(_)) {
+            "`nacos-grpc` needs `nacos`, because Nacos clients use both ports".to_owned()
         } else if config.client_ports().next().is_none() {
             "`zookeeper`, `dubbo`, `http`, `nacos` and `eureka` are all `off`; enable at least one of them".to_owned()
         } else if config.peer.is_none() && (!config.peers.is_empty() || config.join.is_some()) {

@@ -3,6 +3,7 @@
 //! This crate knows the protocols and uses a cluster member through [`orana_member`]. It does not know how
 //! the member stores or orders data.
 
+mod admission;
 mod app;
 pub mod config;
 // All input of these modules comes from the network, so they must not panic.

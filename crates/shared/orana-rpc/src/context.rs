@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use crate::dubbo::{Callback, CallerConnection};
 use crate::exporter::ExportEntry;
 use crate::reserved_attachments;
+use crate::supervision::CallPermit;
 
 /// Prefix of the attachment with the id of a callback argument. The index of the argument follows.
 pub(crate) const CALLBACK_ARGUMENT: &str = "sys_callback_arg-";
@@ -32,6 +33,7 @@ struct ContextInner {
     caller: Option<SocketAddr>,
     /// The connection and the called service.
     via: Option<(CallerConnection, Arc<ExportEntry>)>,
+    permit: Option<CallPermit>,
     /// The attachments without those of the protocol, computed on first use.
     attachments: OnceLock<Attachments>,
     response_attachments: Mutex<Attachments>,
@@ -40,7 +42,12 @@ struct ContextInner {
 impl Context {
     /// Creates the context of a call from `caller`.
     pub fn new(invocation: Invocation, caller: Option<SocketAddr>) -> Context {
-        Context::build(invocation, caller, None)
+        Context::build(invocation, caller, None, None)
+    }
+
+    /// Creates the context of a call over HTTP/2.
+    pub(crate) fn with_permit(invocation: Invocation, caller: SocketAddr, permit: Option<CallPermit>) -> Context {
+        Context::build(invocation, Some(caller), None, permit)
     }
 
     /// Creates the context of a call of `export` on a connection.
@@ -48,20 +55,23 @@ impl Context {
         invocation: Invocation,
         connection: CallerConnection,
         export: Arc<ExportEntry>,
+        permit: Option<CallPermit>,
     ) -> Context {
         let caller = connection.address();
-        Context::build(invocation, Some(caller), Some((connection, export)))
+        Context::build(invocation, Some(caller), Some((connection, export)), permit)
     }
 
     fn build(
         invocation: Invocation,
         caller: Option<SocketAddr>,
         over: Option<(CallerConnection, Arc<ExportEntry>)>,
+        permit: Option<CallPermit>,
     ) -> Context {
         Context(Arc::new(ContextInner {
             invocation,
             caller,
             via: over,
+            permit,
             attachments: OnceLock::new(),
             response_attachments: Mutex::default(),
         }))
@@ -112,6 +122,11 @@ impl Context {
     /// The connection of the call. `None` if it did not arrive over `dubbo://`.
     pub fn connection(&self) -> Option<&CallerConnection> {
         self.0.via.as_ref().map(|(connection, _)| connection)
+    }
+
+    /// What the [supervisor](crate::supervision) of the connection has returned for this call.
+    pub fn permit<T: 'static>(&self) -> Option<&T> {
+        self.0.permit.as_deref()?.downcast_ref()
     }
 
     /// The id of the callback argument at index `argument`, if it is one.

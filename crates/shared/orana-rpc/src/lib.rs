@@ -29,6 +29,7 @@ mod reply;
 mod request_task;
 mod reserved_attachments;
 mod service;
+pub mod supervision;
 pub mod triple;
 
 pub use arguments::{

@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use arc_swap::ArcSwap;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_cert_signed_by_trust_anchor};
+use rustls::client::{WebPkiServerVerifier, verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
@@ -50,6 +50,8 @@ pub enum ClientAuthentication {
 
 struct LoadedCertificates {
     modified: Vec<Option<SystemTime>>,
+    /// The certificate of this member, and its intermediates.
+    certificates: Vec<CertificateDer<'static>>,
     /// For the connections of other members.
     member_port: Arc<ServerConfig>,
     /// For clients without a certificate.
@@ -96,6 +98,16 @@ impl TlsIdentity {
                     reported = modified;
                 }
             }
+        }
+    }
+
+    /// Whether the present certificate of this member is valid for a host name.
+    pub fn is_valid_for(&self, name: &str) -> bool {
+        let loaded = self.loaded.load();
+        let certificate = loaded.certificates.first().map(ParsedCertificate::try_from);
+        match (certificate, ServerName::try_from(name)) {
+            (Some(Ok(certificate)), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
+            _ => false,
         }
     }
 
@@ -206,6 +218,7 @@ impl LoadedCertificates {
             client_port: server(None)?,
             authenticated_client_port: server(Some(client_verifier(&client_authorities, &client_authority_file)?))?,
             member_client: Arc::new(client.map_err(of_certificate)?),
+            certificates,
         })
     }
 }

@@ -14,18 +14,19 @@ use tokio::task::JoinSet;
 
 use super::http_port::HttpPort;
 use super::{metrics, status};
+use crate::admission::Admission;
 use crate::config::{ServerConfig, TlsMode, is_loopback};
 use crate::frontend::api::{self, ApiParts, CopyTranslators, InstanceApi};
 use crate::frontend::dubbo::DubboFrontend;
 use crate::frontend::eureka::{self, EurekaFrontend};
 use crate::frontend::nacos::{self, NacosFrontend};
 use crate::frontend::zookeeper::ZooKeeperFrontend;
-use crate::http::{RequestGuard, SiteRoutes};
+use crate::http::{HttpSite, SiteRoutes};
 
 pub(super) struct Frontends {
     pub(super) connected: ConnectedFrontends,
     pub(super) operations: Arc<Operations>,
-    access: Arc<AccessControl>,
+    pub(super) access: Arc<AccessControl>,
     eureka: Arc<EurekaFrontend>,
     instances: Arc<InstanceApi>,
 }
@@ -34,6 +35,7 @@ pub(super) struct Frontends {
 #[derive(Clone)]
 pub(super) struct ConnectedFrontends {
     pub(super) member: MemberHandle,
+    pub(super) admission: Arc<Admission>,
     pub(super) zookeeper: Arc<ZooKeeperFrontend>,
     pub(super) dubbo: Arc<DubboFrontend>,
     pub(super) nacos: Arc<NacosFrontend>,
@@ -44,6 +46,7 @@ impl Frontends {
     pub(super) async fn start(
         member: &MemberHandle,
         config: &Arc<ServerConfig>,
+        admission: Arc<Admission>,
         http_ports: &[HttpPort],
         stopping: &watch::Receiver<bool>,
         tasks: &mut JoinSet<()>,
@@ -68,6 +71,7 @@ impl Frontends {
         tasks.spawn(task);
         let connected = ConnectedFrontends {
             member: member.clone(),
+            admission,
             zookeeper,
             dubbo,
             nacos,
@@ -102,7 +106,7 @@ impl Frontends {
     }
 
     /// The routes of the port of a front-end. That of the HTTP API has the paths of Nacos and Eureka, too.
-    pub(super) fn routes(&self, frontend: Frontend, guard: &RequestGuard) -> SiteRoutes {
+    pub(super) fn routes(&self, frontend: Frontend, site: &HttpSite) -> SiteRoutes {
         let router = match frontend {
             Frontend::Nacos => self.connected.nacos.routes(),
             Frontend::Eureka => self.eureka.routes(),
@@ -112,7 +116,8 @@ impl Frontends {
                 let of_api = api::routes(ApiParts {
                     operations: self.operations.clone(),
                     instances: self.instances.clone(),
-                    guard: guard.clone(),
+                    guard: site.guard.clone(),
+                    prefix: site.prefix.clone(),
                     status: Arc::new(move || status::read(&for_status)),
                     metrics: Arc::new(move || metrics::render(&for_metrics)),
                 });

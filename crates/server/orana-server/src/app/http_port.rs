@@ -5,11 +5,12 @@ use std::sync::{Arc, OnceLock};
 
 use orana_access::Frontend;
 use orana_member::StartProgress;
+use orana_tls::TlsIdentity;
 use tokio::sync::watch;
 
 use crate::config::ServerConfig;
 use crate::frontend::{api, eureka, nacos};
-use crate::http::{HttpSite, RequestGuard};
+use crate::http::{HttpSite, PathPrefix, RequestGuard};
 
 /// An open port.
 pub(super) struct HttpPort {
@@ -24,6 +25,7 @@ impl HttpPort {
         frontend: Frontend,
         address: SocketAddr,
         config: &ServerConfig,
+        identity: Option<Arc<TlsIdentity>>,
         starting: watch::Receiver<StartProgress>,
         stopping: watch::Receiver<bool>,
     ) -> HttpPort {
@@ -32,9 +34,15 @@ impl HttpPort {
             Frontend::Eureka => vec![&eureka::PROTOCOL],
             _ => vec![&nacos::PROTOCOL, &eureka::PROTOCOL, &api::PROTOCOL],
         };
+        let prefix = match frontend {
+            Frontend::Http => PathPrefix(config.http_prefix.as_str().into()),
+            _ => PathPrefix::default(),
+        };
         let site = Arc::new(HttpSite {
             protocols,
-            guard: RequestGuard::new(address, config.host_names.clone()),
+            guard: RequestGuard::new(address, config.host_names.clone(), identity),
+            prefix,
+            grpc: OnceLock::new(),
             routes: OnceLock::new(),
             starting,
             stopping,

@@ -10,6 +10,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
 
 use super::frontends::ConnectedFrontends;
+use crate::admission::{Admission, PortKind};
 use crate::frontend::dubbo;
 
 pub(super) fn render(server: &ConnectedFrontends) -> String {
@@ -18,6 +19,7 @@ pub(super) fn render(server: &ConnectedFrontends) -> String {
     let census = member.state_stats();
     let watches = member.watch_stats();
     let counts = &server.zookeeper.stats;
+    let admitted = server.admission.counters(PortKind::ZooKeeper);
     let mut page = MetricsPage(Registry::with_prefix("orana"));
     page.about("1 while this member serves requests").gauge("up", 1);
     page.about("1 if this member is the leader")
@@ -67,11 +69,14 @@ pub(super) fn render(server: &ConnectedFrontends) -> String {
     page.about("Open connections")
         .gauge("zookeeper_connections", server.zookeeper.connection_count() as u64);
     page.about("Connections accepted")
-        .counter("zookeeper_connections_accepted", &counts.connections_accepted);
+        .counter("zookeeper_connections_accepted", &admitted.accepted);
     page.about("Connections refused because a limit was reached")
-        .counter("zookeeper_connections_refused", &counts.connections_refused);
+        .counter("zookeeper_connections_refused", &admitted.refused);
     page.about("Connections closed because of an error or a time-out of the client")
-        .counter("zookeeper_connections_dropped", &counts.connections_dropped);
+        .total(
+            "zookeeper_connections_dropped",
+            counts.connections_dropped.load(Relaxed) + admitted.dropped.load(Relaxed),
+        );
     page.about("Requests received")
         .counter("zookeeper_requests", &counts.received);
     page.about("Requests that could not be decoded")
@@ -96,6 +101,7 @@ pub(super) fn render(server: &ConnectedFrontends) -> String {
     page.about("Highest time from request to reply")
         .seconds("zookeeper_latency_highest", highest as f64 / 1000.0);
     page.add_dubbo(&server.dubbo);
+    page.add_admission(&server.admission);
     if let Some(bytes) = resident_bytes() {
         page.about("Resident memory of the process in bytes")
             .gauge("process_resident_bytes", bytes);
@@ -120,8 +126,11 @@ impl MetricEntry<'_> {
     }
 
     fn counter(self, name: &str, value: &AtomicU64) {
-        self.page
-            .register(name, self.help, ConstCounter::new(value.load(Relaxed)));
+        self.total(name, value.load(Relaxed));
+    }
+
+    fn total(self, name: &str, value: u64) {
+        self.page.register(name, self.help, ConstCounter::new(value));
     }
 
     fn seconds(self, name: &str, value: f64) {
@@ -134,6 +143,30 @@ impl MetricsPage {
     fn about(&mut self, help: &'static str) -> MetricEntry<'_> {
         let page = &mut self.0;
         MetricEntry { page, help }
+    }
+
+    fn add_admission(&mut self, admission: &Admission) {
+        let usage = admission.usage();
+        self.about("Open connections on all client ports")
+            .gauge("client_connections", usage.connections as u64);
+        self.about("Open connections that have not logged in").gauge(
+            "client_connections_without_login",
+            usage.connections_without_login as u64,
+        );
+        self.about("Limit of the connections on all client ports")
+            .gauge("client_connections_limit", usage.max_connections as u64);
+        self.about("Connections refused because a limit was reached")
+            .total("client_connections_refused", admission.total(|port| &port.refused));
+        self.about("Connections closed for a limit, a missing login, a failed handshake or a wrong protocol")
+            .total("client_connections_dropped", admission.total(|port| &port.dropped));
+        self.about("Requests refused because too many were open").total(
+            "client_requests_refused",
+            admission.total(|port| &port.refused_requests),
+        );
+        self.about("Bytes of large requests that are incomplete or wait for their turn")
+            .gauge("client_received_bytes", usage.received_bytes as u64);
+        self.about("Bytes of large responses that clients have not read, without those of ZooKeeper")
+            .gauge("client_unread_bytes", usage.unsent_bytes as u64);
     }
 
     fn add_dubbo(&mut self, frontend: &dubbo::DubboFrontend) {

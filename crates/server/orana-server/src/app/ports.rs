@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::Frontend;
-use orana_rpc::dubbo::ReservedPort;
 use orana_tls::{TlsIdentity, TlsPolicy};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::TcpSocket;
 
 use super::ServerError;
 use super::certificates::tls_policy;
-use crate::config::ServerConfig;
-use crate::frontend::{dubbo, nacos};
+use crate::admission::{Admission, ClientListener, PortKind};
+use crate::config::{GrpcAddress, ServerConfig};
+use crate::frontend::nacos;
 
 /// Time to wait for addresses that are in use. The system frees the addresses of a killed process only when
 /// the process has ended, which takes a second if it has much memory and many connections.
@@ -24,41 +24,53 @@ const BIND_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Maximum number of connections that wait to be accepted.
 pub(super) const ACCEPT_BACKLOG: u32 = 4096;
 
-type BoundHttpPort = (TcpListener, BoundAddress);
-type BoundRpcPort = (ReservedPort, BoundAddress);
-
 /// The ports for clients that are switched on.
 pub(super) struct BoundPorts {
-    pub(super) http: Vec<(Frontend, BoundHttpPort)>,
-    pub(super) http_tls: Option<Arc<TlsPolicy>>,
+    pub(super) http: Vec<(Frontend, ClientListener)>,
     pub(super) reserved: ReservedPorts,
 }
 
 /// These do not listen yet: clients are refused until the server can serve them.
 pub(super) struct ReservedPorts {
-    pub(super) zookeeper: Option<(TcpSocket, BoundAddress)>,
-    pub(super) zookeeper_tls: Option<Arc<TlsPolicy>>,
-    pub(super) dubbo: Option<BoundRpcPort>,
-    pub(super) monitor: Option<BoundRpcPort>,
-    pub(super) nacos_grpc: Option<BoundRpcPort>,
+    pub(super) zookeeper: Option<ReservedSocket>,
+    pub(super) dubbo: Option<ReservedSocket>,
+    pub(super) monitor: Option<ReservedSocket>,
+    pub(super) nacos_grpc: Option<ReservedSocket>,
+}
+
+/// A bound socket that does not listen yet.
+pub(super) struct ReservedSocket {
+    socket: TcpSocket,
+    kind: PortKind,
+    tls: Option<Arc<TlsPolicy>>,
+    admission: Arc<Admission>,
+    pub(super) bound: BoundAddress,
+}
+
+/// Binds the ports that share one use of TLS.
+struct PortBinder<'a> {
+    config: &'a ServerConfig,
+    admission: &'a Arc<Admission>,
+    tls: Option<Arc<TlsPolicy>>,
 }
 
 impl BoundPorts {
     pub(super) async fn bind(
         config: &ServerConfig,
         identity: Option<&Arc<TlsIdentity>>,
+        admission: &Arc<Admission>,
     ) -> Result<BoundPorts, ServerError> {
-        let zookeeper_tls = tls_policy(config.zookeeper_tls, identity, config)?;
-        let dubbo_tls = tls_policy(config.dubbo_tls, identity, config)?;
-        let http_tls = tls_policy(config.http_tls, identity, config)?;
-        let reserve_dubbo = async |address| dubbo::DubboListener::reserve(address, config, dubbo_tls.clone()).await;
+        let binder = |mode| tls_policy(mode, identity, config).map(|tls| PortBinder { config, admission, tls });
+        let for_zookeeper = binder(config.zookeeper_tls)?;
+        let for_dubbo = binder(config.dubbo_tls)?;
+        let for_http = binder(config.http_tls)?;
 
-        let zookeeper = bind("zookeeper", config.zookeeper, async |address| bind_socket(address)).await?;
-        let dubbo = bind("dubbo", config.dubbo, &reserve_dubbo).await?;
-        let monitor = bind("monitor", config.monitor, &reserve_dubbo).await?;
-        let (nacos, nacos_grpc) = bind_nacos(config, http_tls.clone()).await?.unzip();
-        let eureka = bind_http(config, "eureka", config.eureka).await?;
-        let api = bind_http(config, "http", config.http).await?;
+        let zookeeper = for_zookeeper.reserve(PortKind::ZooKeeper, config.zookeeper).await?;
+        let dubbo = for_dubbo.reserve(PortKind::Dubbo, config.dubbo).await?;
+        let monitor = for_dubbo.reserve(PortKind::Monitor, config.monitor).await?;
+        let (nacos, nacos_grpc) = for_http.bind_nacos().await?;
+        let eureka = for_http.listen(PortKind::Eureka, config.eureka).await?;
+        let api = for_http.listen(PortKind::Http, config.http).await?;
         let http = [
             (Frontend::Http, api),
             (Frontend::Nacos, nacos),
@@ -69,10 +81,8 @@ impl BoundPorts {
                 .into_iter()
                 .filter_map(|(frontend, port)| Some((frontend, port?)))
                 .collect(),
-            http_tls,
             reserved: ReservedPorts {
                 zookeeper,
-                zookeeper_tls,
                 dubbo,
                 monitor,
                 nacos_grpc,
@@ -81,23 +91,83 @@ impl BoundPorts {
     }
 }
 
-/// Listens for HTTP clients. Returns nothing if the address is a default that another process uses.
-async fn bind_http(
-    config: &ServerConfig,
-    key: &'static str,
-    address: Option<SocketAddr>,
-) -> Result<Option<(TcpListener, BoundAddress)>, ServerError> {
-    let listen = |address| bind_socket(address)?.listen(ACCEPT_BACKLOG);
-    if let Some(address) = address.filter(|_| config.optional_ports.contains(&key)) {
-        return match listen(address) {
-            Ok(listener) => Ok(Some((listener, BoundAddress { key, address }))),
-            Err(error) => {
-                warn_of_missing_port(key, address, &error);
-                Ok(None)
+impl ReservedSocket {
+    /// Fails if another process has started listening on the port in the meantime.
+    pub(super) fn listen(self) -> Result<ClientListener, ServerError> {
+        let listening = self.socket.listen(ACCEPT_BACKLOG);
+        listening
+            .and_then(|socket| ClientListener::new(self.admission, self.kind, socket, self.tls))
+            .map_err(|source| self.bound.error(source))
+    }
+}
+
+impl PortBinder<'_> {
+    async fn reserve(
+        &self,
+        kind: PortKind,
+        address: Option<SocketAddr>,
+    ) -> Result<Option<ReservedSocket>, ServerError> {
+        let bound = bind(kind.setting(), address, async |address| bind_socket(address)).await?;
+        Ok(bound.map(|(socket, bound)| self.reserved(kind, socket, bound)))
+    }
+
+    fn reserved(&self, kind: PortKind, socket: TcpSocket, bound: BoundAddress) -> ReservedSocket {
+        ReservedSocket {
+            socket,
+            kind,
+            tls: self.tls.clone(),
+            admission: self.admission.clone(),
+            bound,
+        }
+    }
+
+    /// Listens for HTTP clients. Returns nothing if the address is a default that another process uses.
+    async fn listen(&self, kind: PortKind, address: Option<SocketAddr>) -> Result<Option<ClientListener>, ServerError> {
+        let key = kind.setting();
+        let listen = |address| {
+            let socket = bind_socket(address)?.listen(ACCEPT_BACKLOG)?;
+            ClientListener::new(self.admission.clone(), kind, socket, self.tls.clone())
+        };
+        if let Some(address) = address.filter(|_| self.config.optional_ports.contains(&key)) {
+            let listening = listen(address).inspect_err(|error| warn_of_missing_port(key, address, error));
+            return Ok(listening.ok());
+        }
+        let bound = bind(key, address, async |address| listen(address)).await?;
+        Ok(bound.map(|(listener, _)| listener))
+    }
+
+    /// Listens for Nacos clients and reserves their port for gRPC. Clients derive one from the other, so by default
+    /// the front-end has both or none.
+    async fn bind_nacos(&self) -> Result<(Option<ClientListener>, Option<ReservedSocket>), ServerError> {
+        let Some(listener) = self.listen(PortKind::Nacos, self.config.nacos).await? else {
+            return Ok((None, None));
+        };
+        let grpc = match self.config.nacos_grpc {
+            GrpcAddress::Off => None,
+            GrpcAddress::At(address) => self.reserve(PortKind::NacosGrpc, Some(address)).await?,
+            GrpcAddress::Derived => {
+                let Some(derived) = self.reserve_derived(listener.address()).await? else {
+                    return Ok((None, None));
+                };
+                Some(derived)
             }
         };
+        Ok((Some(listener), grpc))
     }
-    bind(key, address, async |address| listen(address)).await
+
+    /// Returns nothing if `nacos` is the default, and another process uses the derived port.
+    async fn reserve_derived(&self, nacos: SocketAddr) -> Result<Option<ReservedSocket>, ServerError> {
+        let key = PortKind::Nacos.setting();
+        let derived = nacos::grpc::grpc_address(nacos);
+        let address = derived.map_err(|source| BoundAddress { key, address: nacos }.error(source))?;
+        let bound = if self.config.optional_ports.contains(&key) {
+            let socket = bind_socket(address).inspect_err(|error| warn_of_missing_port(key, address, error));
+            socket.ok().map(|socket| (socket, BoundAddress { key, address }))
+        } else {
+            bind(key, Some(address), async |address| bind_socket(address)).await?
+        };
+        Ok(bound.map(|(socket, bound)| self.reserved(PortKind::NacosGrpc, socket, bound)))
+    }
 }
 
 fn warn_of_missing_port(key: &str, address: SocketAddr, error: &io::Error) {
@@ -108,39 +178,8 @@ fn warn_of_missing_port(key: &str, address: SocketAddr, error: &io::Error) {
     );
 }
 
-/// Listens for Nacos clients over HTTP and reserves the port for those over gRPC. Clients derive one from the
-/// other, so the front-end has both or none.
-async fn bind_nacos(
-    config: &ServerConfig,
-    tls: Option<Arc<TlsPolicy>>,
-) -> Result<Option<(BoundHttpPort, BoundRpcPort)>, ServerError> {
-    let Some((listener, bound)) = bind_http(config, "nacos", config.nacos).await? else {
-        return Ok(None);
-    };
-    let address = listener.local_addr().map_err(|source| bound.error(source))?;
-    let grpc_address = nacos::grpc::grpc_address(address).map_err(|source| bound.error(source))?;
-    let reserve = async |address| nacos::grpc::NacosGrpcListener::reserve(address, config, tls.clone()).await;
-    let port = if config.optional_ports.contains(&"nacos") {
-        match reserve(grpc_address).await {
-            Ok(port) => Some((
-                port,
-                BoundAddress {
-                    key: "nacos",
-                    address: grpc_address,
-                },
-            )),
-            Err(error) => {
-                warn_of_missing_port("nacos", grpc_address, &error);
-                None
-            }
-        }
-    } else {
-        bind("nacos", Some(grpc_address), reserve).await?
-    };
-    Ok(port.map(|port| ((listener, bound), port)))
-}
-
 /// A setting with an address that was bound, for errors that occur later.
+#[derive(Clone, Copy)]
 pub(super) struct BoundAddress {
     key: &'static str,
     pub(super) address: SocketAddr,

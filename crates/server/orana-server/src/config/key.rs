@@ -9,6 +9,7 @@ use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
 use super::ServerConfig;
+use super::network::{GrpcAddress, parse_networks, parse_prefix};
 use super::value::*;
 
 /// One setting. Its default is that of the field in [`ServerConfig::default`].
@@ -27,6 +28,9 @@ type Field<T> = fn(&mut ServerConfig) -> &mut T;
 /// The field of a setting with the limits of its values. The variant decides their notation.
 pub(super) enum SettingField {
     Address(Field<Option<SocketAddr>>),
+    GrpcAddress(Field<GrpcAddress>),
+    Networks(Field<Vec<ipnet::IpNet>>),
+    PathPrefix(Field<String>),
     Directory(Field<PathBuf>),
     Flag(Field<bool>),
     Duration(Field<Duration>, RangeInclusive<Duration>),
@@ -74,6 +78,9 @@ impl SettingKey {
     pub fn placeholder(&self) -> &'static str {
         match self.field {
             SettingField::Address(_) => "ADDR|off",
+            SettingField::GrpcAddress(_) => "ADDR|auto|off",
+            SettingField::Networks(_) => "CIDR,…",
+            SettingField::PathPrefix(_) => "PATH",
             SettingField::Directory(_) | SettingField::OptionalDirectory(_) => "DIR",
             SettingField::TlsMode(_) => "off|optional|required",
             SettingField::ClientAuthentication(_) => "off|required",
@@ -96,6 +103,9 @@ impl SettingKey {
     pub(super) fn parse(&self, config: &mut ServerConfig, text: &str) -> Result<(), String> {
         match &self.field {
             SettingField::Address(field) => *field(config) = parse_address(text)?,
+            SettingField::GrpcAddress(field) => *field(config) = GrpcAddress::parse(text)?,
+            SettingField::Networks(field) => *field(config) = parse_networks(text)?,
+            SettingField::PathPrefix(field) => *field(config) = parse_prefix(text)?,
             SettingField::Directory(_) if text.is_empty() => return Err("a directory".to_owned()),
             SettingField::Directory(field) => *field(config) = text.into(),
             SettingField::Flag(field) => *field(config) = text.parse().map_err(|_| "`true` or `false`")?,
@@ -130,6 +140,9 @@ impl SettingKey {
     pub(super) fn format(&self, config: &mut ServerConfig) -> String {
         match &self.field {
             SettingField::Address(field) => field(config).map_or("off".to_owned(), |address| address.to_string()),
+            SettingField::GrpcAddress(field) => field(config).to_string(),
+            SettingField::Networks(field) => Vec::from_iter(field(config).iter().map(ToString::to_string)).join(","),
+            SettingField::PathPrefix(field) => field(config).clone(),
             SettingField::Directory(field) => field(config).display().to_string(),
             SettingField::Flag(field) => field(config).to_string(),
             SettingField::Duration(field, _) => format_duration(*field(config)),
@@ -194,8 +207,13 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "nacos",
-        doc: "Address for Nacos clients over HTTP; clients over gRPC use the port 1,000 higher",
+        doc: "Address for Nacos clients over HTTP and gRPC",
         field: SettingField::Address(|c| &mut c.nacos),
+    },
+    SettingKey {
+        name: "nacos-grpc",
+        doc: "Second address for Nacos clients, only for gRPC; auto is the port 1,000 higher, where clients expect it",
+        field: SettingField::GrpcAddress(|c| &mut c.nacos_grpc),
     },
     SettingKey {
         name: "eureka",
@@ -204,8 +222,18 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "host-names",
-        doc: "Host names besides localhost under which browsers may use the HTTP address; on loopback, all clients",
+        doc: "Host names under which browsers may use the HTTP address, besides localhost and those in the certificate",
         field: SettingField::HostNames(|c| &mut c.host_names),
+    },
+    SettingKey {
+        name: "trusted-proxies",
+        doc: "Proxies that may name the address and the scheme of their clients, in headers or with the PROXY protocol",
+        field: SettingField::Networks(|c| &mut c.trusted_proxies),
+    },
+    SettingKey {
+        name: "http-prefix",
+        doc: "Path below which a proxy offers the console and the HTTP API, such as /orana",
+        field: SettingField::PathPrefix(|c| &mut c.http_prefix),
     },
     SettingKey {
         name: "peer",
@@ -368,13 +396,20 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "max-connections",
-        doc: "Maximum number of connections; additional connections are closed immediately",
+        doc: "Maximum number of connections over all client ports; the limit of open files can lower it",
         field: SettingField::Count(|c| &mut c.max_connections, 1),
     },
     SettingKey {
         name: "max-connections-per-address",
-        doc: "Maximum number of connections from one client address; 0 means no limit",
+        doc: "Maximum number of connections from one client address; 0 means three quarters of what the \
+         other addresses leave",
         field: SettingField::Count(|c| &mut c.max_connections_per_address, 0),
+    },
+    SettingKey {
+        name: "max-received-bytes",
+        doc: "Maximum bytes of incomplete and waiting requests over all ports; beyond it, the connection that has \
+         held the most is closed",
+        field: SettingField::Size(|c| &mut c.max_received_bytes, 1 << 20..=usize::MAX),
     },
     SettingKey {
         name: "max-outstanding-bytes",
@@ -403,7 +438,8 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "handshake-timeout",
-        doc: "Time in which a new connection must complete its TLS handshake, if any, and open a session",
+        doc: "Time in which a new connection must complete its TLS handshake, if any, and its first request; \
+         it has six times as long for a login",
         field: SettingField::Duration(|c| &mut c.handshake_timeout, POSITIVE),
     },
     SettingKey {

@@ -1,13 +1,18 @@
-//! The HTTP ports: listener, guard and login. Each front-end brings an [`HttpProtocol`] and its routes.
+//! The HTTP ports: connections, guard and login. Each front-end brings an [`HttpProtocol`] and its routes.
 
 mod access;
+mod beside_grpc;
+mod counted_body;
 mod error;
-mod listener;
+mod handler;
+mod path_prefix;
 mod request_body;
 mod request_guard;
 mod server;
 mod session_cookie;
+mod stream;
 
+use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
@@ -15,12 +20,13 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use orana_access::{AccessControl, AccessDenied, Frontend, Role};
 use orana_member::StartProgress;
+use orana_rpc::dubbo::ConnectionServer;
 use tokio::sync::watch;
 
 pub(crate) use access::is_read;
 pub(crate) use error::{ApiError, PROBLEM_TYPE};
-pub(crate) use listener::{HttpConnection, HttpListener};
 pub(crate) use orana_operations::shorten;
+pub(crate) use path_prefix::PathPrefix;
 pub(crate) use request_body::{read_body, read_limited_body};
 pub(crate) use request_guard::RequestGuard;
 pub(crate) use server::serve;
@@ -56,10 +62,22 @@ pub(crate) struct HttpSite {
     /// The first one whose prefix matches serves a path.
     pub(crate) protocols: Vec<&'static HttpProtocol>,
     pub(crate) guard: RequestGuard,
+    pub(crate) prefix: PathPrefix,
+    /// Serves the gRPC calls on the port for Nacos clients, once the data are loaded.
+    pub(crate) grpc: OnceLock<ConnectionServer>,
     /// Empty until the data are loaded.
     pub(crate) routes: OnceLock<SiteRoutes>,
     pub(crate) starting: watch::Receiver<StartProgress>,
     pub(crate) stopping: watch::Receiver<bool>,
+}
+
+/// The two ends of the way of a request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HttpConnection {
+    /// Behind a trusted proxy, the address that the proxy has named.
+    pub(crate) client: SocketAddr,
+    server: SocketAddr,
+    is_forwarded: bool,
 }
 
 /// The routes of a running server. Each request gets its `Caller` as an extension.

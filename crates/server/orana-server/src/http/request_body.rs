@@ -34,7 +34,11 @@ async fn collect(body: Body, limit: usize) -> Result<Bytes, ApiError> {
     let mut parts = body.into_data_stream();
     let (mut collected, mut size) = (BytesMut::new(), 0_usize);
     while let Some(part) = parts.next().await {
-        let part = part.map_err(|error| ApiError::new(StatusCode::BAD_REQUEST, error.to_string()))?;
+        let part = match part {
+            Ok(part) => part,
+            Err(_) if size > limit => break,
+            Err(error) => return Err(ApiError::new(StatusCode::BAD_REQUEST, error.to_string())),
+        };
         size += part.len();
         if size > MAX_IGNORED_BYTES.max(limit) {
             break;

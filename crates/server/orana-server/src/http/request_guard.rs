@@ -14,10 +14,9 @@ use axum::http::request::Parts;
 use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use orana_access::{AccessDenied, Role};
-use orana_tls::is_trusted_process;
+use orana_tls::{TlsIdentity, is_trusted_process};
 
-use super::ApiError;
-use super::listener::HttpConnection;
+use super::{ApiError, HttpConnection};
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
@@ -28,14 +27,21 @@ pub(crate) struct RequestGuard {
     address: IpAddr,
     /// The accepted names besides `localhost` and addresses.
     host_names: Arc<[String]>,
+    /// The names in its certificate are accepted, too.
+    identity: Option<Arc<TlsIdentity>>,
 }
 
 impl RequestGuard {
     /// `address` is the listening address, `host_names` the setting.
-    pub(crate) fn new(address: SocketAddr, host_names: Vec<String>) -> RequestGuard {
+    pub(crate) fn new(
+        address: SocketAddr,
+        host_names: Vec<String>,
+        identity: Option<Arc<TlsIdentity>>,
+    ) -> RequestGuard {
         RequestGuard {
             address: address.ip().to_canonical(),
             host_names: host_names.into(),
+            identity,
         }
     }
 
@@ -46,10 +52,6 @@ impl RequestGuard {
         };
         let checked = self.check_change(*connection, &request.headers);
         checked.map_err(|(status, refusal)| ApiError::new(status, refusal.trim_end()))
-    }
-
-    pub(super) fn is_loopback(&self) -> bool {
-        self.address.is_loopback()
     }
 
     /// Like [`RequestGuard::check`], but a link on another site may open a page of the console. That site
@@ -70,9 +72,13 @@ impl RequestGuard {
 
     fn check_change(&self, connection: HttpConnection, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
         self.check_host(headers)?;
-        let HttpConnection { client, server } = connection;
+        let HttpConnection {
+            client,
+            server,
+            is_forwarded,
+        } = connection;
         // The table of all connections takes time to read, so clients of other machines must not cause it.
-        let is_local = client.ip().to_canonical().is_loopback() || client.ip() == server.ip();
+        let is_local = !is_forwarded && (client.ip().to_canonical().is_loopback() || client.ip() == server.ip());
         let refusal = match is_local.then(|| is_trusted_process(client, server)) {
             Some(Ok(true)) => return Ok(()),
             Some(Err(error)) => format!("cannot find out the user of this client: {error}\n"),
@@ -87,7 +93,7 @@ impl RequestGuard {
     pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
         // An address that other machines can reach may have any name. But browsers send the origin with each
         // request that changes something, and then the name may be that of a page.
-        if self.address.is_loopback() || headers.contains_key(header::ORIGIN) {
+        if (self.address.is_loopback() && is_of_browser(headers)) || headers.contains_key(header::ORIGIN) {
             self.check_host(headers)?;
         }
         let text = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()));
@@ -127,8 +133,27 @@ impl RequestGuard {
         };
         let name = authority.host().trim_end_matches('.').to_ascii_lowercase();
         let address = name.trim_start_matches('[').trim_end_matches(']');
-        name == "localhost" || address.parse::<IpAddr>().is_ok() || self.host_names.contains(&name)
+        name == "localhost"
+            || address.parse::<IpAddr>().is_ok()
+            || self.host_names.contains(&name)
+            || self
+                .identity
+                .as_ref()
+                .is_some_and(|identity| identity.is_valid_for(&name))
     }
+}
+
+/// Only a browser can be led to send the request of a stranger. Other clients may use any name of this machine,
+/// such as an alias in the hosts file. A page can change `User-Agent` in some browsers, but it cannot remove
+/// `Accept-Language`, nor add a header that begins with `Sec-`.
+fn is_of_browser(headers: &HeaderMap) -> bool {
+    let agent = headers.get(header::USER_AGENT);
+    // The `fetch` of Node.js sends a language and this header. Browsers send it only with `Sec-Fetch-Site`.
+    let is_of_node = headers.contains_key("sec-fetch-mode");
+    headers.contains_key(SEC_FETCH_SITE)
+        || headers.contains_key(header::REFERER)
+        || agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
+        || (headers.contains_key(header::ACCEPT_LANGUAGE) && !is_of_node)
 }
 
 #[cfg(test)]
@@ -139,7 +164,7 @@ mod tests {
 
     fn status(address: &str, names: &[&str], headers: &[(&'static str, &str)]) -> u16 {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
-        let guard = RequestGuard::new(address.parse().expect("an address"), names);
+        let guard = RequestGuard::new(address.parse().expect("an address"), names, None);
         let headers = headers
             .iter()
             .map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
@@ -149,7 +174,8 @@ mod tests {
     }
 
     #[test]
-    fn on_loopback_only_known_host_names_are_answered() {
+    fn on_loopback_browsers_are_answered_only_under_known_host_names() {
+        let browser = ("user-agent", "Mozilla/5.0");
         for host in [
             "localhost",
             "LocalHost:7710",
@@ -159,7 +185,11 @@ mod tests {
             "registry.example.com:7710",
         ] {
             let names = ["registry.example.com"];
-            assert_eq!(status("127.0.0.1:7710", &names, &[("host", host)]), 200, "{host}");
+            assert_eq!(
+                status("127.0.0.1:7710", &names, &[("host", host), browser]),
+                200,
+                "{host}"
+            );
         }
         for host in [
             "evil.example.com",
@@ -169,11 +199,27 @@ mod tests {
             "a b",
         ] {
             for address in ["127.0.0.1:7710", "[::1]:7710", "[::ffff:127.0.0.1]:7710"] {
-                assert_eq!(status(address, &[], &[("host", host)]), 421, "{host}");
+                assert_eq!(status(address, &[], &[("host", host), browser]), 421, "{host}");
             }
-            assert_eq!(status("0.0.0.0:7710", &[], &[("host", host)]), 200, "{host}");
+            assert_eq!(status("0.0.0.0:7710", &[], &[("host", host), browser]), 200, "{host}");
         }
         assert_eq!(status("127.0.0.1:7710", &[], &[]), 200);
+    }
+
+    #[test]
+    fn other_clients_may_use_an_alias_of_this_machine() {
+        let cases: [(&[(&'static str, &str)], u16); 6] = [
+            (&[], 200),
+            (&[("user-agent", "Nacos-Java-Client:v2.5.1")], 200),
+            (&[("accept-language", "*"), ("sec-fetch-mode", "cors")], 200),
+            (&[("user-agent", "curl/8"), ("accept-language", "")], 421),
+            (&[("sec-fetch-mode", "cors"), ("sec-fetch-site", "same-origin")], 421),
+            (&[("origin", "http://nacos-server:8848")], 421),
+        ];
+        for (others, expected) in cases {
+            let headers = [&[("host", "nacos-server:8848")], others].concat();
+            assert_eq!(status("127.0.0.1:8848", &[], &headers), expected, "{others:?}");
+        }
     }
 
     #[test]
@@ -219,9 +265,16 @@ mod tests {
         let client = own.local_addr().expect("an address");
         let server = own.peer_addr().expect("an address");
         let status = |client: SocketAddr, server: SocketAddr, host: &str| {
-            let guard = RequestGuard::new(server, Vec::new());
+            let guard = RequestGuard::new(server, Vec::new(), None);
             let headers = [(header::HOST, host.parse().expect("a value"))];
-            let checked = guard.check_change(HttpConnection { client, server }, &headers.into_iter().collect());
+            let checked = guard.check_change(
+                HttpConnection {
+                    client,
+                    server,
+                    is_forwarded: false,
+                },
+                &headers.into_iter().collect(),
+            );
             checked.map_or_else(|(status, _)| status.as_u16(), |()| 200)
         };
         assert_eq!(status(client, server, "localhost:7710"), 200);

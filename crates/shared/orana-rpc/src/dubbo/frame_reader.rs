@@ -95,6 +95,10 @@ impl FrameReader {
             }
             FrameStep::Frame { header, consumed, .. } => {
                 let mut frame = self.buffer.split_to(consumed);
+                // Otherwise an idle connection keeps the memory of its longest frame.
+                if consumed > MAX_READ_BUFFER {
+                    self.buffer = BytesMut::from(&self.buffer[..]);
+                }
                 frame.advance(consumed - usize::try_from(header.length).unwrap_or(usize::MAX).min(consumed));
                 IncomingFrame::Complete(header, frame.freeze())
             }
@@ -123,6 +127,11 @@ impl FrameReader {
         if self.incomplete.is_some() {
             self.incomplete = Some((now, 0));
         }
+    }
+
+    /// Number of received bytes that were not returned yet.
+    pub(super) fn buffered_bytes(&self) -> usize {
+        self.buffer.len()
     }
 
     /// Whether a frame has arrived only in part.

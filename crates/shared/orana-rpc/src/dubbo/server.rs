@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
+use super::connection_server::ConnectionServer;
 use super::server_connection::{LINGER_TIMEOUT, ServerConnection};
 use crate::exporter::{ExportGuard, Exporter};
 use crate::local::LocalInvoker;
@@ -65,7 +66,8 @@ pub struct ServerOptions {
 pub struct RpcServer {
     shared: Arc<ServerState>,
     address: SocketAddr,
-    _accept_task: AbortOnDropHandle<()>,
+    /// `None` if the program accepts the connections itself.
+    _accept_task: Option<AbortOnDropHandle<()>>,
 }
 
 /// A bound port that does not accept connections yet, see [`RpcServer::reserve`].
@@ -156,7 +158,7 @@ impl ReservedPort {
         Ok(RpcServer {
             shared,
             address,
-            _accept_task: AbortOnDropHandle::new(task),
+            _accept_task: Some(AbortOnDropHandle::new(task)),
         })
     }
 }
@@ -174,20 +176,9 @@ impl RpcServer {
         for address in lookup_host(address).await? {
             match bind_socket(address) {
                 Ok(socket) => {
-                    let exporter = Exporter::default();
-                    let builtin_services = match options.http {
-                        true => BuiltinServices::new(&exporter).map_err(io::Error::other)?,
-                        false => BuiltinServices::default(),
-                    };
-                    let shared = ServerState {
-                        exporter,
-                        builtin_services,
-                        options,
-                        ..ServerState::default()
-                    };
                     return Ok(ReservedPort {
                         address: socket.local_addr()?,
-                        shared: Arc::new(shared),
+                        shared: ServerState::new(options)?,
                         socket,
                     });
                 }
@@ -195,6 +186,24 @@ impl RpcServer {
             }
         }
         Err(failure)
+    }
+
+    /// Creates a server for a program that listens at `address` itself, and passes its connections to
+    /// [`RpcServer::connection_server`]. The options `tls` and `max_connections` have no effect.
+    ///
+    /// # Errors
+    /// The built-in services of a server with HTTP cannot be exported.
+    pub fn without_port(address: SocketAddr, options: ServerOptions) -> io::Result<RpcServer> {
+        Ok(RpcServer {
+            shared: ServerState::new(options)?,
+            address,
+            _accept_task: None,
+        })
+    }
+
+    /// Serves connections that this server has not accepted itself.
+    pub fn connection_server(&self) -> ConnectionServer {
+        ConnectionServer(Arc::clone(&self.shared))
     }
 
     /// The bound address.
@@ -275,6 +284,21 @@ impl RpcServer {
 }
 
 impl ServerState {
+    fn new(options: ServerOptions) -> io::Result<Arc<ServerState>> {
+        let exporter = Exporter::default();
+        let builtin_services = if options.http {
+            BuiltinServices::new(&exporter).map_err(io::Error::other)?
+        } else {
+            BuiltinServices::default()
+        };
+        Ok(Arc::new(ServerState {
+            exporter,
+            builtin_services,
+            options,
+            ..ServerState::default()
+        }))
+    }
+
     /// Adds a new connection.
     pub(crate) fn add_connection(&self, id: u64, handle: &Arc<impl ServerConnectionControl + 'static>) {
         let control: Weak<dyn ServerConnectionControl> = Arc::downgrade(handle) as _;
@@ -384,7 +408,7 @@ async fn serve_encrypted(shared: Arc<ServerState>, tls: Arc<TlsPolicy>, socket: 
     match Box::pin(tls.accept_protocols(socket, protocols)).await {
         Ok(AcceptedStream::Plain(socket)) if shared.options.http => serve_detected(shared, socket, peer).await,
         Ok(stream) => match stream.application_protocol() {
-            Some(b"h2") => triple::serve_connection(shared, stream, peer).await,
+            Some(b"h2") => triple::serve_connection(shared, stream, peer, None).await,
             Some(_) => triple::serve_http1(shared, stream, peer).await,
             None => ServerConnection::new(shared, stream, peer).await,
         },
@@ -412,7 +436,7 @@ async fn serve_detected(shared: Arc<ServerState>, socket: TcpStream, peer: Socke
     let (state, socket) = (Arc::clone(&shared), socket.into());
     let connection: orana_core::BoxFuture<'_, ()> = match protocol.unwrap_or(ConnectionProtocol::Dubbo) {
         ConnectionProtocol::Dubbo => Box::pin(ServerConnection::new(state, socket, peer)),
-        ConnectionProtocol::Http2 => Box::pin(triple::serve_connection(state, socket, peer)),
+        ConnectionProtocol::Http2 => Box::pin(triple::serve_connection(state, socket, peer, None)),
         ConnectionProtocol::Http1 => Box::pin(triple::serve_http1(state, socket, peer)),
     };
     shared.remove_connection(id);

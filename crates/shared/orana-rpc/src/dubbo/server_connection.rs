@@ -30,6 +30,7 @@ use super::server::ServerState;
 use crate::context::Context as CallContext;
 use crate::request_task::{MethodCall, RequestTask};
 use crate::service::CallPlacement;
+use crate::supervision::{BufferClaim, ConnectionSupervisor, MessageDirection, SupervisedCall, count_message};
 
 /// While more response bytes are unsent, no requests of this consumer are read or started.
 const MAX_UNREAD_RESPONSES: usize = 8 << 20;
@@ -68,6 +69,14 @@ pub(super) struct ServerConnection {
     /// Whether this connection is counted in `ServerState::partial_requests`.
     receiving: bool,
     yielded: bool,
+    supervision: Option<SupervisedBuffers>,
+}
+
+/// The supervisor of a connection, and the claims for its two buffers.
+struct SupervisedBuffers {
+    supervisor: Arc<dyn ConnectionSupervisor>,
+    received: Box<dyn BufferClaim>,
+    unsent: Box<dyn BufferClaim>,
 }
 
 /// The phase of a connection.
@@ -104,10 +113,31 @@ impl ServerConnection {
             paused: false,
             receiving: false,
             yielded: false,
+            supervision: None,
             shared,
             id,
             peer,
         }
+    }
+
+    /// Lets `supervisor` limit this connection.
+    pub(super) fn supervised_by(mut self, supervisor: Arc<dyn ConnectionSupervisor>) -> ServerConnection {
+        self.supervision = Some(SupervisedBuffers {
+            received: supervisor.claim(MessageDirection::Incoming),
+            unsent: supervisor.claim(MessageDirection::Outgoing),
+            supervisor,
+        });
+        self
+    }
+
+    /// Reports the buffers to the supervisor. Ready if it closes the connection.
+    fn poll_supervisor(&mut self, handle: &ConnectionHandle, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(supervision) = &mut self.supervision else {
+            return Poll::Pending;
+        };
+        supervision.received.set(self.reader.buffered_bytes());
+        supervision.unsent.set(handle.writer.len());
+        supervision.supervisor.poll_closed(cx)
     }
 
     /// Reads and handles requests as long as the consumer reads its responses.
@@ -129,6 +159,9 @@ impl ServerConnection {
             self.last_activity = self.last_read;
             self.heartbeats_sent = 0;
             handle.caller.mark_heard();
+            if let Some(supervision) = &self.supervision {
+                supervision.supervisor.note_input();
+            }
             match self.handle_buffered_frames(handle, cx) {
                 ReadOutcome::Drained => {}
                 step => return step,
@@ -170,7 +203,7 @@ impl ServerConnection {
                 answer_event(&handle.writer, &header, &body);
             }
             IncomingFrame::Complete(header, body) => match header.direction {
-                FrameDirection::Request { .. } => self.handle_request(handle, &header, &body, cx),
+                FrameDirection::Request { .. } => self.handle_request(handle, &header, body, cx),
                 FrameDirection::Response { .. } => {
                     complete_callback(handle, header.id, Ok(ResponseFrame { header, body }));
                 }
@@ -189,11 +222,23 @@ impl ServerConnection {
         &mut self,
         handle: &Arc<ConnectionHandle>,
         header: &FrameHeader,
-        body: &Bytes,
+        body: Bytes,
         cx: &mut Context<'_>,
     ) {
         let shared = &self.shared;
         shared.requests_received.fetch_add(1, Ordering::Relaxed);
+        let admitted = self
+            .supervision
+            .as_ref()
+            .map(|supervision| SupervisedCall::admit(&supervision.supervisor, None));
+        let supervised = match admitted.transpose() {
+            Ok(supervised) => supervised,
+            Err(refusal) => {
+                let rejection = RequestRejection::new(ResponseStatus::SERVER_THREADPOOL_EXHAUSTED, refusal);
+                return rejection.send(header, &handle.writer);
+            }
+        };
+        let body = &count_message(supervised.as_ref(), MessageDirection::Incoming, body);
         let arrived = self.last_read.into_std();
         let request = request_decoder::decode_request(header, body, &shared.exporter, &mut self.head_cache, arrived);
         let request = match request {
@@ -225,7 +270,7 @@ impl ServerConnection {
             let rejection = RequestRejection::new(ResponseStatus::SERVER_THREADPOOL_EXHAUSTED, text);
             return rejection.send(header, &handle.writer);
         }
-        self.start_call(handle, call, response_options, cx);
+        self.start_call(handle, call, supervised, response_options, cx);
     }
 
     /// Starts a call where its method asks for.
@@ -233,11 +278,13 @@ impl ServerConnection {
         &mut self,
         handle: &Arc<ConnectionHandle>,
         call: MethodCall,
+        supervised: Option<SupervisedCall>,
         response_options: ResponseOptions,
         cx: &mut Context<'_>,
     ) {
         let mut task = RequestTask::new(call, response_options.max_payload, |invocation, export| {
-            CallContext::for_export(invocation, handle.caller.clone(), Arc::clone(export))
+            let permit = supervised.map(|call| call.permit);
+            CallContext::for_export(invocation, handle.caller.clone(), Arc::clone(export), permit)
         });
         let placement = task.placement();
         if placement == CallPlacement::ConnectionTask {
@@ -406,6 +453,9 @@ impl Future for ServerConnection {
             Poll::Ready(Ok(())) => true,
             Poll::Pending => false,
         };
+        if this.poll_supervisor(&handle, cx).is_ready() {
+            return this.abort(&handle, cx);
+        }
         let idle = handle.active_calls() == 0 && handle.writer.len() == 0;
         // Buffered and partially received requests were sent before the consumer could know about the
         // shutdown.

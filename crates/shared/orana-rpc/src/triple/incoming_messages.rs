@@ -12,6 +12,7 @@ use orana_core::{GrpcStatus, RpcError, RpcErrorCode};
 use orana_wire::triple::{MessageDecoder, MessageError};
 
 use super::compression::MessageEncoding;
+use crate::supervision::{BufferClaim, MessageDirection, SupervisedCall, count_message};
 
 /// The messages that one side of a call receives.
 pub(super) struct IncomingMessages {
@@ -29,12 +30,15 @@ pub(super) struct IncomingMessages {
 pub(super) struct ReceiveBudget {
     used: Arc<AtomicUsize>,
     limit: usize,
+    /// The call that uses this clone, if a supervisor counts its bytes, too.
+    pub(super) supervised: Option<SupervisedCall>,
 }
 
 /// The part that one stream uses.
 struct BudgetShare {
     budget: ReceiveBudget,
     used: usize,
+    claim: Option<Box<dyn BufferClaim>>,
 }
 
 impl IncomingMessages {
@@ -49,7 +53,7 @@ impl IncomingMessages {
             decoder: MessageDecoder::new(limit),
             compression,
             limit,
-            budget: BudgetShare { budget, used: 0 },
+            budget: BudgetShare::new(budget),
         }
     }
 
@@ -62,10 +66,13 @@ impl IncomingMessages {
         loop {
             if let Some(message) = self.decoder.next().map_err(invalid_message)? {
                 self.budget.release();
-                return Poll::Ready(Ok(Some(match message.compressed {
-                    true => self.compression.decompress(&message.body, self.limit)?,
-                    false => message.body,
-                })));
+                let body = if message.compressed {
+                    self.compression.decompress(&message.body, self.limit)?
+                } else {
+                    message.body
+                };
+                let call = self.budget.budget.supervised.as_ref();
+                return Poll::Ready(Ok(Some(count_message(call, MessageDirection::Incoming, body))));
             }
             match ready!(self.body.poll_data(cx)) {
                 Some(Ok(part)) => {
@@ -104,7 +111,7 @@ impl IncomingMessages {
 
 /// Reads a whole body without messages.
 pub(super) async fn read_body(mut body: RecvStream, limit: usize, budget: ReceiveBudget) -> Result<Bytes, RpcError> {
-    let mut share = BudgetShare { budget, used: 0 };
+    let mut share = BudgetShare::new(budget);
     let mut whole = BytesMut::new();
     while let Some(part) = body.data().await {
         let part = part.map_err(stream_error)?;
@@ -124,13 +131,34 @@ impl ReceiveBudget {
         ReceiveBudget {
             used: Arc::default(),
             limit,
+            supervised: None,
+        }
+    }
+
+    /// The same budget, for one call.
+    pub(super) fn for_call(&self, supervised: Option<SupervisedCall>) -> ReceiveBudget {
+        ReceiveBudget {
+            supervised,
+            ..self.clone()
         }
     }
 }
 
 impl BudgetShare {
+    fn new(budget: ReceiveBudget) -> BudgetShare {
+        let call = budget.supervised.as_ref();
+        BudgetShare {
+            claim: call.map(|call| call.claim(MessageDirection::Incoming, 0)),
+            used: 0,
+            budget,
+        }
+    }
+
     fn add(&mut self, bytes: usize) -> Result<(), RpcError> {
         self.used += bytes;
+        if let Some(claim) = &mut self.claim {
+            claim.set(self.used);
+        }
         let used = self.budget.used.fetch_add(bytes, Ordering::Relaxed) + bytes;
         if used <= self.budget.limit {
             return Ok(());
@@ -143,6 +171,9 @@ impl BudgetShare {
     }
 
     fn release(&mut self) {
+        if let Some(claim) = &mut self.claim {
+            claim.set(0);
+        }
         let used = std::mem::take(&mut self.used);
         self.budget.used.fetch_sub(used, Ordering::Relaxed);
     }

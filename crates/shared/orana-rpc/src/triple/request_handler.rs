@@ -29,6 +29,7 @@ use super::server_connection::ArrivingRequest;
 use crate::context::Context;
 use crate::dubbo::server::ServerState;
 use crate::request_task::{MethodCall, RequestTask};
+use crate::supervision::SupervisedCall;
 
 /// Serves a request: gRPC, or JSON.
 pub(super) async fn handle_request(
@@ -41,8 +42,7 @@ pub(super) async fn handle_request(
 ) {
     let shared = Arc::clone(arriving.shared());
     let (parts, body) = request.into_parts();
-    let content_type = parts.headers.get(http::header::CONTENT_TYPE);
-    if !content_type.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
+    if !is_grpc(&parts.headers) {
         return Box::pin(handle_plain_request(
             arriving,
             peer,
@@ -54,6 +54,7 @@ pub(super) async fn handle_request(
         ))
         .await;
     }
+    let supervised = budget.supervised.clone();
     let received = async {
         let head = RequestHead::read(&parts, &shared, Instant::now())?;
         if send_budget.is_low() {
@@ -78,7 +79,7 @@ pub(super) async fn handle_request(
         Ok((TripleTarget::Echo(argument), compression)) => {
             let echo = RpcReply::new(ReplyLayout::Value, argument);
             let wrapper = WrapperKind::Response("java.lang.Object".to_owned());
-            let sender = response_sender(respond, &shared, wrapper, compression, send_budget);
+            let sender = response_sender(respond, &shared, wrapper, compression, send_budget, supervised);
             sender.send_result(Ok(echo), &Attachments::new()).await
         }
         Ok((TripleTarget::Call(call), compression)) => {
@@ -86,7 +87,7 @@ pub(super) async fn handle_request(
             serve_call(
                 *call,
                 peer,
-                response_sender(respond, &shared, wrapper, compression, send_budget),
+                response_sender(respond, &shared, wrapper, compression, send_budget, supervised),
             )
             .await
         }
@@ -98,6 +99,12 @@ pub(super) async fn handle_request(
     if let Err(error) = sent {
         tracing::debug!(%peer, path = parts.uri.path(), %error, "the response was not sent");
     }
+}
+
+/// Whether a request is a gRPC call.
+pub(super) fn is_grpc(headers: &http::HeaderMap) -> bool {
+    let content_type = headers.get(http::header::CONTENT_TYPE);
+    content_type.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// Serves a request with JSON.
@@ -150,6 +157,7 @@ fn response_sender(
     wrapper: WrapperKind,
     compression: MessageEncoding,
     budget: Arc<SendBudget>,
+    supervised: Option<SupervisedCall>,
 ) -> ResponseSender {
     ResponseSender {
         respond,
@@ -160,6 +168,7 @@ fn response_sender(
         },
         patience: shared.options.idle_timeout,
         budget,
+        supervised,
     }
 }
 
@@ -177,7 +186,8 @@ fn response_wrapper(call: &MethodCall) -> WrapperKind {
 /// as with `dubbo://`, because a method of an existing service may not expect to stop halfway.
 async fn serve_call(call: MethodCall, peer: SocketAddr, mut sender: ResponseSender) -> Result<(), h2::Error> {
     let kind = call.invocation.method().kind;
-    let context = Context::new(call.invocation.clone(), Some(peer));
+    let permit = sender.supervised.as_ref().map(|call| Arc::clone(&call.permit));
+    let context = Context::with_permit(call.invocation.clone(), peer, permit);
     let task = RequestTask::new(call, sender.format.limit, |_, _| context.clone());
     if kind == MethodKind::Unary {
         let (result, attachments) = task.run().await;

@@ -14,6 +14,7 @@ use super::message_format::{MessageFormat, WrapperKind};
 use super::outgoing_messages::{SendFailure, send_messages, send_only_message};
 use super::send_budget::SendBudget;
 use crate::exception::encode_exception;
+use crate::supervision::{MessageDirection, SupervisedCall, count_message};
 
 const CONTENT_TYPE: HeaderValue = HeaderValue::from_static("application/grpc+proto");
 const GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
@@ -37,6 +38,7 @@ pub(super) struct ResponseSender {
     /// Maximum time in which the caller reads nothing.
     pub(super) patience: Duration,
     pub(super) budget: Arc<SendBudget>,
+    pub(super) supervised: Option<SupervisedCall>,
 }
 
 impl ResponseSender {
@@ -53,7 +55,7 @@ impl ResponseSender {
                 None => return send_status(self.respond, &error, attachments),
             },
         };
-        let message = match self.format.encode(value) {
+        let message = match self.encode(value) {
             Ok(message) => message,
             Err(error) => return send_status(self.respond, &error, attachments),
         };
@@ -69,7 +71,7 @@ impl ResponseSender {
         attachments: impl FnOnce() -> Attachments,
     ) -> Result<(), h2::Error> {
         let mut stream = self.send_head(None)?;
-        let encode = |message| self.format.encode(message);
+        let encode = |message| self.encode(message);
         let sent = send_messages(&mut stream, messages, encode, self.patience, Some(&self.budget)).await;
         let trailers = match sent {
             Ok(()) => trailers(GrpcStatus::OK, "", &attachments()),
@@ -77,6 +79,15 @@ impl ResponseSender {
             Err(SendFailure::Stream(error)) => return Err(error),
         };
         stream.send_trailers(trailers)
+    }
+
+    fn encode(&self, value: Bytes) -> Result<Bytes, RpcError> {
+        let message = self.format.encode(value)?;
+        Ok(count_message(
+            self.supervised.as_ref(),
+            MessageDirection::Outgoing,
+            message,
+        ))
     }
 
     /// Java methods answer with an exception object, all others with a status.

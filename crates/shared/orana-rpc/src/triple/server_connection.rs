@@ -1,14 +1,17 @@
 //! One HTTP/2 connection of a server: each request is a task.
 
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
 use h2::{Ping, PingPong, Reason};
+use orana_core::{Attachments, GrpcStatus, RpcError};
 use orana_tls::AcceptedStream;
 use tokio::sync::Notify;
 use tokio::task::{JoinError, JoinSet};
@@ -16,10 +19,12 @@ use tokio::time::{sleep, timeout};
 
 use super::batched_socket::BatchedSocket;
 use super::incoming_messages::ReceiveBudget;
-use super::request_handler::handle_request;
+use super::request_handler::{handle_request, is_grpc};
+use super::response::send_status;
 use super::send_budget::SendBudget;
 use crate::dubbo::next_connection_id;
 use crate::dubbo::server::{ServerConnectionControl, ServerState};
+use crate::supervision::{ConnectionSupervisor, SupervisedCall};
 
 /// Time for the first HTTP/2 frames, and for the answer to a ping.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -27,6 +32,13 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Bytes that a caller may send before the call reads them, for one request and for the connection.
 const STREAM_WINDOW: u32 = 1 << 20;
 const CONNECTION_WINDOW: u32 = 8 << 20;
+
+/// The same for a supervised connection. Its supervisor does not see these bytes, so they must be few.
+const SUPERVISED_STREAM_WINDOW: u32 = 128 << 10;
+const SUPERVISED_CONNECTION_WINDOW: u32 = 256 << 10;
+/// For the overhead of small frames that wait. By default it shrinks with the window, and a burst of
+/// acknowledgements would end the connection.
+const SUPERVISED_FRAME_BUDGET: usize = 1 << 20;
 
 /// Maximum number of concurrent requests of one connection. Further requests wait at the caller.
 const MAX_STREAMS: u32 = 1024;
@@ -93,18 +105,39 @@ impl Drop for ActiveRequest {
 }
 
 /// Serves a connection until the caller or the server closes it. Running calls are completed.
-pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
+pub(crate) async fn serve_connection(
+    shared: Arc<ServerState>,
+    socket: AcceptedStream,
+    peer: SocketAddr,
+    supervisor: Option<Arc<dyn ConnectionSupervisor>>,
+) {
+    let (stream_window, connection_window) = match supervisor {
+        Some(_) => (SUPERVISED_STREAM_WINDOW, SUPERVISED_CONNECTION_WINDOW),
+        None => (STREAM_WINDOW, CONNECTION_WINDOW),
+    };
+    let mut closed_by_supervisor = poll_fn(|cx| match &supervisor {
+        Some(supervisor) => supervisor.poll_closed(cx),
+        None => Poll::Pending,
+    });
     let socket = BatchedSocket::new(socket);
-    let handshake = h2::server::Builder::new()
-        .initial_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW)
+    let mut builder = h2::server::Builder::new();
+    if supervisor.is_some() {
+        builder.data_frame_budget(SUPERVISED_FRAME_BUDGET);
+    }
+    let handshake = builder
+        .initial_window_size(stream_window)
+        .initial_connection_window_size(connection_window)
         .max_concurrent_streams(MAX_STREAMS)
         // All calls of a caller can expire while this process pauses.
         .max_pending_accept_reset_streams(MAX_STREAMS as usize)
         .max_header_list_size(MAX_HEADER_BYTES)
         .max_send_buffer_size(MAX_SEND_BUFFER)
         .handshake::<_, Bytes>(socket.clone());
-    let mut connection = match timeout(RESPONSE_TIMEOUT, socket.drive(handshake)).await {
+    let opened = tokio::select! {
+        opened = timeout(RESPONSE_TIMEOUT, socket.drive(handshake)) => opened,
+        () = &mut closed_by_supervisor => return,
+    };
+    let mut connection = match opened {
         Ok(Ok(connection)) => connection,
         Ok(Err(error)) => return tracing::debug!(%peer, %error, "HTTP/2 connection failed"),
         Err(_) => return tracing::debug!(%peer, "the caller did not complete the HTTP/2 handshake"),
@@ -134,9 +167,24 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
                     respond.send_reset(Reason::REFUSED_STREAM);
                 }
                 Some(Ok((request, respond))) => {
-                    let arriving = ArrivingRequest::new(&shared);
-                    let send_budget = Arc::clone(&send_budget);
-                    calls.spawn(handle_request(arriving, peer, request, respond, budget.clone(), send_budget));
+                    if let Some(supervisor) = supervisor.as_ref().filter(|_| !is_grpc(request.headers())) {
+                        calls.spawn(supervisor.serve_plain(request, respond));
+                        continue;
+                    }
+                    let admit = |supervisor| SupervisedCall::admit(supervisor, Some(request.headers()));
+                    match supervisor.as_ref().map(admit).transpose() {
+                        Ok(supervised) => {
+                            let arriving = ArrivingRequest::new(&shared);
+                            let budget = budget.for_call(supervised);
+                            let send_budget = Arc::clone(&send_budget);
+                            calls.spawn(handle_request(arriving, peer, request, respond, budget, send_budget));
+                        }
+                        Err(refusal) => {
+                            let error = RpcError::from_status(GrpcStatus::RESOURCE_EXHAUSTED, refusal);
+                            // Fails only if the caller has gone.
+                            let _ = send_status(respond, &error, &Attachments::new());
+                        }
+                    }
                 }
                 Some(Err(error)) => {
                     tracing::debug!(%peer, %error, "HTTP/2 connection ended");
@@ -146,6 +194,7 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
             },
             Some(ended) = calls.join_next() => log_failure(ended),
             () = &mut closing => connection.graceful_shutdown(),
+            () = &mut closed_by_supervisor => break,
             () = &mut caller_gone => {
                 tracing::debug!(%peer, "the caller does not answer pings");
                 break;

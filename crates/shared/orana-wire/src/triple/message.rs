@@ -5,6 +5,9 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 /// Length of the prefix.
 pub const PREFIX_BYTES: usize = 5;
 
+/// The buffer of a longer message is not used again.
+const MAX_KEPT_BYTES: usize = 64 << 10;
+
 /// The only defined flag.
 const COMPRESSED: u8 = 1;
 
@@ -91,6 +94,10 @@ impl MessageDecoder {
         };
         self.buffer.advance(PREFIX_BYTES);
         let body = self.buffer.split_to(length).freeze();
+        // Otherwise an idle stream keeps the memory of its longest message.
+        if length > MAX_KEPT_BYTES {
+            self.buffer = BytesMut::from(&self.buffer[..]);
+        }
         Ok(Some(TripleMessage { compressed, body }))
     }
 

@@ -14,7 +14,7 @@ use orana_api::configs::MAX_CONFIG_BYTES;
 use orana_console::ConsoleContext;
 use orana_operations::Operations;
 
-use crate::http::{ApiError, read_limited_body};
+use crate::http::{ApiError, PathPrefix, read_limited_body};
 
 /// A form encodes each byte of a text with up to three, and has some more fields.
 const MAX_FORM_BYTES: usize = 3 * MAX_CONFIG_BYTES + (1 << 20);
@@ -25,10 +25,15 @@ const MAX_LOGIN_BYTES: usize = 8 << 10;
 struct ConsoleBackend {
     api: Router,
     operations: Arc<Operations>,
+    prefix: PathPrefix,
 }
 
-pub(super) fn pages(api: Router, operations: Arc<Operations>) -> MethodRouter {
-    any(serve).with_state(ConsoleBackend { api, operations })
+pub(super) fn pages(api: Router, operations: Arc<Operations>, prefix: PathPrefix) -> MethodRouter {
+    any(serve).with_state(ConsoleBackend {
+        api,
+        operations,
+        prefix,
+    })
 }
 
 async fn serve(
@@ -53,6 +58,7 @@ async fn serve(
         api: ApiClient::in_process(backend.api, extensions),
         is_limited: caller.patterns().is_some(),
         is_encrypted: caller.origin().is_encrypted,
+        prefix: backend.prefix.0,
         revision: backend.operations.revision(),
     };
     Ok(orana_console::serve(context, &head, &body).await)

@@ -34,7 +34,7 @@ use orana_member::MemberHandle;
 use orana_operations::Operations;
 use utoipa_axum::routes;
 
-use crate::http::{ApiError, HttpProtocol, PathAccess, RequestGuard, is_read, unavailable};
+use crate::http::{ApiError, HttpProtocol, PathAccess, PathPrefix, RequestGuard, is_read, unavailable};
 use routing::{ApiRouter, RouteAccess, RouteContext, route};
 
 pub(crate) use imports::CopyTranslators;
@@ -61,6 +61,7 @@ pub(crate) struct ApiParts {
     pub(crate) operations: Arc<Operations>,
     pub(crate) instances: Arc<InstanceApi>,
     pub(crate) guard: RequestGuard,
+    pub(crate) prefix: PathPrefix,
     pub(crate) status: StatusReader,
     /// Renders the metrics in the format of OpenMetrics.
     pub(crate) metrics: Arc<dyn Fn() -> String + Send + Sync>,
@@ -120,7 +121,7 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
         .route("/metrics", get(metrics))
         .with_state(member)
         .merge(api.clone())
-        .fallback_service(console::pages(api, parts.operations))
+        .fallback_service(console::pages(api, parts.operations, parts.prefix))
 }
 
 fn add_application_routes(router: ApiRouter, on: &Arc<InstanceApi>) -> ApiRouter {
@@ -172,7 +173,9 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::http::{HttpListener, HttpSite, serve};
+    use crate::admission::{Admission, ClientListener, PortKind};
+    use crate::config::ServerConfig;
+    use crate::http::{HttpSite, serve};
 
     #[tokio::test]
     async fn the_process_is_live_during_the_start_and_stops_despite_an_incomplete_request() {
@@ -182,16 +185,20 @@ mod tests {
         let (stop, stopping) = watch::channel(false);
         let site = Arc::new(HttpSite {
             protocols: vec![&PROTOCOL],
-            guard: RequestGuard::new(address, Vec::new()),
+            guard: RequestGuard::new(address, Vec::new(), None),
+            prefix: PathPrefix::default(),
+            grpc: OnceLock::new(),
             routes: OnceLock::new(),
             starting,
             stopping,
         });
-        let listener = HttpListener::new(listener, None);
+        let admission = Admission::new(&ServerConfig::default(), None);
+        let listener = ClientListener::new(admission, PortKind::Http, listener, None).expect("an address");
         let serving = tokio::spawn(serve(listener, site, Duration::from_millis(50)));
         let get = async |path: &str, host: &str| {
             let mut stream = TcpStream::connect(address).await.expect("the server listens");
-            let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
+            let request =
+                format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: Mozilla/5.0\r\nConnection: close\r\n\r\n");
             stream.write_all(request.as_bytes()).await.expect("the server reads");
             let mut response = String::new();
             stream.read_to_string(&mut response).await.expect("a response");

@@ -31,4 +31,4 @@ mod subscription;
 mod tests;
 
 pub use frontend::DubboFrontend;
-pub use listener::DubboListener;
+pub(crate) use listener::{DubboListener, rpc_server};

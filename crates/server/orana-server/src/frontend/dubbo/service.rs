@@ -16,6 +16,7 @@ use super::exception;
 use super::frontend::DubboFrontend;
 use super::notifier::RemoteListener;
 use super::query::SubscriptionQuery;
+use crate::admission::RequestPermit;
 
 /// Index of the listener argument of `subscribe` and `unsubscribe`.
 const LISTENER_ARGUMENT: usize = 1;
@@ -84,11 +85,10 @@ impl RegistryService {
             return Err(exception::serves_no_clients(&removal));
         }
         // The protocol has no credentials.
-        let caller = self.frontend.access.anonymous(self.frontend.config.origin(
-            orana_access::Frontend::Dubbo,
-            connection.address(),
-            false,
-        ));
+        let permit = context.permit::<RequestPermit>();
+        let permit = permit.ok_or_else(|| RpcError::new(RpcErrorCode::Unknown, "the call was not admitted"))?;
+        let origin = permit.route.origin(orana_access::Frontend::Dubbo);
+        let caller = self.frontend.access.anonymous(origin);
         if caller
             .require(orana_access::Role::Client, &method.name, "RegistryService")
             .is_err()
@@ -97,6 +97,7 @@ impl RegistryService {
                 "this registry serves no anonymous clients; add `dubbo` to its setting `anonymous`",
             ));
         }
+        permit.client.note_login();
         let mut arguments = decode_arguments(arguments, Some(method));
         let DecodedUrl { url, .. } = arguments.next()?;
         let session = || self.frontend.session(connection);

@@ -1,7 +1,6 @@
 //! The users of the server on the ZooKeeper port: `digest` and SASL logins, and the check of each request.
 //! The access lists of nodes apply in addition.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -24,6 +23,7 @@ use super::auth;
 use super::client_connection::ClientConnection;
 use super::frontend::ZooKeeperFrontend;
 use super::response_queue::{CloseState, DeferredRequest};
+use crate::admission::ClientRoute;
 
 const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -56,10 +56,8 @@ fn is_plain_directory(node: &CreateRequest<'_>) -> bool {
 }
 
 impl ConnectionRights {
-    pub(super) fn new(frontend: &ZooKeeperFrontend, peer: SocketAddr, is_encrypted: bool) -> ConnectionRights {
-        let caller = frontend
-            .access
-            .anonymous(frontend.config.origin(Frontend::ZooKeeper, peer, is_encrypted));
+    pub(super) fn new(frontend: &ZooKeeperFrontend, route: ClientRoute) -> ConnectionRights {
+        let caller = frontend.access.anonymous(route.origin(Frontend::ZooKeeper));
         ConnectionRights {
             is_unrestricted: is_unrestricted(&caller).into(),
             caller: Mutex::new(caller),
@@ -70,6 +68,10 @@ impl ConnectionRights {
 
     fn caller(&self) -> Caller {
         self.caller.lock().clone()
+    }
+
+    pub(super) fn has_role(&self) -> bool {
+        self.caller.lock().role().is_some()
     }
 
     pub(super) fn is_checking(&self) -> bool {

@@ -27,12 +27,15 @@ use super::response_queue::{CloseState, DeferredRequest, ResponseQueue, WriteRes
 use super::session::{self, ResumedSession, SessionLease};
 use super::socket_writer::SocketWriter;
 use super::stats::LatencyStats;
+use crate::admission::AdmittedClient;
 
 pub(super) struct ClientConnection {
     /// Reference to itself, to register as the holder of its session.
     pub(super) weak_self: Weak<ClientConnection>,
     pub(super) id: u64,
+    /// Behind a trusted proxy, the address that the proxy has named.
     pub(super) peer: SocketAddr,
+    pub(super) admitted: Arc<AdmittedClient>,
     pub(super) frontend: Arc<ZooKeeperFrontend>,
     pub(super) queue: Mutex<ResponseQueue>,
     /// If both locks are needed, this one is locked before the queue.
@@ -54,22 +57,10 @@ pub(super) struct ClientConnection {
     pub(super) missing_directories: Mutex<Option<WatchHandle>>,
     pub(super) connected_at: std::time::SystemTime,
     pub(super) stats: ConnectionStats,
-    /// When the first bytes of an incomplete request arrived, in milliseconds since the start of the
-    /// front-end; 0 if there is none.
-    unfinished_since_ms: AtomicU64,
-    /// Set if the connection is closed to free memory for others.
-    pub(super) evicted: OnceLock<EvictionReason>,
+    /// Set if the queued output of all clients takes too many bytes, and this connection has the most.
+    pub(super) is_evicted: AtomicBool,
     /// The port to which the client connected.
     pub(super) local_port: u16,
-}
-
-/// Why a connection is closed to free memory for others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EvictionReason {
-    /// Incomplete requests of all clients take too many bytes, and this connection has the oldest.
-    PartialRequest,
-    /// Queued output of all clients takes too many bytes, and this connection has the most.
-    UnreadOutput,
 }
 
 /// Statistics of a connection for the four-letter words.
@@ -86,17 +77,18 @@ pub(super) struct ConnectionStats {
 impl ClientConnection {
     pub(super) fn new(
         frontend: Arc<ZooKeeperFrontend>,
-        peer: SocketAddr,
-        local_port: u16,
-        is_encrypted: bool,
+        admitted: Arc<AdmittedClient>,
         writer: SocketWriter,
     ) -> Arc<ClientConnection> {
+        let route = admitted.route();
+        let peer = route.client;
         let identities = auth::address_identity(peer.ip());
         let (limit, output_budget) = (frontend.config.max_out_queue_bytes, frontend.output_budget.clone());
         let connection = Arc::new_cyclic(|me| ClientConnection {
             weak_self: me.clone(),
             id: frontend.next_connection_id(),
             peer,
+            admitted,
             queue: Mutex::new(ResponseQueue::new(identities, limit, output_budget)),
             writer: Mutex::new(writer),
             wakeup: TaskNotify::default(),
@@ -105,14 +97,13 @@ impl ClientConnection {
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
             watcher: Mutex::new(None),
-            rights: super::access::ConnectionRights::new(&frontend, peer, is_encrypted),
+            rights: super::access::ConnectionRights::new(&frontend, route),
             followed_lists: Mutex::default(),
             missing_directories: Mutex::new(None),
             connected_at: std::time::SystemTime::now(),
             stats: ConnectionStats::default(),
-            unfinished_since_ms: AtomicU64::new(0),
-            evicted: OnceLock::new(),
-            local_port,
+            is_evicted: AtomicBool::new(false),
+            local_port: route.server.port(),
             frontend,
         });
         let watcher = connection.frontend.member.register_observer(connection.clone());
@@ -130,29 +121,22 @@ impl ClientConnection {
         self.queue.lock().clear();
     }
 
-    pub(super) fn set_partial_since(&self, since: Option<Instant>) {
-        let ms = since.map_or(0, |since| {
-            since.saturating_duration_since(self.frontend.started).as_millis() as u64 + 1
-        });
-        self.unfinished_since_ms.store(ms, Relaxed);
-    }
-
-    pub(super) fn partial_since_ms(&self) -> Option<u64> {
-        Some(self.unfinished_since_ms.load(Relaxed)).filter(|ms| *ms > 0)
+    /// Whether the connection comes from a trusted proxy. Its end then says nothing about the client.
+    pub(super) fn is_proxied(&self) -> bool {
+        self.admitted.route().is_proxied
     }
 
     /// Closes the connection to free memory for others. Returns false if it is closing already.
-    pub(super) fn evict(&self, why: EvictionReason) -> bool {
+    pub(super) fn evict(&self) -> bool {
         let mut queue = self.queue.lock();
         if queue.close_state == CloseState::Now {
             return false;
         }
-        // Only the first reason is logged.
-        let first = self.evicted.set(why).is_ok();
+        self.is_evicted.store(true, Relaxed);
         queue.close(CloseState::Now);
         drop(queue);
         self.wakeup.notify();
-        first
+        true
     }
 
     /// Closes the connection after the requests that were received so far are answered.

@@ -2,7 +2,6 @@
 //! connection closes. It does not interpret requests.
 
 use std::cell::RefCell;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,18 +9,20 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
-use orana_tls::{AcceptedStream, StreamReadHalf};
+use orana_tls::StreamReadHalf;
 use orana_wire::zookeeper::frame::next_frame;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::Sleep;
 
-use super::client_connection::{ClientConnection, EvictionReason};
+use super::client_connection::ClientConnection;
 use super::four_letter;
 use super::frontend::ZooKeeperFrontend;
+use super::login_progress::LoginProgress;
 use super::request::ProtocolError;
 use super::response_queue::{CloseState, READ_PAUSE_BYTES};
 use super::socket_writer::SocketWriter;
+use crate::admission::{ByteClaim, OpenedConnection};
 
 /// Maximum bytes per read. There is one read buffer per thread, so idle connections need none.
 const READ_BUFFER_BYTES: usize = 64 * 1024;
@@ -30,7 +31,6 @@ const READ_BUFFER_BYTES: usize = 64 * 1024;
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum time from the first to the last byte of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const PARTIAL_LIMIT_REACHED: &str = "`max-outstanding-bytes` is exceeded by incomplete requests of all clients";
 /// Time after which a busy connection yields to other tasks of its thread. Other threads may not take
 /// over those tasks.
 const TIME_SLICE: Duration = Duration::from_millis(1);
@@ -90,6 +90,8 @@ struct ConnectionTask {
     frontend: Arc<ZooKeeperFrontend>,
     /// Received bytes that are not processed yet.
     partial: BytesMut,
+    partial_claim: ByteClaim,
+    login: LoginProgress,
     /// When the first bytes of an incomplete request arrived.
     partial_since: Option<Instant>,
     handshake_done: bool,
@@ -107,28 +109,21 @@ struct ConnectionTask {
     timer: Option<Pin<Box<Sleep>>>,
 }
 
-/// Serves one client until it disconnects, violates the protocol, or the server stops. `accepted` is the
-/// start of `handshake-timeout`.
-pub(super) async fn serve(
-    stream: AcceptedStream,
-    peer: SocketAddr,
-    accepted: Instant,
-    frontend: Arc<ZooKeeperFrontend>,
-) {
-    let is_encrypted = matches!(stream, AcceptedStream::Encrypted(_));
-    let (stream, socket) = stream.into_split();
-    if let Err(error) = stream.as_ref().set_nodelay(true) {
-        tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
-    }
-    let local_port = stream.as_ref().local_addr().map_or(0, |address| address.port());
+/// Serves one client until it disconnects, violates the protocol, or the server stops.
+pub(super) async fn serve(opened: OpenedConnection, frontend: Arc<ZooKeeperFrontend>) {
+    let accepted = opened.client.accepted;
+    let partial_claim = opened.client.claim_received();
+    let (stream, socket) = opened.stream.into_split();
     let writer = SocketWriter::new(socket, accepted);
-    let client = ClientConnection::new(frontend.clone(), peer, local_port, is_encrypted, writer);
+    let client = ClientConnection::new(frontend.clone(), opened.client, writer);
     frontend.connections.lock().insert(client.id, client.clone());
     let mut task = ConnectionTask {
         stream,
         connection: client,
         frontend,
         partial: BytesMut::new(),
+        partial_claim,
+        login: LoginProgress::default(),
         partial_since: None,
         handshake_done: false,
         session_due: accepted,
@@ -172,18 +167,16 @@ impl ConnectionTask {
                 self.busy_since = None;
             }
             let status = self.load_output();
+            if self.handshake_done {
+                self.login.update(&self.connection);
+            }
             if let Err(_gone) = self.write() {
                 return CloseReason::Disconnected;
             }
             let flushed = self.flushed;
             match status.close_state {
-                CloseState::Now => {
-                    return match self.connection.evicted.get() {
-                        Some(EvictionReason::PartialRequest) => CloseReason::LimitExceeded(PARTIAL_LIMIT_REACHED),
-                        Some(EvictionReason::UnreadOutput) => CloseReason::UnreadOutput,
-                        None => CloseReason::Aborted,
-                    };
-                }
+                CloseState::Now if self.connection.is_evicted.load(Relaxed) => return CloseReason::UnreadOutput,
+                CloseState::Now => return CloseReason::Aborted,
                 CloseState::AfterFlush if flushed => return CloseReason::Finished,
                 CloseState::AfterFlush => _ = self.closing_since.get_or_insert_with(Instant::now),
                 CloseState::Open => {}
@@ -265,6 +258,9 @@ impl ConnectionTask {
         let stop_time = self.stop_time().filter(|_| !stopping);
         self.set_timer(self.deadline(status).into_iter().chain(stop_time).min());
         std::future::poll_fn(|context| {
+            if self.connection.admitted.poll_closed(context).is_ready() {
+                return Poll::Ready(Some(CloseReason::Aborted));
+            }
             if self.connection.wakeup.poll_notified(context).is_ready() {
                 return Poll::Ready(None);
             }
@@ -397,30 +393,17 @@ impl ConnectionTask {
         }
         if self.partial.is_empty() {
             let used = self.process(fresh, now).map_err(CloseReason::Protocol)?;
-            self.buffer(fresh.get(used..).unwrap_or_default())?;
+            self.partial.extend_from_slice(fresh.get(used..).unwrap_or_default());
             self.update_partial_since(true);
             Ok(())
         } else {
-            self.buffer(fresh)?;
+            self.partial.extend_from_slice(fresh);
             self.process_partial().map(drop).map_err(CloseReason::Protocol)
         }
     }
 
-    /// Buffers an incomplete request, within the limit for all connections.
-    fn buffer(&mut self, bytes: &[u8]) -> Result<(), CloseReason> {
-        if bytes.is_empty() {
-            return Ok(());
-        }
-        let all = self.frontend.partial_request_bytes.fetch_add(bytes.len(), Relaxed) + bytes.len();
-        self.partial.extend_from_slice(bytes);
-        if all > self.frontend.config.max_outstanding_bytes && !self.frontend.evict_oldest_request(&self.connection) {
-            return Err(CloseReason::LimitExceeded(PARTIAL_LIMIT_REACHED));
-        }
-        Ok(())
-    }
-
-    /// Updates the time since which an incomplete request is buffered. `fresh` means that earlier
-    /// requests were processed.
+    /// Updates the time since which an incomplete request is buffered, and the count of the buffered bytes.
+    /// `fresh` means that earlier requests were processed.
     fn update_partial_since(&mut self, fresh: bool) {
         let waits = !self.partial.is_empty()
             && matches!(
@@ -432,7 +415,7 @@ impl ConnectionTask {
             Some(since) if !fresh => Some(since),
             _ => Some(Instant::now()),
         };
-        self.connection.set_partial_since(self.partial_since);
+        self.partial_claim.set(self.partial.len());
     }
 
     /// Processes buffered bytes. Returns whether a request was complete.
@@ -442,10 +425,9 @@ impl ConnectionTask {
         let used = *result.as_ref().unwrap_or(&0);
         self.partial = bytes;
         self.partial.advance(used);
-        self.frontend.partial_request_bytes.fetch_sub(used, Relaxed);
-        if self.partial.is_empty() {
-            // An idle connection holds no buffer.
-            self.partial = BytesMut::new();
+        if self.partial.len() < used {
+            // An idle connection holds no buffer, and a few bytes do not keep that of a large request.
+            self.partial = BytesMut::from(&self.partial[..]);
         }
         self.update_partial_since(used > 0);
         result.map(|used| used > 0)
@@ -459,6 +441,9 @@ impl ConnectionTask {
                 self.handshake_done = true;
                 four_letter::answer(&self.connection, word);
                 return Ok(bytes.len());
+            }
+            if !self.login.admit_connect(&self.connection, bytes) {
+                return Ok(0);
             }
             used = self.connection.handle_connect(bytes, now)?;
             self.handshake_done = used > 0;
@@ -485,10 +470,11 @@ impl ConnectionTask {
     fn finish(self, close_reason: CloseReason, end_stream: bool) -> StreamReadHalf {
         let (frontend, connection) = (self.frontend, self.connection);
         frontend.connections.lock().remove(&connection.id);
-        frontend.partial_request_bytes.fetch_sub(self.partial.len(), Relaxed);
         connection.disconnect(end_stream);
         frontend.on_connection_closed(&connection);
-        if let (CloseReason::Disconnected, Some(session)) = (&close_reason, connection.session.get()) {
+        if let (CloseReason::Disconnected, Some(session)) = (&close_reason, connection.session.get())
+            && !connection.is_proxied()
+        {
             frontend
                 .member
                 .report_lost_connection(session.lease, connection.weak_self.clone(), Instant::now());
@@ -505,7 +491,8 @@ impl ConnectionTask {
             }
             CloseReason::Aborted if overflowed => {
                 format!(
-                    "more than {} bytes (`max-out-queue-bytes`) were queued for it",
+                    "more than {} bytes (`max-out-queue-bytes`) were queued for it, or its reply did not fit into \
+                     `max-unread-bytes`",
                     frontend.config.max_out_queue_bytes
                 )
             }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use orana_core::LogThrottle;
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 
-use super::client_connection::{ClientConnection, EvictionReason};
+use super::client_connection::ClientConnection;
 use super::output_budget::OutputBudget;
 use super::response_cache::ResponseCache;
 use super::response_queue::CloseState;
@@ -27,7 +27,6 @@ pub struct ZooKeeperFrontend {
     pub(super) connections: Mutex<HashMap<u64, Arc<ClientConnection>, ahash::RandomState>>,
     /// Limits log lines about clients, by address.
     log_throttle: Mutex<LogThrottle<IpAddr>>,
-    pub(super) partial_request_bytes: AtomicUsize,
     pub(crate) output_budget: Arc<OutputBudget>,
     /// True while a connection is closing to free queued output.
     evicting: AtomicBool,
@@ -68,7 +67,6 @@ impl ZooKeeperFrontend {
             evicting: AtomicBool::new(false),
             connections: Mutex::default(),
             log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
-            partial_request_bytes: AtomicUsize::new(0),
             started: Instant::now(),
             stop_deadline: OnceLock::new(),
             next_id: AtomicU64::new(1),
@@ -85,29 +83,6 @@ impl ZooKeeperFrontend {
         self.stop_deadline.get_or_init(|| Instant::now() + drain_timeout);
         for connection in self.connections.lock().values() {
             connection.wakeup.notify();
-        }
-    }
-
-    /// Closes the connection with the oldest incomplete request to make room for others. Returns false if
-    /// that is the calling connection.
-    pub(super) fn evict_oldest_request(&self, caller: &ClientConnection) -> bool {
-        let oldest = {
-            let connections = self.connections.lock();
-            let waiting = connections
-                .values()
-                .filter(|connection| connection.evicted.get().is_none());
-            let waiting = waiting.filter_map(|connection| Some((connection.partial_since_ms()?, connection)));
-            waiting
-                .min_by_key(|(since, _)| *since)
-                .map(|(_, connection)| connection.clone())
-        };
-        match oldest {
-            Some(oldest) if oldest.id != caller.id => {
-                // If it is closing already, its bytes will be freed as well.
-                oldest.evict(EvictionReason::PartialRequest);
-                true
-            }
-            _ => false,
         }
     }
 
@@ -134,14 +109,14 @@ impl ZooKeeperFrontend {
                 .map(|(_, connection)| connection.clone())
         };
         // If none was closed, all candidates are closing already.
-        if !largest.is_some_and(|largest| largest.evict(EvictionReason::UnreadOutput)) {
+        if !largest.is_some_and(|largest| largest.evict()) {
             self.evicting.store(false, Ordering::Release);
         }
     }
 
     /// Called when a connection has closed and freed its queued output.
     pub(super) fn on_connection_closed(&self, closed: &ClientConnection) {
-        if closed.evicted.get() == Some(&EvictionReason::UnreadOutput) {
+        if closed.is_evicted.load(Ordering::Relaxed) {
             self.evicting.store(false, Ordering::Release);
             self.enforce_output_budget();
         }

@@ -23,6 +23,7 @@ mod error;
 mod four_letter;
 mod frontend;
 mod listener;
+mod login_progress;
 mod missing_directory;
 mod output_budget;
 mod read;
@@ -37,4 +38,4 @@ mod subscribers;
 mod watch;
 
 pub use frontend::ZooKeeperFrontend;
-pub use listener::ZooKeeperListener;
+pub(crate) use listener::serve;

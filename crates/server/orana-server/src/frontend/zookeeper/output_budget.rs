@@ -71,6 +71,11 @@ impl BudgetShare {
         BudgetShare { all, counted: 0 }
     }
 
+    /// Whether so many further bytes fit into the limit for all connections.
+    pub(super) fn has_room_for(&self, bytes: usize) -> bool {
+        self.all.bytes().saturating_add(bytes) <= self.all.limit
+    }
+
     /// Sets the current number of unshared bytes of this connection.
     pub(super) fn set(&mut self, bytes: usize) {
         if bytes > self.counted && bytes - self.counted >= REPORT_STEP_BYTES {

@@ -268,7 +268,7 @@ impl ReadContext<'_> {
             let result = result.unwrap_or_else(|code| MultiResult::Error(code.as_i32()));
             multi::put_result(&mut body, &result);
             // A request of 1 MB can ask for the same megabyte thousands of times.
-            if body.len() > queue.max_bytes {
+            if !queue.has_room_for(body.len()) {
                 return queue.close_on_overflow();
             }
         }

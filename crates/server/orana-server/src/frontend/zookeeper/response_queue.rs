@@ -82,7 +82,7 @@ pub(super) struct ResponseQueue {
     tail: BytesMut,
     /// Bytes not yet written to the socket, including those in the socket writer.
     pub(super) queued_bytes: usize,
-    /// The part of `queued_bytes` that is not shared. Reported to the output budget.
+    /// The memory of the output that is not shared. Reported to the output budget.
     own_bytes: usize,
     budget_share: BudgetShare,
     pub(super) deferred: VecDeque<DeferredRequest>,
@@ -310,6 +310,11 @@ impl ResponseQueue {
         self.close_state = CloseState::Now;
     }
 
+    /// Whether a reply of this size may be built. A large one must fit into the limit for all clients, too.
+    pub(super) fn has_room_for(&self, bytes: usize) -> bool {
+        bytes <= self.max_bytes && (bytes <= READ_PAUSE_BYTES || self.budget_share.has_room_for(bytes))
+    }
+
     /// Whether the queue has more than [`READ_PAUSE_BYTES`], so that nothing should be added.
     pub(super) fn is_backlogged(&self) -> bool {
         self.queued_bytes > READ_PAUSE_BYTES
@@ -336,7 +341,7 @@ impl ResponseQueue {
         into.extend(self.ready.drain(..));
     }
 
-    /// Records that the socket accepted `bytes`, of which `own` are not shared.
+    /// Records that the socket accepted `bytes`, and that this has freed `own` unshared bytes.
     pub(super) fn mark_written(&mut self, bytes: usize, own: usize) {
         self.queued_bytes = self.queued_bytes.saturating_sub(bytes);
         self.own_bytes = self.own_bytes.saturating_sub(own);

@@ -26,6 +26,8 @@ pub(super) struct SocketWriter {
     socket: Option<StreamWriteHalf>,
     /// Output taken from the queue but not yet accepted by the socket.
     unsent: VecDeque<OutputChunk>,
+    /// Written bytes of the first chunk, if it is not shared. They count until its memory is free.
+    written_of_first: usize,
     /// When the socket last accepted output.
     progress: Instant,
 }
@@ -35,6 +37,7 @@ impl SocketWriter {
         SocketWriter {
             socket: Some(socket),
             unsent: VecDeque::new(),
+            written_of_first: 0,
             progress: now,
         }
     }
@@ -80,7 +83,7 @@ impl SocketWriter {
             };
             self.progress = Instant::now();
             stats.bytes_sent.fetch_add(written as u64, Relaxed);
-            let own = drop_written(&mut self.unsent, written);
+            let own = drop_written(&mut self.unsent, &mut self.written_of_first, written);
             queue.lock().mark_written(written, own);
         }
         Ok(())
@@ -132,18 +135,19 @@ impl SocketWriter {
     }
 }
 
-/// Removes written bytes and returns how many of them are not shared.
-fn drop_written(unsent: &mut VecDeque<OutputChunk>, mut written: usize) -> usize {
+/// Removes written bytes and returns how many unshared bytes that has freed.
+fn drop_written(unsent: &mut VecDeque<OutputChunk>, written_of_first: &mut usize, mut written: usize) -> usize {
     let mut own = 0;
     while written > 0 {
         let Some(first) = unsent.front_mut() else { break };
         let part = first.bytes.len().min(written);
-        own += if first.shared { 0 } else { part };
+        *written_of_first += if first.shared { 0 } else { part };
         written -= part;
         if part < first.bytes.len() {
             first.bytes.advance(part);
         } else {
             unsent.pop_front();
+            own += std::mem::take(written_of_first);
         }
     }
     own

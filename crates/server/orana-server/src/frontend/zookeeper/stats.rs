@@ -113,8 +113,6 @@ pub(crate) struct ZooKeeperCounters {
     pub(crate) received: AtomicU64,
     pub(crate) sent: AtomicU64,
     pub(crate) latency: LatencyStats,
-    pub(crate) connections_accepted: AtomicU64,
-    pub(crate) connections_refused: AtomicU64,
     pub(crate) connections_dropped: AtomicU64,
     pub(crate) malformed: AtomicU64,
     pub(crate) auth_failed: AtomicU64,

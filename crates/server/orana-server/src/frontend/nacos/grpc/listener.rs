@@ -1,5 +1,4 @@
-//! The listening socket for gRPC clients. Reserved before the member starts, so that an address in use is
-//! known early; opened when clients can be served.
+//! The gRPC services with their own port. The port for Nacos clients over HTTP passes its gRPC connections here, too.
 
 use std::io;
 use std::net::SocketAddr;
@@ -7,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_rpc::ExportGuard;
-use orana_rpc::dubbo::{ReservedPort, RpcServer, ServerOptions};
+use orana_rpc::dubbo::{ConnectionServer, RpcServer, ServerOptions};
 use orana_wire::nacos::MAX_MESSAGE_BYTES;
 use tokio::sync::watch;
 
 use super::NacosGrpcFrontend;
 use super::rpc_service::{RequestService, StreamService, service_url};
-use crate::config::ServerConfig;
+use crate::admission::{ClientListener, RpcSupervisor};
 
 /// Space for the headers of a message beside its body.
 const HEADER_BYTES: usize = 64 << 10;
@@ -31,13 +30,15 @@ const PORT_OFFSET: u16 = 1000;
 pub(crate) fn grpc_address(http: SocketAddr) -> io::Result<SocketAddr> {
     let port = http.port().checked_add(PORT_OFFSET);
     let port = port.ok_or_else(|| {
-        let message = format!("gRPC clients need the port that is {PORT_OFFSET} higher; choose a port below 64536");
+        let message = format!(
+            "gRPC clients need the port that is {PORT_OFFSET} higher; choose one below 64536, or set `nacos-grpc`"
+        );
         io::Error::new(io::ErrorKind::InvalidInput, message)
     })?;
     Ok(SocketAddr::new(http.ip(), port))
 }
 
-/// A listening socket.
+/// The exported services.
 pub(crate) struct NacosGrpcListener {
     server: RpcServer,
     _exported: [ExportGuard; 2],
@@ -45,33 +46,16 @@ pub(crate) struct NacosGrpcListener {
 }
 
 impl NacosGrpcListener {
-    /// Binds the address. Clients are refused until [`NacosGrpcListener::open`].
-    ///
-    /// # Errors
-    /// The error of the operating system, for example if the address is in use.
-    pub(crate) async fn reserve(
-        address: SocketAddr,
-        config: &ServerConfig,
-        tls: Option<Arc<orana_tls::TlsPolicy>>,
-    ) -> io::Result<ReservedPort> {
+    /// Exports the services. `address` is that of the port `nacos`.
+    pub(crate) fn open(address: SocketAddr, frontend: Arc<NacosGrpcFrontend>) -> io::Result<NacosGrpcListener> {
         let mut options = ServerOptions::default();
         options.http = true;
-        options.tls = tls;
-        options.max_connections = config.max_connections;
-        // Each connection has one call that never ends.
-        options.max_calls += config.max_connections;
+        // The admission bounds the calls.
+        options.max_calls = usize::MAX;
         options.max_payload = MAX_MESSAGE_BYTES + HEADER_BYTES;
         options.max_queued_bytes = 2 * options.max_payload;
         options.idle_timeout = IDLE_TIMEOUT;
-        RpcServer::reserve(address, options).await
-    }
-
-    /// Starts accepting connections.
-    ///
-    /// # Errors
-    /// Another process has started listening on the port in the meantime.
-    pub(crate) fn open(port: ReservedPort, frontend: Arc<NacosGrpcFrontend>) -> io::Result<NacosGrpcListener> {
-        let server = port.open()?;
+        let server = RpcServer::without_port(address, options)?;
         let port = server.local_addr().port();
         let requests = Arc::new(RequestService::new(frontend.clone()));
         let streams = Arc::new(StreamService::new(frontend.clone()));
@@ -87,8 +71,27 @@ impl NacosGrpcListener {
         })
     }
 
-    /// Serves until `stopping` becomes true, then closes all connections within about `timeout`.
-    pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>, timeout: Duration) {
+    /// Serves the connections of other ports.
+    pub(crate) fn connection_server(&self) -> ConnectionServer {
+        self.server.connection_server()
+    }
+
+    /// Serves until `stopping` becomes true, then closes all connections within about `timeout`. `listener` is the
+    /// own port, if there is one.
+    pub(crate) async fn run(
+        self,
+        listener: Option<ClientListener>,
+        stopping: watch::Receiver<bool>,
+        timeout: Duration,
+    ) {
+        let server = self.connection_server();
+        let serve = move |connection| RpcSupervisor::serve_grpc(&server, connection, None);
+        let accepting = async { Some(listener?.accept_until(stopping.clone(), serve).await) };
+        let (_connections, ()) = tokio::join!(accepting, self.maintain(stopping.clone()));
+        self.server.stop(timeout).await;
+    }
+
+    async fn maintain(&self, mut stopping: watch::Receiver<bool>) {
         tokio::select! {
             () = self.frontend.connections.supervise() => {}
             () = super::fuzzy_watch::follow_changes(&self.frontend) => {}
@@ -96,6 +99,5 @@ impl NacosGrpcListener {
             _ = stopping.wait_for(|stop| *stop) => {}
         }
         self.frontend.connections.stop();
-        self.server.stop(timeout).await;
     }
 }

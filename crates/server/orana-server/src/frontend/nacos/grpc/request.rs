@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use super::client_connection::ClientConnection;
 use super::{NacosGrpcFrontend, config_request, fuzzy_watch, naming_request};
+use crate::admission::RequestPermit;
 
 /// Codes in responses of the type `ErrorResponse`. Clients connect again after the first two.
 const SERVER_NOT_READY: i64 = 300;
@@ -126,12 +127,10 @@ async fn admit(
     request: &ClientRequest,
 ) -> Result<Caller, AccessDenied> {
     let NacosGrpcFrontend { access, config, .. } = frontend;
+    let origin = RequestPermit::of_current_call(|permit| permit.route.origin(Frontend::Nacos));
+    let mut origin = origin.unwrap_or_else(|| config.origin(Frontend::Nacos, connection.peer, false));
     // Passwords travel over HTTP only. A token is accepted wherever such a login is possible.
-    let origin = config.origin(
-        Frontend::Nacos,
-        connection.peer,
-        config.http_tls != crate::config::TlsMode::Off,
-    );
+    origin.is_encrypted |= config.http_tls != crate::config::TlsMode::Off;
     let caller = match header(payload, "accessToken") {
         token if token.is_empty() => access.anonymous(origin),
         token => access.authenticate(origin, Credentials::Bearer(token)).await?,
@@ -141,6 +140,7 @@ async fn admit(
     } else {
         caller.require(Role::Client, "write", "gRPC")?;
     }
+    RequestPermit::of_current_call(|permit| permit.client.note_login());
     if caller.account().is_some() {
         *connection.caller.lock() = Some(caller.clone());
     }

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use orana_access::Frontend;
 use orana_core::MessageStream;
 use orana_core::{BoxFuture, EncodedArguments, GrpcStatus, MethodKind, RpcError, RpcReply, ServiceUrl, ValueEncoding};
 use orana_rpc::messages::request_stream;
@@ -12,6 +13,7 @@ use orana_wire::nacos::Payload;
 use super::NacosGrpcFrontend;
 use super::client_stream::ClientStream;
 use super::request;
+use crate::admission::RequestPermit;
 
 /// The name of the only message type.
 const MESSAGE: &str = "Payload";
@@ -45,6 +47,17 @@ impl StreamService {
         StreamService {
             definition: ServiceDefinition::new("BiRequestStream", vec![method]),
             frontend,
+        }
+    }
+
+    /// A client sends its token only with a request, and an idle one sends none. Its stream has its own checks for
+    /// signs of life.
+    fn admit_stream(&self, permit: &RequestPermit) {
+        let anonymous = self.frontend.access.anonymous(permit.route.origin(Frontend::Nacos));
+        if anonymous.role().is_some() {
+            permit.client.note_login();
+        } else {
+            permit.waive_login_deadline();
         }
     }
 }
@@ -86,6 +99,7 @@ impl Service for StreamService {
 
     fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(async move {
+            RequestPermit::of_current_call(|permit| self.admit_stream(permit));
             let stream = ClientStream::new(self.frontend.clone(), caller()?, request_stream(arguments)?);
             Ok(RpcReply::stream(ValueEncoding::Protobuf, MessageStream::new(stream)))
         })

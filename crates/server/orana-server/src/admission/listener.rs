@@ -1,0 +1,296 @@
+//! Accepts the connections of one client port, and prepares each for its front-end. Each connection has its own
+//! task from the start, so a slow client delays no other.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use orana_core::LogThrottle;
+use orana_tls::{AcceptedStream, HandshakeError, TlsPolicy};
+use orana_wire::proxy::{self, ProxyHeader, ProxyPreamble};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::first_bytes::{SIGNATURE_BYTES, SpokenProtocol};
+use super::ledger::ConnectionSlot;
+use super::{Admission, AdmittedClient, ClientRoute, PortKind};
+use crate::config::is_loopback;
+
+/// Delay after a failed `accept`, for example when no file descriptors are left.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Time for displaced connections to close.
+const DISPLACEMENT_DELAY: Duration = Duration::from_millis(1);
+/// A socket stays readable while bytes wait in it, so more bytes can only be polled for.
+const PEEK_INTERVAL: Duration = Duration::from_millis(100);
+/// Time after which a silent client of `dubbo://` is served, so that it gets a heartbeat to answer.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The answer to an HTTP client without TLS on a port that requires it.
+const TLS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 33\r\n\
+    Connection: close\r\n\r\nthis port requires TLS (https://)";
+
+/// A listening socket for clients.
+pub(crate) struct ClientListener {
+    socket: TcpListener,
+    port: Arc<ListeningPort>,
+}
+
+struct ListeningPort {
+    admission: Arc<Admission>,
+    kind: PortKind,
+    address: SocketAddr,
+    /// `None` if clients do not use TLS.
+    tls: Option<Arc<TlsPolicy>>,
+}
+
+/// A connection whose next byte belongs to the protocol of its port.
+pub(crate) struct OpenedConnection {
+    pub(crate) stream: AcceptedStream,
+    pub(crate) client: Arc<AdmittedClient>,
+    /// Whether the client has begun with HTTP/2, or has chosen it in its TLS handshake.
+    pub(crate) is_http2: bool,
+}
+
+/// Why a connection does not reach its front-end.
+enum OpeningError {
+    /// The client has gone, or the reason is in the log already.
+    Ended,
+    Refused(String),
+}
+
+impl ClientListener {
+    pub(crate) fn new(
+        admission: Arc<Admission>,
+        kind: PortKind,
+        socket: TcpListener,
+        tls: Option<Arc<TlsPolicy>>,
+    ) -> io::Result<ClientListener> {
+        let port = Arc::new(ListeningPort {
+            admission,
+            kind,
+            address: socket.local_addr()?,
+            tls,
+        });
+        Ok(ClientListener { socket, port })
+    }
+
+    /// The bound address. If port 0 was requested, it has the port that the system chose.
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.port.address
+    }
+
+    /// Passes connections to `serve` until the server stops. Returns the tasks of those that are still open.
+    pub(crate) async fn accept_until<F: Future<Output = ()> + Send>(
+        self,
+        stopping: watch::Receiver<bool>,
+        serve: impl Fn(OpenedConnection) -> F + Send + Sync + 'static,
+    ) -> JoinSet<()> {
+        let serve = Arc::new(serve);
+        let mut connections = JoinSet::new();
+        let mut failures = LogThrottle::default();
+        loop {
+            let accepted = tokio::select! {
+                accepted = self.socket.accept() => accepted,
+                Some(_) = connections.join_next() => continue,
+                () = stopped(stopping.clone()) => return connections,
+            };
+            let (socket, peer) = match accepted {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    if let Some(withheld) = failures.admit((), Instant::now()) {
+                        let port = self.port.kind.setting();
+                        tracing::warn!(%error, port, withheld, "cannot accept a connection; retrying");
+                    }
+                    sleep(ACCEPT_RETRY_DELAY).await;
+                    continue;
+                }
+            };
+            if self.port.admission.is_overdrawn() {
+                sleep(DISPLACEMENT_DELAY).await;
+            }
+            let Some(slot) = self.port.admit(&socket, peer) else {
+                continue;
+            };
+            // On the heap, because the handshake would enlarge the state of each open connection.
+            let opening = Box::pin(self.port.clone().open(socket, slot, stopping.clone()));
+            let serve = serve.clone();
+            connections.spawn(async move {
+                let Some((connection, _slot)) = opening.await else {
+                    return;
+                };
+                serve(connection).await;
+            });
+        }
+    }
+}
+
+impl ListeningPort {
+    fn admit(&self, socket: &TcpStream, peer: SocketAddr) -> Option<ConnectionSlot> {
+        // Both fail only if the client has gone.
+        socket.set_nodelay(true).ok()?;
+        let route = ClientRoute {
+            client: peer,
+            server: socket.local_addr().ok()?,
+            is_loopback_port: is_loopback(self.address),
+            is_encrypted: false,
+            is_proxied: self.admission.proxies.contains(peer.ip()),
+            is_forwarded: false,
+        };
+        self.admission.admit(self.kind, route, Instant::now())
+    }
+
+    async fn open(
+        self: Arc<Self>,
+        mut socket: TcpStream,
+        mut slot: ConnectionSlot,
+        stopping: watch::Receiver<bool>,
+    ) -> Option<(OpenedConnection, ConnectionSlot)> {
+        let route = slot.0.route();
+        if route.is_proxied
+            && let Some(header) = supervise(&slot.0, &stopping, self.read_proxy_header(&mut socket)).await?
+        {
+            // The place was that of the proxy. The client must fit into its own limit.
+            drop(slot);
+            slot = self.admission.admit(self.kind, route.follow(header), Instant::now())?;
+        }
+        let connection = supervise(&slot.0, &stopping, self.handshake(socket, &slot.0)).await?;
+        if slot.0.refusal().is_none() {
+            self.admission.counters(self.kind).accepted.fetch_add(1, Relaxed);
+        }
+        Some((connection, slot))
+    }
+
+    /// Returns false if the client is one that may stay silent, and does.
+    async fn wait_for_input(&self, socket: &TcpStream) -> Result<bool, OpeningError> {
+        let mut first = [0];
+        let peeked = socket.peek(&mut first);
+        let length = if self.kind.speaks_dubbo() {
+            let Ok(length) = timeout(SILENCE_TIMEOUT, peeked).await else {
+                return Ok(false);
+            };
+            length?
+        } else {
+            peeked.await?
+        };
+        if length == 0 {
+            Err(OpeningError::Ended)
+        } else {
+            Ok(true)
+        }
+    }
+
+    /// A trusted proxy need not send a header: it may name its clients in HTTP instead.
+    async fn read_proxy_header(&self, socket: &mut TcpStream) -> Result<Option<ProxyHeader>, OpeningError> {
+        if !self.wait_for_input(socket).await? {
+            return Ok(None);
+        }
+        let mut bytes = vec![0; proxy::MAX_HEADER_BYTES];
+        loop {
+            let length = socket.peek(&mut bytes).await?;
+            match proxy::decode(&bytes[..length]) {
+                Ok(ProxyPreamble::Absent) => return Ok(None),
+                Ok(ProxyPreamble::Incomplete) => sleep(PEEK_INTERVAL).await,
+                Ok(ProxyPreamble::Header(header)) => {
+                    socket.read_exact(&mut bytes[..header.length]).await?;
+                    return Ok(Some(header));
+                }
+                Err(error) => return Err(OpeningError::Refused(error.to_string())),
+            }
+        }
+    }
+
+    async fn detect_protocol(&self, socket: &TcpStream) -> Result<Option<SpokenProtocol>, OpeningError> {
+        let mut first = [0; SIGNATURE_BYTES];
+        if self.kind.speaks_dubbo() && !self.wait_for_input(socket).await? {
+            return Ok(None);
+        }
+        loop {
+            let received = match socket.peek(&mut first).await? {
+                0 => return Err(OpeningError::Ended),
+                length => &first[..length],
+            };
+            // Only here the protocol decides more than a line in the log.
+            let may_be_http2 = self.kind == PortKind::Nacos && b"PRI".starts_with(received);
+            if !may_be_http2 {
+                return Ok(SpokenProtocol::of(received));
+            }
+            sleep(PEEK_INTERVAL).await;
+        }
+    }
+
+    async fn handshake(
+        &self,
+        socket: TcpStream,
+        client: &Arc<AdmittedClient>,
+    ) -> Result<OpenedConnection, OpeningError> {
+        let spoken = self.detect_protocol(&socket).await?;
+        if let Some(spoken) = spoken {
+            spoken
+                .check(self.kind, self.tls.is_some())
+                .map_err(OpeningError::Refused)?;
+        }
+        // The first one wins, so clients that know both get HTTP/1.1. Those of gRPC know only HTTP/2.
+        let protocols: &[&[u8]] = match self.kind {
+            PortKind::Nacos => &[b"http/1.1", b"http/1.0", b"h2"],
+            PortKind::NacosGrpc => &[b"h2"],
+            _ => &[],
+        };
+        let stream = match &self.tls {
+            None => socket.into(),
+            Some(tls) => match tls.accept_protocols(socket, protocols).await {
+                Ok(stream) => stream,
+                Err(mut error) => {
+                    if let (HandshakeError::PlainText(socket), true) = (&mut error, self.kind.speaks_http1()) {
+                        // Short enough for the buffer of the socket, so this does not wait.
+                        let _ = socket.write_all(TLS_REQUIRED).await;
+                        // If the request is left unread, the system resets the connection, and the answer can be lost.
+                        let _ = socket.try_read(&mut [0; 4096]);
+                    }
+                    return Err(OpeningError::Refused(error.to_string()));
+                }
+            },
+        };
+        if matches!(stream, AcceptedStream::Encrypted(_)) {
+            client.note_tls();
+        }
+        Ok(OpenedConnection {
+            is_http2: spoken == Some(SpokenProtocol::Http2) || stream.application_protocol() == Some(b"h2"),
+            stream,
+            client: client.clone(),
+        })
+    }
+}
+
+/// Runs a step of the opening, unless the connection must close or the server stops.
+async fn supervise<T>(
+    client: &AdmittedClient,
+    stopping: &watch::Receiver<bool>,
+    step: impl Future<Output = Result<T, OpeningError>>,
+) -> Option<T> {
+    let outcome = tokio::select! {
+        biased;
+        () = client.closed() => return None,
+        outcome = step => outcome,
+        () = stopped(stopping.clone()) => return None,
+    };
+    if let Err(OpeningError::Refused(reason)) = &outcome {
+        client.close(reason);
+    }
+    outcome.ok()
+}
+
+async fn stopped(mut stopping: watch::Receiver<bool>) {
+    // An error means that the server has stopped, too.
+    let _ = stopping.wait_for(|stop| *stop).await;
+}
+
+impl From<io::Error> for OpeningError {
+    fn from(_: io::Error) -> OpeningError {
+        OpeningError::Ended
+    }
+}

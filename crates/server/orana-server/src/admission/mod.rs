@@ -1,0 +1,214 @@
+//! Bounds what clients can make the server hold, over all client ports, and finds out where a client comes from.
+//! It knows no request of any protocol.
+//!
+//! ```text
+//!  listener ─▶ a place in the ledger ─▶ header of a proxy ─▶ first bytes ─▶ TLS ─▶ front-end
+//!                                                                                     │ AdmittedClient
+//!                                           login · RequestPermit · ByteClaim ◀───────╯
+//! ```
+//!
+//! At a limit, the client that causes it pays. A connection without a login gives way to a new one, an address
+//! cannot take the last places, and the bytes that have waited longest are dropped first. A client counts as logged
+//! in once it has any role, also as an anonymous client.
+
+mod byte_budget;
+mod client;
+mod first_bytes;
+mod ledger;
+mod limits;
+mod listener;
+mod request_permit;
+mod route;
+mod supervisor;
+#[cfg(test)]
+mod tests;
+mod unproven_sessions;
+
+use std::fmt::Display;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+use orana_core::LogThrottle;
+use orana_member::panic_policy::Mutex;
+use tokio::sync::watch;
+
+use self::byte_budget::ByteBudget;
+pub(crate) use self::byte_budget::{ByteClaim, UNCOUNTED_BYTES};
+pub(crate) use self::client::AdmittedClient;
+use self::ledger::ConnectionLedger;
+use self::limits::AdmissionLimits;
+pub(crate) use self::listener::{ClientListener, OpenedConnection};
+use self::request_permit::RequestCounts;
+pub(crate) use self::request_permit::RequestPermit;
+pub(crate) use self::route::ClientRoute;
+use self::route::{AddressGroup, TrustedProxies};
+pub(crate) use self::supervisor::{PlainRequestHandler, RpcSupervisor};
+pub(crate) use self::unproven_sessions::UnprovenSession;
+use self::unproven_sessions::UnprovenSessions;
+use crate::config::ServerConfig;
+
+/// Interval at which the connections without a login are checked.
+const SWEEP_INTERVAL: Duration = Duration::from_millis(250);
+/// Minimum time between two log lines about one address.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A port for clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PortKind {
+    ZooKeeper,
+    Dubbo,
+    Monitor,
+    Http,
+    Nacos,
+    NacosGrpc,
+    Eureka,
+}
+
+/// The limits and the present use of all client ports of one member.
+pub(crate) struct Admission {
+    limits: AdmissionLimits,
+    proxies: TrustedProxies,
+    ledger: Mutex<ConnectionLedger>,
+    requests: Mutex<RequestCounts>,
+    sessions: Mutex<UnprovenSessions>,
+    /// Requests that are incomplete or wait for their turn.
+    received: ByteBudget,
+    /// Responses that clients have not read. The ZooKeeper front-end counts its own.
+    unsent: ByteBudget,
+    counters: [PortCounters; PortKind::ALL.len()],
+    log_throttle: Mutex<LogThrottle<IpAddr>>,
+    next_id: AtomicU64,
+}
+
+/// Totals of one port since the start of the server.
+#[derive(Default)]
+pub(crate) struct PortCounters {
+    pub(crate) accepted: AtomicU64,
+    pub(crate) refused: AtomicU64,
+    /// Closed by this module: for a limit, a time-out, a failed handshake or a wrong protocol.
+    pub(crate) dropped: AtomicU64,
+    pub(crate) refused_requests: AtomicU64,
+}
+
+/// The present use, for the metrics.
+pub(crate) struct AdmissionUsage {
+    pub(crate) connections: usize,
+    pub(crate) connections_without_login: usize,
+    pub(crate) max_connections: usize,
+    pub(crate) received_bytes: usize,
+    pub(crate) unsent_bytes: usize,
+}
+
+impl PortKind {
+    const ALL: [PortKind; 7] = [
+        PortKind::ZooKeeper,
+        PortKind::Dubbo,
+        PortKind::Monitor,
+        PortKind::Http,
+        PortKind::Nacos,
+        PortKind::NacosGrpc,
+        PortKind::Eureka,
+    ];
+
+    /// The setting with its address.
+    pub(crate) fn setting(self) -> &'static str {
+        match self {
+            PortKind::ZooKeeper => "zookeeper",
+            PortKind::Dubbo => "dubbo",
+            PortKind::Monitor => "monitor",
+            PortKind::Http => "http",
+            PortKind::Nacos => "nacos",
+            PortKind::NacosGrpc => "nacos-grpc",
+            PortKind::Eureka => "eureka",
+        }
+    }
+
+    fn speaks_http1(self) -> bool {
+        matches!(self, PortKind::Http | PortKind::Nacos | PortKind::Eureka)
+    }
+
+    fn speaks_dubbo(self) -> bool {
+        matches!(self, PortKind::Dubbo | PortKind::Monitor)
+    }
+}
+
+impl Admission {
+    /// `open_files` is the limit of the process, if it has one.
+    pub(crate) fn new(config: &ServerConfig, open_files: Option<u64>) -> Arc<Admission> {
+        let limits = AdmissionLimits::new(config, open_files);
+        if limits.connections < config.max_connections {
+            tracing::info!(
+                open_files,
+                "the limit of open files allows {} connections of clients, fewer than `max-connections`; raise it \
+                 with `ulimit -n` or `LimitNOFILE`",
+                limits.connections
+            );
+        }
+        Arc::new(Admission {
+            limits,
+            proxies: TrustedProxies(config.trusted_proxies.clone()),
+            ledger: Mutex::default(),
+            requests: Mutex::default(),
+            sessions: Mutex::default(),
+            received: ByteBudget::of_requests(config),
+            unsent: ByteBudget::of_responses(config),
+            counters: Default::default(),
+            log_throttle: Mutex::new(LogThrottle::new(LOG_INTERVAL)),
+            next_id: AtomicU64::new(0),
+        })
+    }
+
+    /// Closes the connections that do not log in, until the server stops.
+    pub(crate) async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
+        while tokio::time::timeout(SWEEP_INTERVAL, stopping.wait_for(|stop| *stop))
+            .await
+            .is_err()
+        {
+            self.sweep(Instant::now());
+        }
+    }
+
+    fn sweep(&self, now: Instant) {
+        let waiting = self.ledger.lock().without_login();
+        for client in waiting {
+            if let Some(reason) = client.overdue(now) {
+                client.close(reason);
+            }
+        }
+        self.sessions.lock().expire(now);
+    }
+
+    pub(crate) fn counters(&self, port: PortKind) -> &PortCounters {
+        &self.counters[port as usize]
+    }
+
+    /// The sum of one counter over all ports.
+    pub(crate) fn total(&self, counter: fn(&PortCounters) -> &AtomicU64) -> u64 {
+        self.counters.iter().map(|port| counter(port).load(Relaxed)).sum()
+    }
+
+    pub(crate) fn usage(&self) -> AdmissionUsage {
+        let (connections, connections_without_login) = self.ledger.lock().counts();
+        AdmissionUsage {
+            connections,
+            connections_without_login,
+            max_connections: self.limits.connections,
+            received_bytes: self.received.bytes(),
+            unsent_bytes: self.unsent.bytes(),
+        }
+    }
+
+    fn next_id(&self) -> u64 {
+        self.next_id.fetch_add(1, Relaxed)
+    }
+
+    fn warn(&self, port: PortKind, peer: SocketAddr, what: impl Display) {
+        let address = AddressGroup::of(peer.ip()).address();
+        let admitted = self.log_throttle.lock().admit(address, Instant::now());
+        if let Some(withheld) = admitted {
+            tracing::warn!(%peer, port = port.setting(), withheld, "{what}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Answers the requests of one connection. Each request passes the admission, the guard and the login, and then
+//! the routes.
+
+use std::fmt::Display;
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request};
+use axum::http::{HeaderValue, StatusCode, Version, header};
+use axum::response::{IntoResponse, Response};
+use http_body::Body as _;
+use orana_member::panic_policy::{Mutex, isolate_future};
+use tower::ServiceExt;
+
+use super::counted_body::{RequestBody, ResponseBody};
+use super::stream::ReadProgress;
+use super::{ApiError, HttpConnection, HttpSite, access};
+use crate::admission::{AdmittedClient, ClientRoute, OpenedConnection};
+
+/// What the requests of one connection share.
+pub(super) struct ConnectionHandler {
+    client: Arc<AdmittedClient>,
+    site: Arc<HttpSite>,
+    pub(super) progress: ReadProgress,
+}
+
+impl ConnectionHandler {
+    pub(super) fn new(connection: &OpenedConnection, site: Arc<HttpSite>) -> ConnectionHandler {
+        ConnectionHandler {
+            client: connection.client.clone(),
+            site,
+            progress: ReadProgress::default(),
+        }
+    }
+
+    pub(super) async fn answer(&self, mut request: Request) -> Response {
+        let version = request.version();
+        self.site.prefix.remove_from(&mut request);
+        let route = self.client.route_of(request.headers());
+        let mut response = match (self.client.admit_request(route), self.client.refusal()) {
+            (Err(limit), _) => retry_later(StatusCode::TOO_MANY_REQUESTS, limit),
+            // A full server is not dead, and its operators need the metrics most now.
+            (_, Some(limit)) if !is_probe(request.uri().path()) => retry_later(StatusCode::SERVICE_UNAVAILABLE, limit),
+            (Ok(permit), _) => {
+                let response = self.answer_admitted(request, route).await;
+                response.map(|body| Body::new(ResponseBody::new(body, permit)))
+            }
+        };
+        self.site.prefix.add_to(response.headers_mut());
+        if version == Version::HTTP_11 && self.client.is_near_deadline(Instant::now()) {
+            let close = HeaderValue::from_static("close");
+            response.headers_mut().insert(header::CONNECTION, close);
+        }
+        response
+    }
+
+    async fn answer_admitted(&self, mut request: Request, route: ClientRoute) -> Response {
+        let mut head_claim = self.client.claim_received();
+        head_claim.set(head_bytes(&request));
+        if let Err(refusal) = self.site.guard.check_request(&request) {
+            return refusal.into_response();
+        }
+        let method = request.method();
+        let uri = request.uri();
+        let Some(protocol) = self.site.protocol_of(uri.path()) else {
+            return StatusCode::NOT_FOUND.into_response();
+        };
+        // Without the accounts, no request can be checked.
+        let routes = match self.site.running() {
+            Ok(routes) => routes,
+            Err(reason) => return (protocol.answer_when_down)(uri.path(), &reason),
+        };
+        let origin = route.origin(protocol.frontend);
+        let required = (protocol.access)(method, uri.path());
+        let caller = match access::admit(&routes.access, origin, required, method, uri, request.headers()).await {
+            Ok(caller) => caller,
+            Err(denial) => return (protocol.refuse)(denial, uri),
+        };
+        let only_reads = (protocol.only_reads)(method, uri.path());
+        let has_role = caller.role().is_some();
+        if has_role {
+            self.client.note_login();
+        }
+        // A write holds its body until it is done. A read, such as a long poll, is done with it at its end.
+        let mut _body_claim = None;
+        if !request.body().is_end_stream() {
+            let claim = Arc::new(Mutex::new(self.client.claim_received()));
+            _body_claim = (!only_reads).then(|| claim.clone());
+            request = request.map(|body| {
+                Body::new(RequestBody {
+                    body,
+                    claim,
+                    progress: self.progress.clone(),
+                    has_role,
+                    received: 0,
+                })
+            });
+        }
+        request.extensions_mut().insert(ConnectInfo(HttpConnection {
+            client: route.client,
+            server: route.server,
+            is_forwarded: route.is_forwarded,
+        }));
+        request.extensions_mut().insert(caller);
+        dispatch(&routes.router, request, only_reads).await
+    }
+}
+
+/// Passes a request to its handler. If the handler of a reading request panics, the answer has status 500.
+async fn dispatch(router: &Router, request: Request, only_reads: bool) -> Response {
+    let uri = request.uri().clone();
+    let handler = router.clone().oneshot(request);
+    let outcome = if only_reads {
+        isolate_future(uri.path(), handler).await
+    } else {
+        Ok(handler.await)
+    };
+    match outcome {
+        Ok(Ok(response)) => response,
+        Err(panicked) => ApiError::internal(panicked).into_response(),
+    }
+}
+
+fn is_probe(path: &str) -> bool {
+    path.starts_with("/health/") || path == "/metrics"
+}
+
+fn retry_later(status: StatusCode, reason: impl Display) -> Response {
+    (status, [(header::RETRY_AFTER, "5")], format!("{reason}\n")).into_response()
+}
+
+fn head_bytes(request: &Request) -> usize {
+    let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
+    let headers = request.headers().iter();
+    target
+        + headers
+            .map(|(name, value)| name.as_str().len() + value.len())
+            .sum::<usize>()
+}
