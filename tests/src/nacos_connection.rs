@@ -24,6 +24,7 @@ const MESSAGE_HEAD_BYTES: usize = 5;
 pub struct NacosConnection {
     requests: SendRequest<Bytes>,
     runtime: Runtime,
+    headers: HashMap<String, String>,
 }
 
 impl NacosConnection {
@@ -31,14 +32,23 @@ impl NacosConnection {
     pub fn open(http_port: u16) -> Result<NacosConnection> {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let requests = runtime.block_on(set_up(http_port + GRPC_PORT_OFFSET))?;
-        let connection = NacosConnection { requests, runtime };
+        let connection = NacosConnection {
+            requests,
+            runtime,
+            headers: HashMap::new(),
+        };
         eventually(TIMEOUT, || connection.call(&HealthCheckRequest {}))?;
         Ok(connection)
     }
 
+    /// Sends this access token with each further request.
+    pub fn set_token(&mut self, token: &str) {
+        self.headers.insert("accessToken".to_owned(), token.to_owned());
+    }
+
     /// Sends a request, and fails unless the server accepts it.
     pub fn call<R: NacosRequest>(&self, request: &R) -> Result<R::Response> {
-        let payload = encode_request(request, HashMap::new()).map_err(anyhow::Error::msg)?;
+        let payload = encode_request(request, self.headers.clone()).map_err(anyhow::Error::msg)?;
         let exchange = async {
             let mut requests = self.requests.clone().ready().await?;
             let (response, mut body) = requests.send_request(head("/Request/request")?, false)?;

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Clients derive the gRPC port from the HTTP port.
-pub(crate) const GRPC_PORT_OFFSET: u16 = 1_000;
+pub const GRPC_PORT_OFFSET: u16 = 1_000;
 
 /// Limit for its start on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(60);

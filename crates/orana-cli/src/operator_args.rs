@@ -32,6 +32,15 @@ impl OperatorArgs {
         self.server.send(request, TIMEOUT)
     }
 
+    /// Passes on the parts of an answer that can be endless.
+    pub(crate) fn download(
+        &self,
+        path: &str,
+        receive: impl FnMut(&[u8]) -> Result<(), CommandError>,
+    ) -> Result<(), CommandError> {
+        self.server.download(path, receive)
+    }
+
     /// Prints the answer, or a message about it.
     pub(crate) fn report(&self, answer: &impl Serialize, message: &str) -> Result<(), CommandError> {
         if self.json {

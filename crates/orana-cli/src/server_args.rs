@@ -44,6 +44,9 @@ pub(crate) struct ServerArgs {
     /// User for a server that requires users. The password comes from ORANA_PASSWORD or from the terminal
     #[arg(long, global = true, value_name = "NAME", env = "ORANA_USER")]
     user: Option<String>,
+    /// Send the password or token without TLS, to a server with `http` in its setting `plain-logins`
+    #[arg(long, global = true, env = "ORANA_ALLOW_PLAIN", value_parser = clap::builder::BoolishValueParser::new())]
+    allow_plain: bool,
     #[command(flatten)]
     tls: TlsArgs,
     /// Created once, so that the user is asked for the password once.
@@ -138,8 +141,10 @@ impl ServerArgs {
     fn authorization(&self, server: &Uri) -> Result<Option<HeaderValue>, CommandError> {
         let credentials = match (&self.user, &self.token) {
             (None, None) => return Ok(None),
-            _ if !is_private(server) => {
-                return Err(self.usage_error("passwords and tokens are sent over `https://` only"));
+            _ if !is_private(server) && !self.allow_plain => {
+                return Err(self.usage_error(
+                    "passwords and tokens are sent over `https://` only; `--allow-plain` sends them without TLS",
+                ));
             }
             (Some(user), _) => {
                 let password =
@@ -189,6 +194,20 @@ fn is_private(server: &Uri) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_token_travels_without_tls_only_on_request() {
+        #[derive(clap::Parser)]
+        struct Line {
+            #[command(flatten)]
+            server: ServerArgs,
+        }
+        for (more, is_sent) in [(None, false), (Some("--allow-plain"), true)] {
+            let line: Line = clap::Parser::parse_from(["orana", "--token", "t"].into_iter().chain(more));
+            let header = line.server.authorization(&Uri::from_static("http://registry:7710"));
+            assert_eq!(header.is_ok(), is_sent);
+        }
+    }
 
     #[test]
     fn credentials_need_tls_or_loopback() {

@@ -50,6 +50,42 @@ fn dubbo_logs_in_over_zookeeper_and_nacos() {
 }
 
 #[tier(peers)]
+fn remote_dubbo_applications_work_with_grants_and_as_guests() {
+    run_scenario("access-dubbo-grants", 3, |scenario| {
+        let settings = [
+            ("test-remote-clients", "true"),
+            ("anonymous", "zookeeper"),
+            ("plain-logins", "zookeeper,nacos,http"),
+        ];
+        let mut cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let ports = cluster.ports[0];
+        let data = cluster.members.server(0).data();
+        let root = eventually(TIMEOUT, || AdminClient::new(ports.http).set_up(&data))?;
+        for (name, patterns) in [
+            ("bank", json!(["bank*", "org.orana.interop.*"])),
+            ("shop", json!(["shop*", "read:bank*", "read:org.orana.interop.*"])),
+        ] {
+            let user = json!({"name": name, "password": PASSWORD, "role": "client", "patterns": patterns});
+            root.expect(201, "POST /v1/users", user)?;
+        }
+        let guest = format!("zookeeper://127.0.0.1:{}", ports.zookeeper);
+        let zookeeper = |user| format!("zookeeper://{user}:{PASSWORD}@127.0.0.1:{}", ports.zookeeper);
+        let nacos = format!("nacos://127.0.0.1:{}?username=shop&password={PASSWORD}", ports.nacos);
+        let provider = DubboApplication::new(scenario, DubboRelease::Java33, zookeeper("bank"));
+        let _provider = provider.start_provider("bank")?.ready()?;
+        for (number, registry) in [zookeeper("shop"), nacos, guest].iter().enumerate() {
+            let start = |release| {
+                DubboApplication::new(scenario, release, registry).start_consumer(&format!("shop-{release}-{number}"))
+            };
+            for consumer in [start(DubboRelease::Java27)?, start(DubboRelease::Java33)?] {
+                consumer.ready()?;
+            }
+        }
+        Ok(())
+    });
+}
+
+#[tier(peers)]
 fn sasl_works_only_for_users_with_its_hash() {
     run_scenario("access-sasl", 1, |scenario| {
         let (cluster, _) = start(scenario)?;

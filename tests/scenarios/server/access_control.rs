@@ -48,7 +48,7 @@ fn token(root: &AdminClient, role: &str, patterns: &[&str]) -> Result<AdminClien
 }
 
 /// Every path in the sources of the server, so that the walk includes a new route.
-fn collect_paths(directory: &Path, paths: &mut BTreeSet<String>) -> Result<()> {
+pub(super) fn collect_paths(directory: &Path, paths: &mut BTreeSet<String>) -> Result<()> {
     for entry in std::fs::read_dir(directory)? {
         let file = entry?.path();
         if file.is_dir() {

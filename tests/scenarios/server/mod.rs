@@ -14,6 +14,7 @@ mod leases;
 mod lifecycle;
 mod nacos_requests;
 mod rig;
+mod rights;
 mod simple_registry_clients;
 mod slow_clients;
 mod trusted_lists;

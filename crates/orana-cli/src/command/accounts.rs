@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use orana_api::accounts::{
-    AddToken, AddUser, ChangeUser, ListTokens, ListUsers, RemoveToken, RemoveUser, Role, SetUp, User,
+    AddToken, AddUser, ChangePassword, ChangeUser, ListTokens, ListUsers, RemoveToken, RemoveUser, Role, SetUp, User,
 };
 use orana_api::{MAX_PAGE_SIZE, TextList, TimeSpan};
 use orana_server::SetupSecret;
@@ -32,7 +32,7 @@ enum UserAction {
     Setup {
         /// The name of the administrator
         name: String,
-        /// The secret from the log of the server. By default it is read from the data directory
+        /// The content of the file `setup-secret`. By default it is read from the data directory
         #[arg(long)]
         secret: Option<String>,
         #[command(flatten)]
@@ -45,6 +45,9 @@ enum UserAction {
         /// Allow SASL DIGEST-MD5 for ZooKeeper clients. The server then stores a hash as good as the password
         #[arg(long)]
         digest_md5: bool,
+        /// The user has no password, and logs in with a client certificate that has its name
+        #[arg(long, conflicts_with = "digest_md5")]
+        by_certificate: bool,
     },
     /// Change the role, the patterns or the password of a user
     Change {
@@ -53,7 +56,12 @@ enum UserAction {
         /// Ask for a new password
         #[arg(long)]
         password: bool,
+        /// Whether a client certificate with its name logs in as this user
+        #[arg(long, value_name = "true|false")]
+        by_certificate: Option<bool>,
     },
+    /// Change your own password
+    Password,
     /// Remove a user
     Remove {
         /// The name of the user
@@ -77,7 +85,8 @@ struct AccountArgs {
     /// Its rights; client is for applications [default for a new account: viewer]
     #[arg(long, value_parser = one_of::<Role>(&["viewer", "client", "operator", "admin"]))]
     role: Option<Role>,
-    /// Limit the rights to service:NAME, group:NAME, namespace:NAME or path:/PATH, with * and ?
+    /// Limit the rights to service:NAME, group:NAME, namespace:NAME or path:/PATH, with * and ?; read: before
+    /// a pattern allows only reading there
     #[arg(long, value_delimiter = ',')]
     pattern: Option<Vec<String>>,
 }
@@ -132,7 +141,9 @@ impl UsersCommand {
             UserAction::List => list_users(client),
             UserAction::Reset(directory) => {
                 print::text(&directory.with_secret(|secret| secret.draw(true))?)?;
-                print::note("`orana users setup NAME` now sets the password of an administrator, once");
+                print::note(
+                    "`orana users setup NAME` now sets the password of an administrator, once and within an hour",
+                );
                 Ok(())
             }
             UserAction::Setup {
@@ -146,11 +157,31 @@ impl UsersCommand {
                 };
                 let password = new_password(&name)?;
                 let login = client.send(&SetUp { secret, name, password })?;
-                client.report(&login, &describe("created", &login.user))
+                client.report(&login, &describe("created", &login.user))?;
+                login.notice.iter().for_each(print::note);
+                Ok(())
             }
-            UserAction::Add { account, digest_md5 } => {
+            UserAction::Password => {
+                // The client asks for the password of its login first.
+                client.api()?;
+                let current = std::env::var("ORANA_PASSWORD").or_else(|_| password::ask("Present password"))?;
+                let password = password::ask("New password")?;
+                let login = client.send(&ChangePassword { current, password })?;
+                client.report(&login.user, &describe("changed the password of", &login.user))
+            }
+            UserAction::Add {
+                account,
+                digest_md5,
+                by_certificate,
+            } => {
+                let password = if by_certificate {
+                    String::new()
+                } else {
+                    new_password(&account.name)?
+                };
                 let user = client.send(&AddUser {
-                    password: new_password(&account.name)?,
+                    password,
+                    by_certificate: Some(by_certificate),
                     name: account.name,
                     role: account.role,
                     patterns: account.pattern.map(TextList),
@@ -159,12 +190,17 @@ impl UsersCommand {
                 })?;
                 client.report(&user, &describe("created", &user))
             }
-            UserAction::Change { account, password } => {
+            UserAction::Change {
+                account,
+                password,
+                by_certificate,
+            } => {
                 let user = client.send(&ChangeUser {
                     password: password.then(|| new_password(&account.name)).transpose()?,
                     name: account.name,
                     role: account.role,
                     patterns: account.pattern.map(TextList),
+                    by_certificate,
                     ..ChangeUser::default()
                 })?;
                 client.report(&user, &describe("changed", &user))
@@ -213,13 +249,18 @@ fn list_users(client: &OperatorArgs) -> Result<(), CommandError> {
         size: Some(MAX_PAGE_SIZE),
         ..ListUsers::default()
     })?;
-    let rows = list
-        .users
-        .iter()
-        .map(|user| row([&user.name, &user.role.to_string(), &user.patterns, &user.digest_md5]));
+    let rows = list.users.iter().map(|user| {
+        row([
+            &user.name,
+            &user.role.to_string(),
+            &user.patterns,
+            &user.digest_md5,
+            &user.by_certificate,
+        ])
+    });
     client.print_rows(
         &list,
-        ["NAME", "ROLE", "PATTERNS", "DIGEST_MD5"],
+        ["NAME", "ROLE", "PATTERNS", "DIGEST_MD5", "BY_CERTIFICATE"],
         rows,
         Some(list.page.total),
     )

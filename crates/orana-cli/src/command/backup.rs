@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
+use age::{Encryptor, Recipient, pq, x25519};
 use clap::Args;
 use orana_server::{BackupChecker, BackupHeader};
 use tempfile::NamedTempFile;
@@ -17,35 +18,59 @@ use crate::server_args::ServerArgs;
 pub(crate) struct BackupCommand {
     /// The file, or `-` for standard output. An existing file is replaced once the backup is complete
     file: PathBuf,
+    /// Encrypt the backup for this public key of age (age1…); several keys can each decrypt it
+    #[arg(long, value_name = "KEY")]
+    recipient: Vec<String>,
     #[command(flatten)]
     server: ServerArgs,
 }
 
 impl BackupCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
+        let encryptor = encryptor(&self.recipient)?;
         if self.file == Path::new("-") {
             if io::stdout().is_terminal() {
                 let message = "a backup is not readable on a terminal; redirect the output to a file";
                 return Err(CommandError::new(FailureKind::Usage, message));
             }
-            let saved = self.save(|part| match print::bytes(part) {
-                Err(CommandError::OutputClosed) => {
+            let saved = self.save(encryptor, io::stdout(), |error| match CommandError::from(error) {
+                CommandError::OutputClosed => {
                     let message = "standard output was closed before the backup was complete";
-                    Err(CommandError::new(FailureKind::Failed, message))
+                    CommandError::new(FailureKind::Failed, message)
                 }
-                written => written,
+                error => error,
             })?;
             print::note(saved);
             return Ok(());
         }
         let mut file = PartialFile::create(&self.file)?;
-        let saved = self.save(|part| file.write(part))?;
+        let saved = self.save(encryptor, &mut file.file, |error| failure(&self.file, error))?;
         file.complete()?;
         print::text(&format!("{saved} in `{}`", self.file.display()))
     }
 
+    /// Writes the backup to `output`. Returns a sentence about the content. `failed` describes an error of `output`.
+    fn save(
+        &self,
+        encryptor: Option<Encryptor>,
+        mut output: impl Write,
+        failed: impl Fn(io::Error) -> CommandError,
+    ) -> Result<String, CommandError> {
+        let saved = match encryptor {
+            Some(encryptor) => {
+                let mut encrypting = encryptor.wrap_output(&mut output).map_err(&failed)?;
+                let saved = self.download(|part| encrypting.write_all(part).map_err(&failed))?;
+                encrypting.finish().map_err(&failed)?;
+                format!("{saved} encrypted")
+            }
+            None => self.download(|part| output.write_all(part).map_err(&failed))?,
+        };
+        output.flush().map_err(&failed)?;
+        Ok(saved)
+    }
+
     /// Passes the backup to `write` and checks it. Returns a sentence about the content.
-    fn save(&self, mut write: impl FnMut(&[u8]) -> Result<(), CommandError>) -> Result<String, CommandError> {
+    fn download(&self, mut write: impl FnMut(&[u8]) -> Result<(), CommandError>) -> Result<String, CommandError> {
         let mut checker = BackupChecker::default();
         let failed = |error| CommandError::new(FailureKind::Failed, error);
         self.server.download("/v1/backup", |part| {
@@ -61,6 +86,39 @@ impl BackupCommand {
         }
         Ok(describe(header, checker.bytes()))
     }
+}
+
+/// `None` without recipients.
+fn encryptor(keys: &[String]) -> Result<Option<Encryptor>, CommandError> {
+    if keys.is_empty() {
+        return Ok(None);
+    }
+    let mut recipients = Vec::new();
+    for (position, key) in keys.iter().enumerate() {
+        // The text is not shown, because it may be the secret key.
+        let recipient = parse_recipient(key).ok_or_else(|| {
+            let message = format!(
+                "`--recipient` number {} is no public key of age; `age-keygen -y KEY_FILE` prints one, which \
+                 starts with `age1`",
+                position + 1
+            );
+            CommandError::new(FailureKind::Usage, message)
+        })?;
+        recipients.push(recipient);
+    }
+    let encryptor = Encryptor::with_recipients(recipients.iter().map(|one| &**one));
+    encryptor
+        .map(Some)
+        .map_err(|error| CommandError::new(FailureKind::Usage, error))
+}
+
+/// An X25519 key, or a post-quantum one.
+#[allow(deprecated, reason = "the `age` of current distributions makes only X25519 keys")]
+fn parse_recipient(key: &str) -> Option<Box<dyn Recipient>> {
+    if let Ok(recipient) = key.parse::<x25519::Recipient>() {
+        return Some(Box::new(recipient));
+    }
+    Some(Box::new(key.parse::<pq::Recipient>().ok()?))
 }
 
 fn describe(header: &BackupHeader, bytes: u64) -> String {
@@ -98,10 +156,6 @@ impl PartialFile {
             file: file.map_err(|error| failure(target, error))?,
             target: target.to_owned(),
         })
-    }
-
-    fn write(&mut self, part: &[u8]) -> Result<(), CommandError> {
-        self.file.write_all(part).map_err(|error| failure(&self.target, error))
     }
 
     /// Makes the file durable and gives it its name.

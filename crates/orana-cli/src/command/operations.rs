@@ -35,7 +35,7 @@ pub(crate) enum OperationsCommand {
     /// Show when and why the instances of an address or service came, changed and went
     Journal(HistoryArgs),
     /// Show which user or client has made changes, and the refused requests
-    Audit(HistoryArgs),
+    Audit(AuditArgs),
     /// Show calls, errors and times, of all services or of one
     Monitor(MonitorArgs),
     /// Show open ports, defaults in use, and clients that bypass the API; fails if strangers can write rules
@@ -65,6 +65,18 @@ pub(crate) struct HistoryArgs {
     search: SearchArgs,
     #[command(flatten)]
     period: PeriodArgs,
+}
+
+#[derive(Args)]
+pub(crate) struct AuditArgs {
+    #[command(flatten)]
+    history: HistoryArgs,
+    /// Print each new entry as a line of JSON, until the server ends the stream
+    #[arg(long, conflicts_with_all = ["subject", "namespace", "since", "limit"])]
+    follow: bool,
+    /// Start after the entry with this revision; 0 for all entries
+    #[arg(long, value_name = "REVISION", requires = "follow")]
+    after: Option<i64>,
 }
 
 #[derive(Args)]
@@ -112,7 +124,8 @@ impl OperationsCommand {
             Self::Rules(arguments) => rules(arguments),
             Self::Configs(arguments) => configurations(arguments),
             Self::Journal(arguments) => journal(arguments),
-            Self::Audit(arguments) => audit(arguments),
+            Self::Audit(arguments) if arguments.follow => follow_audit(&arguments),
+            Self::Audit(arguments) => audit(arguments.history),
             Self::Monitor(arguments) => monitor(arguments),
             Self::SelfCheck(client) => self_check(&client),
         }
@@ -308,6 +321,29 @@ fn journal(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandErr
         "NAMESPACE",
     ];
     client.print_rows(&journal, headings, rows, Some(journal.page.total))
+}
+
+fn follow_audit(arguments: &AuditArgs) -> Result<(), CommandError> {
+    let query = arguments
+        .after
+        .map_or_else(String::new, |after| format!("?after={after}"));
+    let client = &arguments.history.search.scope.client;
+    let mut received = Vec::new();
+    client.download(&format!("/v1/audit/stream{query}"), |part| {
+        received.extend_from_slice(part);
+        let complete = received
+            .iter()
+            .rposition(|byte| *byte == b'\n')
+            .map_or(0, |end| end + 1);
+        let lines: Vec<u8> = received.drain(..complete).collect();
+        let lines = String::from_utf8_lossy(&lines);
+        lines
+            .lines()
+            .filter(|line| !line.is_empty())
+            .try_for_each(crate::print::json_text)
+    })?;
+    let message = "the server has ended the stream; continue with `--after` and the revision of the last entry";
+    Err(CommandError::new(FailureKind::Failed, message))
 }
 
 fn audit(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {

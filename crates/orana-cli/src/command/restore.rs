@@ -1,14 +1,20 @@
 //! `orana restore`: creates a data directory from a backup. It needs no running server.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::io::{self, BufRead, BufReader};
+use std::path::{Path, PathBuf};
 
+use age::stream::StreamReader;
+use age::{Decryptor, IdentityFile};
 use chrono::DateTime;
 use clap::Args;
 use orana_server::{BackupError, restore_backup};
 
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
+
+/// The beginning of each file that age has encrypted.
+const AGE_HEADER: &[u8] = b"age-encryption.org/";
 
 /// The arguments of `orana restore`.
 #[derive(Args)]
@@ -18,6 +24,9 @@ pub(crate) struct RestoreCommand {
     /// The new data directory. It must be empty or missing
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]
     data: PathBuf,
+    /// The file of age with the secret key for an encrypted backup
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
 }
 
 impl RestoreCommand {
@@ -29,8 +38,23 @@ impl RestoreCommand {
             error => CommandError::new(FailureKind::Failed, format_args!("cannot restore `{file}`: {error}")),
         };
         super::keep_new_files_private();
-        let mut backup = File::open(&self.file).map_err(|error| failure(error.into()))?;
-        let (header, cluster) = restore_backup(&mut backup, &self.data).map_err(failure)?;
+        let mut backup = BufReader::new(File::open(&self.file).map_err(|error| failure(error.into()))?);
+        let start = backup.fill_buf().map_err(|error| failure(error.into()))?;
+        let restored = match (start.starts_with(AGE_HEADER), &self.identity) {
+            (false, _) => restore_backup(&mut backup, &self.data),
+            (true, Some(identity)) => {
+                let mut plain = decrypt(backup, identity).map_err(|error| {
+                    let message = format!("cannot decrypt `{file}` with `{}`: {error}", identity.display());
+                    CommandError::new(FailureKind::Failed, message)
+                })?;
+                restore_backup(&mut plain, &self.data)
+            }
+            (true, None) => {
+                let message = format!("`{file}` is encrypted; name the file with the secret key as `--identity`");
+                return Err(CommandError::new(FailureKind::Usage, message));
+            }
+        };
+        let (header, cluster) = restored.map_err(failure)?;
         print::text(&format!(
             "restored {} nodes and {} sessions of {} as the new cluster {cluster} in `{data}`\n\n\
              Start one server with this directory. Without other members: `orana server --data {data}`.\n\
@@ -40,6 +64,15 @@ impl RestoreCommand {
             format_time(header.created as i64 * 1000),
         ))
     }
+}
+
+/// Decrypts while the backup is read, so that no plain copy reaches the disk.
+fn decrypt(backup: BufReader<File>, identity: &Path) -> io::Result<StreamReader<BufReader<File>>> {
+    let keys = IdentityFile::from_buffer(BufReader::new(File::open(identity)?))?;
+    let keys = keys.into_identities().map_err(io::Error::other)?;
+    let decryptor = Decryptor::new_buffered(backup).map_err(io::Error::other)?;
+    let keys = keys.iter().map(|key| &**key as &dyn age::Identity);
+    decryptor.decrypt(keys).map_err(io::Error::other)
 }
 
 /// A time in milliseconds since 1970 as text.

@@ -5,6 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use age::secrecy::ExposeSecret;
+use age::x25519::Identity;
+
 use crate::running::Server;
 use crate::scripted::orana;
 
@@ -62,6 +65,36 @@ fn a_backup_becomes_a_data_directory() {
     let (code, out, error) = orana(&["cluster", "--json", "--http", restored.address("http")]);
     assert_eq!(code, 0, "{error}");
     assert!(!out.contains("\"cluster\": null"), "{out}");
+}
+
+#[test]
+#[allow(deprecated, reason = "the `age` of current distributions makes only X25519 keys")]
+fn an_encrypted_backup_needs_one_of_its_keys() {
+    let directory = directory("backup-encrypted");
+    let file = directory.join("backup");
+    let data = directory.join("data");
+    let key_file = directory.join("key");
+    let server = Server::start("backup-encrypted-source", &["--http", "127.0.0.1:0"]);
+    let keys = [Identity::generate(), Identity::generate()];
+    let [first, second] = keys.each_ref().map(|key| key.to_public().to_string());
+    let backup = ["backup", text(&file), "--http", server.address("http")];
+    let (code, _, error) = orana(&[&backup[..], &["--recipient", &first, "--recipient", &second]].concat());
+    assert_eq!(code, 0, "{error}");
+    assert!(fs::read(&file).expect("a backup").starts_with(b"age-encryption.org/v1"));
+
+    let secret = keys[1].to_string();
+    let (code, _, error) = orana(&[&backup[..], &["--recipient", secret.expose_secret()]].concat());
+    assert!(code == 2 && !error.contains(secret.expose_secret()), "{error}");
+
+    let restore = ["restore", text(&file), "--data", text(&data)];
+    let (code, _, error) = orana(&restore);
+    assert!(code == 2 && error.contains("`--identity`"), "{error}");
+    for (key, expected) in [(Identity::generate().to_string(), 1), (secret, 0)] {
+        assert!(!data.exists());
+        fs::write(&key_file, key.expose_secret()).expect("written");
+        let (code, _, error) = orana(&[&restore[..], &["--identity", text(&key_file)]].concat());
+        assert_eq!(code, expected, "{error}");
+    }
 }
 
 #[test]

@@ -13,6 +13,7 @@ use subtle::ConstantTimeEq;
 
 use crate::digest_md5;
 use crate::patterns::AccessPatterns;
+use crate::ticket::TicketKey;
 
 pub(crate) const TOKEN_PREFIX: &str = "orana_";
 /// Memory in KiB and number of passes of Argon2id, as OWASP recommends.
@@ -77,15 +78,31 @@ pub struct Account {
     pub expires_at: Option<i64>,
     /// The last use of a token, to within an hour, in milliseconds since 1970.
     pub used_at: Option<i64>,
+    /// Whether a client certificate with the name of this user logs in as this user.
+    #[serde(default)]
+    pub by_certificate: bool,
     salt: String,
     cost: (u32, u32),
     /// Argon2id of the password, or SHA-256 of the token.
     pub(crate) hash: String,
     /// The secret of SASL DIGEST-MD5, which is as good as the password.
     pub(crate) digest_md5: Option<[u8; 16]>,
+    /// The public half of the [`TicketKey`]. An account of an earlier version gets it at its next login.
+    #[serde(default)]
+    pub(crate) ticket_key: Option<String>,
     /// The command that has last changed the record; 0 for a new account.
     #[serde(skip)]
     changed: Zxid,
+}
+
+/// What has become of an account since a client has logged in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AccountStanding {
+    Current,
+    /// The same login gives another role or other patterns.
+    OtherRights,
+    /// The account is gone or expired, or the login is no longer valid.
+    Ended,
 }
 
 /// 192 random bits as text that needs no escapes.
@@ -122,10 +139,12 @@ impl Account {
             patterns: AccessPatterns::default(),
             expires_at: None,
             used_at: None,
+            by_certificate: false,
             salt: "-".repeat(16),
             cost: HASH_COST,
             hash: String::new(),
             digest_md5: None,
+            ticket_key: None,
             changed: Zxid(0),
         }
     }
@@ -169,16 +188,23 @@ impl Account {
         self.digest_md5.is_some()
     }
 
-    /// Sets the password, which ends all sessions of the user. Blocks for tens of milliseconds.
+    /// Sets the password, which ends all sessions of the user. Computes two slow hashes.
+    pub(crate) fn set_password(&mut self, password: &str, with_digest_md5: bool) -> io::Result<TicketKey> {
+        self.salt = random_text()?;
+        self.cost = HASH_COST;
+        self.hash = URL_SAFE_NO_PAD.encode(self.slow_hash(password, "")?);
+        self.digest_md5 = with_digest_md5.then(|| digest_md5::secret(&self.name, password));
+        let key = self.derive_ticket_key(password)?;
+        self.ticket_key = Some(key.public_half());
+        Ok(key)
+    }
+
+    /// Sets a hash that no password matches, for a user that has only its certificate.
     ///
     /// # Errors
-    /// If the system provides no random numbers or no memory.
-    pub fn set_password(&mut self, password: &str, with_digest_md5: bool) -> io::Result<()> {
-        (self.salt, self.cost) = (random_text()?, HASH_COST);
-        self.hash = self
-            .hash_password(password)
-            .map_err(|error| io::Error::other(error.to_string()))?;
-        self.digest_md5 = with_digest_md5.then(|| digest_md5::secret(&self.name, password));
+    /// If the system provides no random numbers.
+    pub fn lock_password(&mut self) -> io::Result<()> {
+        self.hash = random_text()?;
         Ok(())
     }
 
@@ -189,32 +215,55 @@ impl Account {
     pub fn draw_token(&mut self) -> io::Result<String> {
         let token = format!("{TOKEN_PREFIX}{}_{}", self.name, random_text()?);
         self.hash = sha256(&token);
+        self.ticket_key = Some(TicketKey::of_token(&token)?.public_half());
         Ok(token)
     }
 
+    /// Computes one slow hash.
     pub(crate) fn has_password(&self, password: &str) -> bool {
-        self.hash_password(password)
-            .is_ok_and(|hash| is_same_secret(&hash, &self.hash))
+        self.slow_hash(password, "")
+            .is_ok_and(|hash| is_same_secret(&URL_SAFE_NO_PAD.encode(hash), &self.hash))
     }
 
-    fn hash_password(&self, password: &str) -> Result<String, argon2::Error> {
-        let hasher = Argon2::new(
-            Algorithm::Argon2id,
-            Version::V0x13,
-            Params::new(self.cost.0, self.cost.1, 1, None)?,
-        );
+    /// Computes one slow hash. It has its own salt, so the stored hash does not lead to the key.
+    pub(crate) fn derive_ticket_key(&self, password: &str) -> io::Result<TicketKey> {
+        TicketKey::of_seed(&self.slow_hash(password, " ticket key")?)
+    }
+
+    fn slow_hash(&self, password: &str, purpose: &str) -> io::Result<[u8; 32]> {
+        let failed = |error: argon2::Error| io::Error::other(format!("cannot hash the password: {error}"));
+        let cost = Params::new(self.cost.0, self.cost.1, 1, None).map_err(failed)?;
+        let salt = [&self.salt, purpose].concat();
         let mut hash = [0; 32];
-        hasher.hash_password_into(password.as_bytes(), self.salt.as_bytes(), &mut hash)?;
-        Ok(URL_SAFE_NO_PAD.encode(hash))
+        Argon2::new(Algorithm::Argon2id, Version::V0x13, cost)
+            .hash_password_into(password.as_bytes(), salt.as_bytes(), &mut hash)
+            .map_err(failed)?;
+        Ok(hash)
+    }
+
+    /// Compares this copy with the stored account at the time `now`.
+    pub(crate) fn standing(&self, state: &State, now: i64) -> AccountStanding {
+        let record = state.record(&[self.kind.area(), &self.name]);
+        let Some(record) = record.filter(|_| self.expires_at.is_none_or(|end| now < end)) else {
+            return AccountStanding::Ended;
+        };
+        if record.changed == self.changed {
+            return AccountStanding::Current;
+        }
+        match Account::decode(record) {
+            Some(stored) if stored.hash == self.hash && (stored.by_certificate || !self.by_certificate) => {
+                if stored.role == self.role && stored.patterns == self.patterns {
+                    AccountStanding::Current
+                } else {
+                    AccountStanding::OtherRights
+                }
+            }
+            _ => AccountStanding::Ended,
+        }
     }
 
     /// Whether the stored account still has this secret and these rights at the time `now`.
     pub(crate) fn is_current(&self, state: &State, now: i64) -> bool {
-        let is_equal =
-            |stored: Account| (&stored.hash, stored.role, &stored.patterns) == (&self.hash, self.role, &self.patterns);
-        let record = state.record(&[self.kind.area(), &self.name]);
-        self.expires_at.is_none_or(|end| now < end)
-            && record
-                .is_some_and(|record| record.changed == self.changed || Account::decode(record).is_some_and(is_equal))
+        self.standing(state, now) == AccountStanding::Current
     }
 }

@@ -8,9 +8,10 @@ use orana_state::audit::{USER_SCHEME, describe_client};
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
 use serde::{Deserialize, Serialize};
 
-use crate::account::{Account, AccountKind, Role};
-use crate::control::AccessControl;
+use crate::account::{Account, AccountKind, AccountStanding, Role};
+use crate::control::{AccessControl, audit_command};
 use crate::patterns::AccessPatterns;
+use crate::places::{self, DirectoryEntry};
 
 /// Every Dubbo application reads this text at its start, and fails if it may not.
 const GLOBAL_PROPERTIES: &str = "/dubbo/config/dubbo/dubbo.properties";
@@ -73,11 +74,18 @@ pub enum AccessDenied {
     #[error("wrong user, password or token, or the token has expired")]
     WrongCredentials,
     /// The credentials came over a network without encryption.
-    #[error("passwords and tokens are accepted over TLS or on a loopback port only; enable TLS for this port")]
-    PlainText,
-    /// The client has failed too often.
-    #[error("too many failed logins from this address; try again in a minute")]
+    #[error(
+        "passwords and tokens are accepted over TLS or on a loopback port only; enable TLS for this port, or add `{}` \
+         to the setting `plain-logins`",
+        .0.name()
+    )]
+    PlainText(Frontend),
+    /// There were too many failures from this address or for this account.
+    #[error("too many failed logins from this address or for this user; try again in a minute")]
     TooManyAttempts,
+    /// The member cannot complete the login now.
+    #[error("cannot log in now: {0}")]
+    Unavailable(String),
     /// The account lacks a role or a pattern.
     #[error("{0}")]
     Forbidden(String),
@@ -93,6 +101,7 @@ struct CallerState {
     role: Option<Role>,
     account: Option<Account>,
     identities: ClientIdentities,
+    is_guest: bool,
 }
 
 impl Caller {
@@ -115,7 +124,10 @@ impl Caller {
                 id: id.into(),
             })
             .collect();
+        let policy = &control.policy;
+        let is_guest = account.is_none() && !policy.is_local(origin) && policy.anonymous.protects_configurations();
         Caller(Arc::new(CallerState {
+            is_guest,
             control,
             origin,
             role,
@@ -151,10 +163,40 @@ impl Caller {
             .filter(|patterns| !patterns.is_empty())
     }
 
-    /// Whether the account is unchanged. Connections and streams of a changed account must end.
+    /// Whether the client runs on the machine of the server.
+    pub fn is_local(&self) -> bool {
+        self.0.control.policy.is_local(self.origin())
+    }
+
+    /// A guest is an anonymous client of another machine while Nacos needs a login. Of the configurations, it reads
+    /// and writes only Dubbo's.
+    pub fn is_guest(&self) -> bool {
+        self.0.is_guest
+    }
+
+    /// Whether the server has no administrator yet, so that its own user on its machine takes that part.
+    pub fn precedes_setup(&self) -> bool {
+        !self.0.control.has_administrator()
+    }
+
+    /// Whether the rights are unchanged. Otherwise connections and streams must end.
     pub fn is_current(&self) -> bool {
-        self.account()
-            .is_none_or(|account| self.0.control.member.read(|state| account.is_current(state, unix_ms())))
+        if self.account().is_none() {
+            // Only the API tells an anonymous operator from an application.
+            let origin = self.origin();
+            return origin.frontend != Frontend::Http || self.role() == self.0.control.anonymous_role(origin);
+        }
+        self.standing() == Some(AccountStanding::Current)
+    }
+
+    /// Whether the account was removed, has expired, or has a new password. Its sessions must end.
+    pub fn has_lost_account(&self) -> bool {
+        self.standing() == Some(AccountStanding::Ended)
+    }
+
+    fn standing(&self) -> Option<AccountStanding> {
+        let account = self.account()?;
+        Some(self.0.control.member.read(|state| account.standing(state, unix_ms())))
     }
 
     /// Checks the role. A refusal is audited with `action` and `subject`.
@@ -175,27 +217,47 @@ impl Caller {
         Err(self.refuse(action, subject, denial))
     }
 
-    /// Whether the patterns allow reading at this place.
+    /// Whether the client may read at this place, if its role allows that.
     pub fn sees(&self, namespace: &str, path: &str) -> bool {
-        self.patterns().is_none_or(|patterns| {
-            patterns.permit(namespace, path) || (namespace, path) == ("public", GLOBAL_PROPERTIES)
-        })
+        match self.patterns() {
+            Some(patterns) => {
+                patterns.permit_reading(namespace, path)
+                    || (path == GLOBAL_PROPERTIES && patterns.include_namespace(namespace))
+            }
+            None => !self.is_guest() || places::is_open_to_guests(namespace, path),
+        }
     }
 
-    /// Checks the patterns. A refusal is audited.
+    /// Whether the client also sees everything below this place.
+    pub fn sees_all_below(&self, namespace: &str, path: &str) -> bool {
+        match self.patterns() {
+            Some(patterns) => patterns.permit_reading(namespace, path),
+            None => self.sees(namespace, path) && !(self.is_guest() && places::is_above_configurations(path)),
+        }
+    }
+
+    /// Whether the client may write at this place, if its role allows that.
+    pub fn may_write(&self, namespace: &str, path: &str) -> bool {
+        match self.patterns() {
+            Some(patterns) => patterns.permit_writing(namespace, path),
+            None => self.sees(namespace, path),
+        }
+    }
+
+    /// Whether the client may create this empty directory of a service, because it may follow its list.
+    pub fn may_prepare_directory(&self, namespace: &str, path: &str) -> bool {
+        places::is_consumer_directory(path) && self.sees(namespace, path)
+    }
+
+    /// Checks the place of a write. A refusal is audited.
     ///
     /// # Errors
-    /// If the place is outside the patterns of the account.
+    /// If the client may not write there.
     pub fn check_path(&self, namespace: &str, path: &str) -> Result<(), AccessDenied> {
-        match self.account() {
-            Some(account) if !account.patterns.permit(namespace, path) => {
-                let reason = format!(
-                    "`{path}` in the namespace `{namespace}` is outside the patterns of `{}`",
-                    account.name
-                );
-                Err(self.refuse("access", path, AccessDenied::Forbidden(reason)))
-            }
-            _ => Ok(()),
+        if self.may_write(namespace, path) {
+            Ok(())
+        } else {
+            Err(self.refuse_place(namespace, path))
         }
     }
 
@@ -207,8 +269,44 @@ impl Caller {
         if self.sees(namespace, path) {
             Ok(())
         } else {
-            self.check_path(namespace, path)
+            Err(self.refuse_place(namespace, path))
         }
+    }
+
+    /// Like [`Caller::check_path`], for a registration or its removal. A client that may read a service may also
+    /// register as its consumer.
+    ///
+    /// # Errors
+    /// If the client may not make this entry.
+    pub fn check_entry(&self, entry: DirectoryEntry<'_>) -> Result<(), AccessDenied> {
+        let DirectoryEntry {
+            namespace, directory, ..
+        } = entry;
+        if self.may_write(namespace, directory) || (self.sees(namespace, directory) && entry.is_of_consumer()) {
+            Ok(())
+        } else {
+            Err(self.refuse_place(namespace, directory))
+        }
+    }
+
+    fn refuse_place(&self, namespace: &str, path: &str) -> AccessDenied {
+        // A path can have a megabyte.
+        let (shown, _) = path.split_at(path.floor_char_boundary(places::MAX_DIRECTORY_BYTES));
+        let place = format!("`{shown}` in the namespace `{namespace}`");
+        let reason = if self.is_guest() {
+            format!("{place} needs a user, because Nacos needs a login; log in, or add `nacos` to `anonymous`")
+        } else if self.sees(namespace, path) {
+            format!("`{}` may only read {place}", self.name())
+        } else {
+            format!("{place} is outside the patterns of `{}`", self.name())
+        };
+        self.refuse("access", path, AccessDenied::Forbidden(reason))
+    }
+
+    /// Refuses to change something that the client may only read. `subject` is what the request has named.
+    pub fn refuse_change(&self, subject: &str) -> AccessDenied {
+        let reason = format!("`{}` may only read `{subject}`", self.name());
+        self.refuse("access", subject, AccessDenied::Forbidden(reason))
     }
 
     /// Refuses a request that leads to a place outside the patterns, without naming that place. `subject` is what
@@ -228,6 +326,16 @@ impl Caller {
     pub fn refuse(&self, action: &str, subject: &str, denial: AccessDenied) -> AccessDenied {
         self.0.control.audit_refusal(self, action, subject, &denial);
         denial
+    }
+
+    /// Writes an action that changes nothing to the audit log. It is also logged, because a member without a majority
+    /// cannot write.
+    pub fn audit(&self, action: &str, subject: &str) {
+        tracing::info!(by = self.name(), client = %self.origin().address, subject, "{action}");
+        let member = &self.0.control.member;
+        if member.has_majority() {
+            member.submit_and_forget(audit_command(self, action, subject, "", false));
+        }
     }
 
     /// Whether the access lists of ZooKeeper clients are void for this client: an administrator who uses the API.

@@ -1,19 +1,32 @@
 //! Binds an account to namespaces, groups, services and paths. Every protocol maps its names to a namespace
 //! and a path of the tree, so one check serves all of them.
 
-use orana_core::percent;
+use orana_core::{Category, percent};
+use orana_state::registration::PUBLIC_NAMESPACE;
 use serde::{Deserialize, Serialize};
 
 const MAX_PATTERNS: usize = 100;
 const MAX_PATTERN_BYTES: usize = 256;
 const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 
-/// Patterns of the form `KIND:TEXT`, with the wildcards `*` and `?`. Without any, everything is allowed.
+/// The prefix of the patterns that allow only reading.
+const READ_PREFIX: &str = "read:";
+
+/// The grants of an account: patterns of the form `KIND:TEXT` for reading and writing, and `read:KIND:TEXT` for
+/// reading only, with the wildcards `*` and `?`. Without any, everything is allowed.
 ///
-/// A place is allowed if it matches a `path`, or one pattern of each other kind that is present. A
-/// `namespace` also limits the paths.
+/// Each of the two sets allows a place if it matches a `path`, or one pattern of each other kind that is present. A
+/// `namespace` also limits the paths. The set for reading has the namespaces of the other one unless it names its own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessPatterns(Vec<String>);
+
+/// The patterns for writing, or those for reading only.
+#[derive(Clone, Copy)]
+struct PatternSet<'p> {
+    all: &'p [String],
+    /// Empty, or [`READ_PREFIX`].
+    prefix: &'static str,
+}
 
 /// Compares without regard to the case of ASCII letters, because Eureka has names in capitals.
 pub fn matches_wildcards(pattern: &str, text: &str) -> bool {
@@ -48,6 +61,31 @@ pub fn subject_of_key(key: &str) -> &str {
     }
 }
 
+/// The interface in a name such as `configurators:INTERFACE::`, which Dubbo clients of Nacos follow beside the
+/// providers; any other name itself.
+fn subject_of_service(name: &str) -> &str {
+    match name.split_once(':') {
+        Some((category, rest)) if Category::from_name(category).is_some() => rest.split(':').next().unwrap_or(rest),
+        _ => name,
+    }
+}
+
+fn normalise(text: &str) -> Result<String, String> {
+    let (prefix, pattern) = match text.strip_prefix(READ_PREFIX) {
+        Some(pattern) => (READ_PREFIX, pattern),
+        None => ("", text.strip_prefix("write:").unwrap_or(text)),
+    };
+    match pattern.split_once(':').unwrap_or(("service", pattern)) {
+        ("service" | "application", name) => Ok(format!("{prefix}service:{name}")),
+        ("namespace" | "group", _) => Ok(format!("{prefix}{pattern}")),
+        ("path", path) if path.starts_with('/') => Ok(format!("{prefix}{}", pattern.trim_end_matches('/'))),
+        _ => Err(format!(
+            "`{text}` is none of `service:NAME`, `group:NAME`, `namespace:NAME` and `path:/PATH`, with or without \
+             `read:` before it"
+        )),
+    }
+}
+
 impl AccessPatterns {
     /// Checks patterns. One without a kind is a `service`, which matches interfaces, applications and keys.
     ///
@@ -59,15 +97,11 @@ impl AccessPatterns {
                 "expected at most {MAX_PATTERNS} patterns of at most {MAX_PATTERN_BYTES} bytes"
             ));
         }
-        let parse = |text: &String| match text.split_once(':').unwrap_or(("service", text)) {
-            ("service" | "application", name) => Ok(format!("service:{name}")),
-            ("namespace" | "group", _) => Ok(text.clone()),
-            ("path", path) if path.starts_with('/') => Ok(text.trim_end_matches('/').to_owned()),
-            _ => Err(format!(
-                "`{text}` is none of `service:NAME`, `group:NAME`, `namespace:NAME` and `path:/PATH`"
-            )),
-        };
-        texts.iter().map(parse).collect::<Result<_, _>>().map(AccessPatterns)
+        texts
+            .iter()
+            .map(|text| normalise(text))
+            .collect::<Result<_, _>>()
+            .map(AccessPatterns)
     }
 
     /// The patterns, each with its kind.
@@ -80,10 +114,46 @@ impl AccessPatterns {
         self.0.is_empty()
     }
 
-    fn of_kind(&self, kind: &str) -> impl Iterator<Item = &str> {
+    /// Whether the place may be changed.
+    pub fn permit_writing(&self, namespace: &str, path: &str) -> bool {
+        self.is_empty() || self.set("").is_some_and(|set| set.permit(namespace, path))
+    }
+
+    /// Whether the place may be read.
+    pub fn permit_reading(&self, namespace: &str, path: &str) -> bool {
+        self.is_empty() || self.sets().any(|set| set.permit(namespace, path))
+    }
+
+    /// Whether the patterns for namespaces allow this one.
+    pub fn include_namespace(&self, namespace: &str) -> bool {
+        self.is_empty() || self.sets().any(|set| set.include_namespace(namespace))
+    }
+
+    /// Whether `path` is a directory of the tree above allowed places. Clients must be able to find and create those.
+    pub fn lead_through(&self, path: &str) -> bool {
+        self.sets()
+            .any(|set| set.include_namespace(PUBLIC_NAMESPACE) && set.lead_through(path))
+    }
+
+    /// `None` if the account has no such pattern.
+    fn set(&self, prefix: &'static str) -> Option<PatternSet<'_>> {
+        let is_member = |pattern: &String| pattern.starts_with(READ_PREFIX) == (prefix == READ_PREFIX);
         self.0
             .iter()
-            .filter_map(move |pattern| pattern.strip_prefix(kind)?.strip_prefix(':'))
+            .any(is_member)
+            .then_some(PatternSet { all: &self.0, prefix })
+    }
+
+    fn sets(&self) -> impl Iterator<Item = PatternSet<'_>> {
+        ["", READ_PREFIX].into_iter().filter_map(|prefix| self.set(prefix))
+    }
+}
+
+impl PatternSet<'_> {
+    fn of_kind(&self, kind: &str) -> impl Iterator<Item = &str> {
+        self.all
+            .iter()
+            .filter_map(move |pattern| pattern.strip_prefix(self.prefix)?.strip_prefix(kind)?.strip_prefix(':'))
     }
 
     fn allows(&self, kind: &str, name: &str) -> bool {
@@ -94,17 +164,18 @@ impl AccessPatterns {
         self.of_kind(kind).next().is_none() || self.of_kind(kind).any(matches)
     }
 
-    /// Whether the patterns for namespaces allow this one.
-    pub fn include_namespace(&self, namespace: &str) -> bool {
+    fn include_namespace(&self, namespace: &str) -> bool {
+        let has_own = self.of_kind("namespace").next().is_some();
+        let set = if has_own {
+            *self
+        } else {
+            PatternSet { prefix: "", ..*self }
+        };
         // Services of Nacos that have no place in the tree are in `NAMESPACE@nacos`.
-        self.allows("namespace", namespace.trim_end_matches("@nacos"))
+        set.allows("namespace", namespace.trim_end_matches("@nacos"))
     }
 
-    /// Whether the place is allowed.
-    pub fn permit(&self, namespace: &str, path: &str) -> bool {
-        if self.is_empty() {
-            return true;
-        }
+    fn permit(&self, namespace: &str, path: &str) -> bool {
         if !self.include_namespace(namespace) {
             return false;
         }
@@ -125,13 +196,13 @@ impl AccessPatterns {
             .map(|name| percent::decode(name).unwrap_or(name.into()))
             .collect();
         let (group, service) = match names.iter().map(|name| &**name).collect::<Vec<_>>()[..] {
-            [root @ "services", name, ..] => (root, name),
+            [root @ "services", name, ..] => (root, subject_of_service(name)),
             [root, "config", application, "dubbo.properties"] if application != "dubbo" => (root, application),
             [root, "config", "DUBBO_SERVICEDISCOVERY_MIGRATION", key] => (root, subject_of_key(key)),
             [_, "config", group, key] => (group, subject_of_key(key)),
             [root, "mapping" | "metadata", name, ..] => (root, name),
             [_, "config" | "mapping" | "metadata", ..] | ["zookeeper", ..] | [_] | [] => return false,
-            [root, name, ..] => (root, name),
+            [root, name, ..] => (root, subject_of_service(name)),
         };
         self.allows("service", service)
             && self.allows(
@@ -144,8 +215,7 @@ impl AccessPatterns {
             )
     }
 
-    /// Whether `path` is a directory above allowed places. Clients must be able to find and create those.
-    pub fn lead_through(&self, path: &str) -> bool {
+    fn lead_through(&self, path: &str) -> bool {
         let is_root =
             |root| root == "dubbo" || (root != "services" && self.of_kind("group").any(|group| group == root));
         let is_shared = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
@@ -166,6 +236,33 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_grant_for_reading_allows_no_write() {
+        for (patterns, namespace, service, may_read, may_write) in [
+            ("shop read:bank", "public", "shop", true, true),
+            ("write:shop read:bank", "public", "bank", true, false),
+            ("shop read:bank", "public", "mail", false, false),
+            ("read:*", "dev", "shop", true, false),
+            ("read:path:/ shop", "public", "mail", true, false),
+            ("namespace:dev shop read:bank", "dev", "bank", true, false),
+            ("namespace:dev shop read:bank", "public", "bank", false, false),
+            ("namespace:dev read:namespace:public", "public", "bank", true, false),
+            ("namespace:dev read:namespace:public", "dev", "bank", true, true),
+            ("namespace:dev read:namespace:public", "test", "bank", false, false),
+        ] {
+            let parsed = AccessPatterns::parse(&patterns.split(' ').map(str::to_owned).collect::<Vec<_>>()).unwrap();
+            let path = format!("/services/{service}");
+            assert_eq!(
+                (
+                    parsed.permit_reading(namespace, &path),
+                    parsed.permit_writing(namespace, &path)
+                ),
+                (may_read, may_write),
+                "{patterns}: {namespace} {service}"
+            );
+        }
+    }
+
+    #[test]
     fn patterns_select_places() {
         for (patterns, namespace, path, is_allowed) in [
             ("shop*", "public", "/services/SHOP-web/a1", true),
@@ -180,6 +277,9 @@ mod tests {
                 "/dubbo/config/dubbo/a.b.C.C:1.0:g.configurators",
                 true,
             ),
+            ("a.B", "public", "/services/configurators:a.B::", true),
+            ("a.B", "public", "/services/providers:a.B", true),
+            ("config*", "public", "/services/configurators:a.B::", false),
             ("config", "public", "/dubbo/config/dubbo", false),
             ("group:pay", "public", "/pay/a.B/providers", true),
             ("group:pay shop", "public", "/services/shop", false),
@@ -192,7 +292,7 @@ mod tests {
         ] {
             let parsed = AccessPatterns::parse(&patterns.split(' ').map(str::to_owned).collect::<Vec<_>>()).unwrap();
             assert_eq!(
-                parsed.permit(namespace, path),
+                parsed.permit_writing(namespace, path),
                 is_allowed,
                 "{patterns}: {namespace} {path}"
             );

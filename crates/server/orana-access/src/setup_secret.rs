@@ -4,11 +4,14 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::account::{is_same_secret, random_text};
 
 /// Marks a secret that is valid although an administrator exists.
 const RESET_PREFIX: &str = "reset-";
+/// A forgotten secret must not stay valid, because copies of the data directory contain it.
+const RESET_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// The file with the secret.
 pub struct SetupSecret {
@@ -48,7 +51,13 @@ impl SetupSecret {
     /// Whether `given` is the secret. Each member draws its own, so those of the first start count only while
     /// the cluster has no administrator.
     pub fn matches(&self, given: &str, has_administrator: bool) -> bool {
-        let is_usable = !given.is_empty() && (!has_administrator || given.starts_with(RESET_PREFIX));
+        let is_usable =
+            !given.is_empty() && (!has_administrator || (given.starts_with(RESET_PREFIX) && self.is_recent()));
         is_usable && fs::read_to_string(&self.path).is_ok_and(|stored| is_same_secret(stored.trim(), given))
+    }
+
+    fn is_recent(&self) -> bool {
+        let written = fs::metadata(&self.path).and_then(|file| file.modified());
+        written.is_ok_and(|time| time.elapsed().unwrap_or_default() < RESET_LIFETIME)
     }
 }

@@ -1,12 +1,20 @@
 //! The proof of a login: the cookie of the console, and the access token of Nacos clients.
 //!
-//! A ticket is signed with the hash of its account. So every member accepts it, a login needs no write and
-//! works without a majority, and a new password ends all sessions.
+//! A login is signed with a key that is derived from the password. The state has only the public half of that
+//! key, so nothing in a backup makes a ticket. Every member can verify it, a login needs no write and works
+//! without a majority, and a new password ends all sessions.
+//!
+//! The end of the idle time moves while the user works, and the server has no password then. So a second, cheap
+//! signature with the stored hash covers the whole ticket. It is worthless without the first one.
+
+use std::io;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use orana_state::{RecordWrite, State};
-use ring::hmac;
+use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
+use ring::{digest, hmac};
 use serde::{Deserialize, Serialize};
 
 use crate::account::{Account, AccountKind, sha256};
@@ -25,6 +33,43 @@ pub struct SessionTicket {
     name: String,
     started_at: i64,
     expires_at: i64,
+    /// Signs kind, name and start with the [`TicketKey`].
+    proof: String,
+}
+
+/// The key with which an account signs its logins. It exists only in the memory of a member that has seen the
+/// password or the token.
+#[derive(Clone)]
+pub struct TicketKey(Arc<Ed25519KeyPair>);
+
+impl TicketKey {
+    pub(crate) fn of_seed(seed: &[u8]) -> io::Result<TicketKey> {
+        let pair = Ed25519KeyPair::from_seed_unchecked(seed);
+        let pair = pair.map_err(|error| io::Error::other(format!("cannot make the key for tickets: {error}")))?;
+        Ok(TicketKey(Arc::new(pair)))
+    }
+
+    /// A token is random, so a fast hash is enough. The prefix separates it from the stored hash.
+    pub(crate) fn of_token(token: &str) -> io::Result<TicketKey> {
+        TicketKey::of_seed(digest::digest(&digest::SHA256, format!("ticket key {token}").as_bytes()).as_ref())
+    }
+
+    pub(crate) fn public_half(&self) -> String {
+        URL_SAFE_NO_PAD.encode(self.0.public_key())
+    }
+
+    /// Starts a session of the account at the time `now`, and returns its ticket.
+    pub fn issue(&self, account: &Account, now: i64) -> String {
+        let mut ticket = SessionTicket {
+            kind: account.kind,
+            name: account.name.clone(),
+            started_at: now,
+            expires_at: now,
+            proof: String::new(),
+        };
+        ticket.proof = URL_SAFE_NO_PAD.encode(self.0.sign(ticket.login().as_bytes()));
+        ticket.extend(account, now)
+    }
 }
 
 fn key(account: &Account) -> hmac::Key {
@@ -32,18 +77,8 @@ fn key(account: &Account) -> hmac::Key {
 }
 
 impl SessionTicket {
-    /// Starts a session.
-    pub fn new(account: &Account, now: i64) -> SessionTicket {
-        SessionTicket {
-            kind: account.kind,
-            name: account.name.clone(),
-            started_at: now,
-            expires_at: now,
-        }
-    }
-
     /// The text for the client: valid for 12 hours, but not beyond 7 days after the login.
-    pub fn sign(mut self, account: &Account, now: i64) -> String {
+    pub fn extend(mut self, account: &Account, now: i64) -> String {
         self.expires_at = (now + IDLE_MS).min(self.started_at + LIFETIME_MS);
         let content = serde_json::to_vec(&self).unwrap_or_default();
         let signature = hmac::sign(&key(account), &content);
@@ -54,8 +89,9 @@ impl SessionTicket {
         )
     }
 
-    /// Returns the ticket with its account, if the text is a valid ticket at the time `now`.
-    pub fn verify(text: &str, state: &State, now: i64) -> Option<(SessionTicket, Account)> {
+    /// Returns the ticket with its account, if it has not ended at the time `now`. The caller must also check
+    /// [`SessionTicket::is_signed_by`], which takes too long for the lock of the state.
+    pub(crate) fn open(text: &str, state: &State, now: i64) -> Option<(SessionTicket, Account)> {
         let (content, signature) = text.strip_prefix(TICKET_PREFIX)?.split_once('.')?;
         let (content, signature) = (
             URL_SAFE_NO_PAD.decode(content).ok()?,
@@ -67,6 +103,28 @@ impl SessionTicket {
         hmac::verify(&key(&account), &content, &signature).ok()?;
         (now < ticket.expires_at && state.record(&[ENDED_SESSIONS, &ticket.id()]).is_none())
             .then_some((ticket, account))
+    }
+
+    pub(crate) fn is_signed_by(&self, account: &Account) -> bool {
+        let key = account
+            .ticket_key
+            .as_ref()
+            .and_then(|key| URL_SAFE_NO_PAD.decode(key).ok());
+        key.zip(URL_SAFE_NO_PAD.decode(&self.proof).ok())
+            .is_some_and(|(key, proof)| {
+                let key = UnparsedPublicKey::new(&ED25519, key);
+                key.verify(self.login().as_bytes(), &proof).is_ok()
+            })
+    }
+
+    /// Stands for everything that [`SessionTicket::is_signed_by`] looks at.
+    pub(crate) fn fingerprint(&self, account: &Account) -> String {
+        let key = account.ticket_key.as_deref().unwrap_or_default();
+        sha256(&format!("{key} {} {}", self.login(), self.proof))
+    }
+
+    fn login(&self) -> String {
+        format!("{:?} {} {}", self.kind, self.name, self.started_at)
     }
 
     /// The write that ends the session on all members.
@@ -88,19 +146,52 @@ mod tests {
 
     use super::*;
 
+    fn store(account: &Account) -> State {
+        let mut state = State::new();
+        let save = Command::of_server(CommandAction::WriteRecord(account.save()));
+        state.apply_command(&save, &mut Vec::new());
+        state
+    }
+
+    fn is_valid(text: &str, state: &State) -> bool {
+        SessionTicket::open(text, state, 0).is_some_and(|(ticket, account)| ticket.is_signed_by(&account))
+    }
+
     #[test]
     fn a_session_ends_after_twelve_idle_hours_or_seven_days() {
-        let (mut state, mut account) = (State::new(), Account::new(AccountKind::Token, "a"));
-        account.draw_token().unwrap();
-        state.apply_command(
-            &Command::of_server(CommandAction::WriteRecord(account.save())),
-            &mut Vec::new(),
-        );
-        let (mut text, mut now) = (SessionTicket::new(&account, 0).sign(&account, 0), 0);
-        assert!(SessionTicket::verify(&text, &state, IDLE_MS).is_none());
-        while let Some((ticket, _)) = SessionTicket::verify(&text, &state, now) {
-            (text, now) = (ticket.sign(&account, now), now + IDLE_MS / 2);
+        let mut account = Account::new(AccountKind::Token, "a");
+        let key = TicketKey::of_token(&account.draw_token().unwrap()).unwrap();
+        let state = store(&account);
+        let mut text = key.issue(&account, 0);
+        let mut now = 0;
+        assert!(SessionTicket::open(&text, &state, IDLE_MS).is_none());
+        while let Some((ticket, _)) = SessionTicket::open(&text, &state, now) {
+            assert!(ticket.is_signed_by(&account));
+            text = ticket.extend(&account, now);
+            now += IDLE_MS / 2;
         }
         assert_eq!(now, LIFETIME_MS);
+    }
+
+    #[test]
+    fn the_stored_account_makes_no_ticket() {
+        let mut user = Account::new(AccountKind::User, "ada");
+        let user_key = user.set_password("correct-horse", false).unwrap();
+        let mut token = Account::new(AccountKind::Token, "ada");
+        let token_key = TicketKey::of_token(&token.draw_token().unwrap()).unwrap();
+        for (account, key) in [(user, user_key), (token, token_key)] {
+            let state = store(&account);
+            let genuine = key.issue(&account, 0);
+            assert!(is_valid(&genuine, &state));
+
+            for stored in [&account.hash, account.ticket_key.as_ref().unwrap()] {
+                let guess = TicketKey::of_seed(&URL_SAFE_NO_PAD.decode(stored).unwrap()).unwrap();
+                assert!(!is_valid(&guess.issue(&account, 0), &state));
+            }
+            // An old ticket and the stored hash together start no new session.
+            let (mut renewed, _) = SessionTicket::open(&genuine, &state, 0).unwrap();
+            renewed.started_at += 1;
+            assert!(!is_valid(&renewed.extend(&account, 0), &state));
+        }
     }
 }

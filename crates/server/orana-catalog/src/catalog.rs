@@ -31,6 +31,9 @@ pub struct CatalogConfig {
     pub list_cache_bytes: usize,
     /// Time after which a service without instances, subscribers and settings is removed. Zero keeps it.
     pub empty_service_timeout: Duration,
+    /// The networks that the health checks of remote clients may reach. If it is empty, they reach all but loopback
+    /// and link-local addresses.
+    pub health_check_networks: Arc<[ipnet::IpNet]>,
 }
 
 /// The catalog of one member.

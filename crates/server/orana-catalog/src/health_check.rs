@@ -7,7 +7,9 @@
 //!
 //! An instance has the check of its setting. Without one, an instance of a Nacos client has that of its cluster.
 
+mod authors;
 mod probe;
+mod reach;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::probe::CheckResult;
+use self::reach::CheckReach;
 use crate::{Author, Catalog, CatalogError, DEFAULT_CLUSTER, EntryRole, Instance, Listing, ServiceId};
 
 /// Time between two looks at the instances that are due.
@@ -46,6 +49,9 @@ struct CheckTarget {
 /// An instance that this member checks.
 struct CheckedInstance {
     check: HealthCheck,
+    reach: CheckReach,
+    /// Has a share of the running checks: a remote client, or else the service.
+    client: Arc<str>,
     is_healthy: bool,
     schedule: CheckSchedule,
 }
@@ -75,6 +81,10 @@ impl CheckSchedule {
     /// Plans the next check. Returns the new health, if it is certain and differs from `is_healthy`.
     fn record(&mut self, result: CheckResult, is_healthy: bool, now: Instant) -> Option<bool> {
         self.is_running = false;
+        if result == CheckResult::Postponed {
+            self.due = now + jitter(SHORT_INTERVAL);
+            return None;
+        }
         let found_healthy = result == CheckResult::Healthy;
         let is_repeated = self
             .last
@@ -93,7 +103,8 @@ impl CheckSchedule {
             (SHORT_INTERVAL * self.repeated.min(100)).min(MAX_INTERVAL)
         };
         self.due = now + jitter(interval);
-        let is_certain = result == CheckResult::Refused || self.repeated >= NECESSARY_RESULTS;
+        let is_certain =
+            matches!(result, CheckResult::Refused | CheckResult::OutOfReach) || self.repeated >= NECESSARY_RESULTS;
         (is_certain && found_healthy != is_healthy).then_some(found_healthy)
     }
 }
@@ -125,7 +136,7 @@ impl Catalog {
                 Some(Ok((target, result))) = checks.join_next() => {
                     let Some(instance) = instances.get_mut(&target) else { continue };
                     if let Some(is_healthy) = instance.schedule.record(result, instance.is_healthy, Instant::now())
-                        && self.report_health(&target, &instance.check, is_healthy).await
+                        && self.report_health(&target, &instance.check, result).await
                     {
                         instance.is_healthy = is_healthy;
                     }
@@ -167,6 +178,16 @@ impl Catalog {
     }
 
     fn find_checked(&self, listing: &Listing, found: &mut CheckedInstances) {
+        let author = self
+            .member
+            .read(|state| authors::remote_author(state, &listing.directory));
+        let (client, reach) = match author {
+            Some(client) => (
+                client.into(),
+                CheckReach::Networks(self.config.health_check_networks.clone()),
+            ),
+            None => (listing.directory.path.clone(), CheckReach::Everywhere),
+        };
         for group in listing.groups.iter().filter(|group| group.role == EntryRole::Provider) {
             let service = ServiceId::of_directory(&listing.directory, group.key.as_ref());
             for instance in group.instances.iter() {
@@ -180,6 +201,8 @@ impl Catalog {
                 };
                 let checked = CheckedInstance {
                     check,
+                    reach: reach.clone(),
+                    client: client.clone(),
                     is_healthy: instance.is_persistent_healthy(),
                     schedule: CheckSchedule::new(Instant::now()),
                 };
@@ -208,13 +231,18 @@ impl Catalog {
     }
 
     /// Returns whether the result was written.
-    async fn report_health(&self, target: &CheckTarget, check: &HealthCheck, is_healthy: bool) -> bool {
+    async fn report_health(&self, target: &CheckTarget, check: &HealthCheck, result: CheckResult) -> bool {
         let address = target.instance.address();
+        let is_healthy = result == CheckResult::Healthy;
+        let mut description = probe::describe(check, &address);
+        if result == CheckResult::OutOfReach {
+            description += ", which is not allowed for remote clients; add the address to `health-check-networks`";
+        }
         let written = async {
             let (mut setting, expected) = self.read_setting(&target.directory, &target.instance)?;
             setting.checked = Some(CheckOutcome {
                 is_healthy,
-                check: probe::describe(check, &address),
+                check: description,
             });
             let write = SettingWrite {
                 directory: target.directory.clone(),
@@ -241,23 +269,85 @@ impl Catalog {
 }
 
 fn start_due_checks(instances: &mut CheckedInstances, checks: &mut JoinSet<(CheckTarget, CheckResult)>, now: Instant) {
+    for target in select_due(instances, MAX_RUNNING_CHECKS.saturating_sub(checks.len()), now) {
+        let Some(instance) = instances.get_mut(&target) else {
+            continue;
+        };
+        instance.schedule.is_running = true;
+        let check = instance.check.clone();
+        let reach = instance.reach.clone();
+        checks.spawn(async move {
+            let result = probe::run(&check, &target.instance.address(), &reach).await;
+            (target, result)
+        });
+    }
+}
+
+/// The checks for `free` slots. The clients take turns, and none gets more slots than stay free, so a client with many
+/// slow instances leaves room for the others.
+fn select_due(instances: &CheckedInstances, free: usize, now: Instant) -> Vec<CheckTarget> {
+    let mut slots: HashMap<&str, usize> = HashMap::new();
+    let mut due = Vec::new();
     for (target, instance) in instances {
-        let schedule = &mut instance.schedule;
-        if schedule.due <= now && !schedule.is_running && checks.len() < MAX_RUNNING_CHECKS {
-            schedule.is_running = true;
-            let target = target.clone();
-            let check = instance.check.clone();
-            checks.spawn(async move {
-                let result = probe::run(&check, &target.instance.address()).await;
-                (target, result)
-            });
+        if instance.schedule.is_running {
+            *slots.entry(&instance.client).or_default() += 1;
+        } else if instance.schedule.due <= now {
+            due.push((target, instance));
         }
     }
+    due.sort_by_key(|(_, instance)| instance.schedule.due);
+    let mut turns = Vec::with_capacity(due.len());
+    for (target, instance) in due {
+        let used = slots.entry(&instance.client).or_default();
+        turns.push((*used, target));
+        *used += 1;
+    }
+    turns.sort_by_key(|(used, _)| *used);
+    let fitting = turns
+        .into_iter()
+        .enumerate()
+        .take_while(|(started, (used, _))| started + used < free);
+    fitting.map(|(_, (_, target))| target.clone()).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_client_with_many_instances_leaves_slots_for_the_others() {
+        let start = Instant::now();
+        let instance = |client: &str, port: u16, due: Instant| {
+            let target = CheckTarget {
+                directory: ServiceDirectory::new("public", &format!("/services/{client}")),
+                instance: InstanceKey::of_address(&orana_state::InstanceAddress::parse(&format!("h:{port}"))),
+            };
+            let checked = CheckedInstance {
+                check: HealthCheck {
+                    method: CheckMethod::Tcp,
+                    port: None,
+                },
+                reach: CheckReach::Everywhere,
+                client: client.into(),
+                is_healthy: true,
+                schedule: CheckSchedule {
+                    due,
+                    ..CheckSchedule::new(start)
+                },
+            };
+            (target, checked)
+        };
+        let mut instances: CheckedInstances = (1..5000).map(|port| instance("flood", port, start)).collect();
+        let first = select_due(&instances, MAX_RUNNING_CHECKS, start);
+        assert_eq!(first.len(), MAX_RUNNING_CHECKS / 2);
+        for target in &first {
+            instances.get_mut(target).unwrap().schedule.is_running = true;
+        }
+        instances.extend((1..=10).map(|port| instance("shop", port, start + TICK)));
+        let second = select_due(&instances, MAX_RUNNING_CHECKS / 2, start + TICK);
+        assert_eq!(second.len(), 10);
+        assert!(second.iter().all(|target| target.directory.path.ends_with("shop")));
+    }
 
     #[test]
     fn the_health_changes_when_the_result_is_certain() {

@@ -40,6 +40,7 @@ impl Catalog {
                 Err(error) => return Err(error),
             }
         }
+        self.forget_authors_of_checks(unix_ms());
         self.remove_empty_services(empty_services).await
     }
 }

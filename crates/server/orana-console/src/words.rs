@@ -332,6 +332,10 @@ words! {
     finding: "Finding", "结果";
     advice: "Next step", "建议";
     password: "Password", "密码";
+    current_password: "Present password", "当前密码";
+    new_password: "New password", "新密码";
+    change_password: "Change my password", "修改我的密码";
+    password_changed: "The password is changed. Your other sessions have ended.", "密码已修改，其他会话已结束。";
     patterns: "Limited to", "权限范围";
     expires_at: "Expires", "过期时间";
     used_at: "Last use", "最近使用";
@@ -343,6 +347,7 @@ words! {
     set_up: "Create the administrator", "创建管理员";
     secret: "Setup secret", "初始化密钥";
     secret_hint:
-        "The secret is in the log of the first start, and in the file setup-secret of the data directory.",
-        "密钥见首次启动的日志，或数据目录中的 setup-secret 文件。";
+        "The secret is in the file setup-secret of the data directory. Afterwards, drains, changes, imports and backups \
+         need a user or a token, also on the machine of the server. Applications, probes and metrics work as before.",
+        "密钥见数据目录中的 setup-secret 文件。此后，摘流、变更、导入和备份都需要用户或令牌，在服务器本机上也是如此。应用、探针和指标不受影响。";
 }

@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use orana_access::{
     AccessDenied, AccessPatterns, Account, AccountKind, Caller, Credentials, Role, SessionTicket, SetupSecret,
+    TicketKey,
 };
 use orana_api::TextList;
 use orana_api::accounts::{
-    self as api, AddToken, AddUser, ChangeUser, EndedSession, GetSession, ListTokens, ListUsers, LogIn, LogOut, Login,
-    NewToken, RemoveToken, RemoveUser, Session, SetUp, Token, TokenList, User, UserList,
+    self as api, AddToken, AddUser, ChangePassword, ChangeUser, EndedSession, GetSession, ListTokens, ListUsers, LogIn,
+    LogOut, Login, NewToken, RemoveToken, RemoveUser, Session, SetUp, Token, TokenList, User, UserList,
 };
 use orana_member::unix_ms;
+use orana_state::audit::CHANGE_PASSWORD;
 use orana_state::{CommandAction, RecordWrite, RefusalReason};
 
 use crate::operations::{audit_note, record_change};
@@ -20,6 +22,10 @@ use crate::{OperationError, OperationResult, Operations};
 
 const PASSWORD_BYTES: RangeInclusive<usize> = 8..=1024;
 const MAX_NAME_BYTES: usize = 64;
+const SETUP_NOTICE: &str = "From now on, drains, changes of rules and configurations through the API, imports, backups and \
+    changes of members need a user or a token, also on the machine of the server: `orana tokens add NAME --role \
+    operator` (`admin` for backups and members) makes one for ORANA_TOKEN. Probes, `/metrics`, applications and `orana \
+    users reset` work as before.";
 
 fn role_of(role: api::Role) -> Role {
     match role {
@@ -45,6 +51,7 @@ fn describe_user(account: &Account) -> User {
         role: describe_role(account.role),
         patterns: account.patterns.texts().to_vec(),
         digest_md5: account.has_digest_md5(),
+        by_certificate: account.by_certificate,
     }
 }
 
@@ -58,10 +65,11 @@ fn describe_token(account: &Account) -> Token {
     }
 }
 
-fn new_login(user: &Account, now: i64) -> Login {
+fn new_login(user: &Account, ticket: String) -> Login {
     Login {
         user: describe_user(user),
-        ticket: SessionTicket::new(user, now).sign(user, now),
+        ticket,
+        notice: None,
     }
 }
 
@@ -107,7 +115,12 @@ impl Operations {
     pub async fn add_user(self: &Arc<Self>, caller: &Caller, request: AddUser) -> OperationResult<User> {
         let mut user = new_account(AccountKind::User, &request.name)?;
         set_rights(&mut user, request.role, request.patterns)?;
-        let user = self.set_password(user, request.password, request.digest_md5).await?;
+        user.by_certificate = request.by_certificate.unwrap_or_default();
+        if user.by_certificate && request.password.is_empty() && request.digest_md5 != Some(true) {
+            user.lock_password().map_err(OperationError::internal)?;
+        } else {
+            (user, _) = self.set_password(user, request.password, request.digest_md5).await?;
+        }
         self.store_account(caller, "add user", request.reason, &user, user.save())
             .await?;
         Ok(describe_user(&user))
@@ -117,14 +130,34 @@ impl Operations {
     pub async fn change_user(self: &Arc<Self>, caller: &Caller, request: ChangeUser) -> OperationResult<User> {
         let mut user = self.stored_account(AccountKind::User, &request.name)?;
         set_rights(&mut user, request.role, request.patterns)?;
+        user.by_certificate = request.by_certificate.unwrap_or(user.by_certificate);
         if let Some(password) = request.password {
-            user = self.set_password(user, password, request.digest_md5).await?;
+            (user, _) = self.set_password(user, password, request.digest_md5).await?;
         } else if request.digest_md5.is_some_and(|wanted| wanted != user.has_digest_md5()) {
             return Err(OperationError::field("digest_md5", "a change needs the password"));
         }
         self.store_account(caller, "change user", request.reason, &user, user.save())
             .await?;
         Ok(describe_user(&user))
+    }
+
+    /// Changes the password of the caller, and starts a new session.
+    pub async fn change_password(self: &Arc<Self>, caller: &Caller, request: ChangePassword) -> OperationResult<Login> {
+        let own = caller.account().filter(|account| account.kind == AccountKind::User);
+        let own = own.ok_or_else(|| AccessDenied::Forbidden("only a user has a password; log in as one".into()))?;
+        // A stolen session must not be enough to take over the account.
+        let credentials = Credentials::Password(own.name.clone(), request.current);
+        let wrong = || OperationError::field("current", "this is not the present password");
+        let proved = match self.access.authenticate(caller.origin(), credentials).await {
+            Err(AccessDenied::WrongCredentials) => return Err(wrong()),
+            checked => checked?,
+        };
+        let user = proved.account().filter(|account| account.kind == AccountKind::User);
+        let user = user.ok_or_else(wrong)?.clone();
+        let (user, key) = self.set_password(user, request.password, None).await?;
+        self.store_account(caller, CHANGE_PASSWORD, None, &user, user.save())
+            .await?;
+        Ok(new_login(&user, key.issue(&user, unix_ms())))
     }
 
     /// Removes a user.
@@ -176,13 +209,13 @@ impl Operations {
     pub async fn set_up(self: &Arc<Self>, caller: &Caller, request: SetUp) -> OperationResult<Login> {
         let refuse = |denial| OperationError::from(caller.refuse("set up", "", denial));
         let wrong_secret = || {
-            let reason = "the setup secret is wrong or was used; `orana users reset` on the machine of the server \
+            let reason = "the setup secret is wrong, used or too old; `orana users reset` on the machine of the server \
                           makes a new one";
             refuse(AccessDenied::Forbidden(reason.into()))
         };
         let origin = caller.origin();
-        if !origin.is_loopback_port && !origin.is_encrypted {
-            return Err(refuse(AccessDenied::PlainText));
+        if !self.access.policy().accepts_secrets(origin) {
+            return Err(refuse(AccessDenied::PlainText(origin.frontend)));
         }
         let setup = SetupSecret::of_directory(&self.config.directory);
         if !setup.matches(request.secret.trim(), self.has_administrator()) {
@@ -192,12 +225,16 @@ impl Operations {
         let mut user = stored.or_else(|_| new_account(AccountKind::User, &request.name))?;
         user.role = Role::Admin;
         user.patterns = AccessPatterns::default();
-        let user = self.set_password(user, request.password, None).await?;
+        let (user, key) = self.set_password(user, request.password, None).await?;
         self.member.check_writable()?;
         // Of two requests with the same secret, only one can remove the file.
         std::fs::remove_file(&setup.path).map_err(|_| wrong_secret())?;
         self.store_account(caller, "set up", None, &user, user.save()).await?;
-        Ok(new_login(&user, unix_ms()))
+        tracing::info!(administrator = user.name, "the set-up is done. {SETUP_NOTICE}");
+        Ok(Login {
+            notice: Some(SETUP_NOTICE.to_owned()),
+            ..new_login(&user, key.issue(&user, unix_ms()))
+        })
     }
 
     /// Describes the caller, and extends its session.
@@ -213,16 +250,18 @@ impl Operations {
                 .unwrap_or_default(),
             needs_setup: !self.has_administrator(),
             read_only: refusal.map(|reason| reason.to_string()),
-            ticket: session.map(|(ticket, account)| ticket.sign(&account, unix_ms())),
+            ticket: session.map(|(ticket, account)| ticket.extend(&account, unix_ms())),
         })
     }
 
     /// Starts a session.
     pub async fn log_in(self: &Arc<Self>, caller: &Caller, request: LogIn) -> OperationResult<Login> {
-        let credentials = Credentials::Password(request.name, request.password);
-        let known = self.access.authenticate(caller.origin(), credentials).await?;
-        let user = known.account().ok_or(AccessDenied::WrongCredentials)?;
-        Ok(new_login(user, unix_ms()))
+        let (known, ticket) = self
+            .access
+            .log_in(caller.origin(), &request.name, &request.password)
+            .await?;
+        let (user, ticket) = known.account().zip(ticket).ok_or(AccessDenied::WrongCredentials)?;
+        Ok(new_login(user, ticket))
     }
 
     /// Ends a session on all members.
@@ -235,7 +274,7 @@ impl Operations {
     }
 
     pub(crate) fn has_administrator(&self) -> bool {
-        self.access.users().iter().any(|user| user.role == Role::Admin)
+        self.access.has_administrator()
     }
 
     /// Writes a setup secret if there is neither one nor an administrator.
@@ -246,10 +285,9 @@ impl Operations {
         }
         let file = setup.path.display();
         match setup.draw(false) {
-            Ok(secret) => tracing::info!(
-                %secret,
+            Ok(_) => tracing::info!(
                 %file,
-                "there is no administrator yet; create one with this setup secret, in the console or with \
+                "there is no administrator yet; create one with the secret in this file, in the console or with \
                  `orana users setup`"
             ),
             Err(error) => tracing::warn!(%error, %file, "cannot write the setup secret; `orana users reset` makes one"),
@@ -269,21 +307,17 @@ impl Operations {
     }
 
     async fn set_password(
-        self: &Arc<Self>,
-        mut user: Account,
+        &self,
+        user: Account,
         password: String,
         digest_md5: Option<bool>,
-    ) -> OperationResult<Account> {
+    ) -> OperationResult<(Account, TicketKey)> {
         if !PASSWORD_BYTES.contains(&password.len()) {
             return Err(OperationError::field("password", "expected 8 to 1024 bytes"));
         }
         let digest_md5 = digest_md5.unwrap_or(user.has_digest_md5());
-        self.blocking(move |_| {
-            user.set_password(&password, digest_md5)
-                .map_err(OperationError::internal)?;
-            Ok(user)
-        })
-        .await
+        let changed = self.access.set_password(user, password, digest_md5).await;
+        changed.map_err(OperationError::internal)
     }
 
     /// Saves or removes an account, unless that would leave no administrator.
@@ -315,8 +349,6 @@ impl Operations {
     }
 
     fn verify_ticket(&self, caller: &Caller, ticket: Option<&str>) -> Option<(SessionTicket, Account)> {
-        let ticket = caller.account().and(ticket)?;
-        self.member
-            .read(|state| SessionTicket::verify(ticket, state, unix_ms()))
+        self.access.verify_ticket(caller.account().and(ticket)?)
     }
 }

@@ -9,8 +9,8 @@ use orana_api::changes::{self as api, AuditLog, AuditResult, ChangeList, ListAud
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::ConfigId;
 use orana_member::unix_ms;
-use orana_state::State;
-use orana_state::audit::AuditEntry;
+use orana_state::audit::{AuditEntry, SET_ACCESS_LIST};
+use orana_state::{Permission, State, Zxid, path};
 
 use crate::governance::{ChangedLines, describe_config_id};
 use crate::search_words::SearchWords;
@@ -18,6 +18,17 @@ use crate::{OperationResult, Operations};
 
 /// After this time, a search no longer looks at the changed lines.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_secs(3);
+
+/// The number of entries that a reader of the stream gets at once.
+const STREAM_PAGE_SIZE: usize = 1000;
+
+/// A part of the audit log for a reader that follows it.
+pub struct AuditStreamPage {
+    /// The entries that the reader may see, the oldest one first.
+    pub entries: Vec<api::AuditEntry>,
+    /// The revision after which the next page starts.
+    pub through: i64,
+}
 
 /// Selects the newest entries. Times are milliseconds since 1970.
 #[derive(Default)]
@@ -97,9 +108,21 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
     }
 }
 
-/// An account with patterns sees its own entries, and those about configurations that it may read.
-pub(crate) fn is_visible(entry: &AuditEntry, caller: &Caller) -> bool {
+/// The name of a node in a protected directory can be the address of an instance.
+fn names_hidden_node(state: &State, entry: &AuditEntry) -> bool {
+    if entry.note.action != SET_ACCESS_LIST {
+        return false;
+    }
+    let directory = state.node(path::parent(&entry.note.subject));
+    directory.is_some_and(|directory| !directory.permits(Permission::Read, &[]))
+}
+
+/// An account with patterns sees its own entries, and those about configurations that it may read. A guest sees none.
+pub(crate) fn is_visible(state: &State, entry: &AuditEntry, caller: &Caller) -> bool {
     let sees = |path: &Arc<str>| ConfigId::of_path(path).is_some_and(|id| id.is_visible(&[], caller));
+    if caller.is_guest() || (names_hidden_node(state, entry) && !caller.overrides_access_lists()) {
+        return false;
+    }
     caller.patterns().is_none()
         || entry.user == caller.name()
         || (!entry.texts.is_empty() && entry.texts.iter().all(sees))
@@ -146,7 +169,7 @@ impl AuditQuery {
                 && self.to.is_none_or(|to| entry.at <= to)
                 && is_wanted(entry)
                 && is_in_namespace(entry)
-                && is_visible(entry, caller)
+                && is_visible(state, entry, caller)
                 && has_words(entry)
         };
         let recent = state.audit_log().take_while(|entry| self.from <= Some(entry.at));
@@ -158,6 +181,22 @@ impl Operations {
     /// Lists changes and refusals.
     pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> OperationResult<AuditLog> {
         self.audit_page(caller, request, |_| true).await
+    }
+
+    /// The entries that follow the revision `after`.
+    pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> OperationResult<AuditStreamPage> {
+        let caller = caller.clone();
+        self.blocking(move |operations| {
+            let state = operations.member.clone_state();
+            let entries = state.audit_log_after(Zxid(after), STREAM_PAGE_SIZE);
+            let last = entries.get(STREAM_PAGE_SIZE - 1).map_or(state.zxid(), |last| last.zxid);
+            let visible = entries.iter().filter(|entry| is_visible(&state, entry, &caller));
+            Ok(AuditStreamPage {
+                entries: visible.map(|entry| describe(&state, entry, &caller)).collect(),
+                through: last.0.max(after),
+            })
+        })
+        .await
     }
 
     /// Lists the changes of rules and configurations.

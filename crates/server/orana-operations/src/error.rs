@@ -71,7 +71,8 @@ impl From<AccessDenied> for OperationError {
         let code = match denial {
             AccessDenied::Anonymous(_) | AccessDenied::WrongCredentials => ProblemCode::Unauthorized,
             AccessDenied::TooManyAttempts => ProblemCode::TooManyRequests,
-            AccessDenied::PlainText | AccessDenied::Forbidden(_) => ProblemCode::Forbidden,
+            AccessDenied::Unavailable(_) => ProblemCode::Unavailable,
+            AccessDenied::PlainText(_) | AccessDenied::Forbidden(_) => ProblemCode::Forbidden,
         };
         OperationError::new(code, denial.to_string())
     }

@@ -30,6 +30,7 @@ mod paging;
 mod search_words;
 mod self_check;
 
+pub use audit::AuditStreamPage;
 pub use error::{OperationError, OperationResult, shorten};
 pub use members::describe_member_role;
 pub use monitor::serve_monitor;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use orana_access::{Account, AccountKind, Caller, Frontend};
+use orana_access::{AccessPolicy, Account, AccountKind, Caller, Frontend};
 use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, SelfCheck};
 use orana_catalog::Snapshot;
 use orana_member::unix_ms;
@@ -35,40 +35,103 @@ fn is_loopback(address: SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
 }
 
-fn check_port(port: &ClientPort) -> Finding {
+/// What the anonymous clients of a port that other machines reach may do.
+fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: bool) -> Finding {
+    const OF_DUBBO: &str = "Dubbo's rules, mappings, metadata and `dubbo.properties`";
+    let (level, rights) = match (frontend, protects_configurations) {
+        (Frontend::ZooKeeper, true) => (
+            FindingLevel::Danger,
+            format!(
+                "read and write the tree, with its instances and {OF_DUBBO}. Other configurations, and the access \
+                 lists of Dubbo's top directories, need a user"
+            ),
+        ),
+        (Frontend::ZooKeeper, false) => (
+            FindingLevel::Danger,
+            "read and write the whole tree, with the instances, rules and configurations of `public`".to_owned(),
+        ),
+        (Frontend::Nacos, _) => (
+            FindingLevel::Danger,
+            "read and write the instances, rules and configurations of all namespaces".to_owned(),
+        ),
+        (Frontend::Dubbo, _) => (
+            FindingLevel::Danger,
+            "read and write the providers, consumers and rules below `/dubbo`".to_owned(),
+        ),
+        (Frontend::Eureka, _) => (
+            FindingLevel::Warning,
+            "read, register and remove the instances of applications".to_owned(),
+        ),
+        (Frontend::Http, true) => (
+            FindingLevel::Warning,
+            format!(
+                "read, register and remove instances, write mappings and metadata, and read {OF_DUBBO} in `public`. \
+                 Other configurations and the audit log need a user"
+            ),
+        ),
+        (Frontend::Http, false) => (
+            FindingLevel::Warning,
+            "read everything but accounts, register and remove instances, and write mappings and metadata".to_owned(),
+        ),
+    };
+    let advice = "Create users with the role `client`, then remove this front-end from `anonymous`.";
+    finding(
+        level,
+        subject,
+        &format!("Every client that can connect may {rights}."),
+        advice,
+    )
+}
+
+fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool) -> Finding {
     let subject = &format!("{} {}", port.frontend.name(), port.address);
-    let restrict = "Create users with the role `client`, then remove this front-end from `anonymous`.";
-    if port.anonymous.is_some() {
-        if is_loopback(port.address) {
-            finding(
-                FindingLevel::Ok,
-                subject,
-                "Loopback only. Every process on this machine is an operator.",
-                "",
-            )
-        } else if matches!(port.frontend, Frontend::Http | Frontend::Eureka) {
-            warning(
-                subject,
-                "Every client that can connect may read, register and remove instances.",
-                restrict,
-            )
+    let is_remote = !is_loopback(port.address) || policy.has_only_remote_clients;
+    if port.anonymous.is_some() && is_remote {
+        check_open_port(subject, port.frontend, policy.anonymous.protects_configurations())
+    } else if port.anonymous.is_some() {
+        let text = if has_administrator {
+            "Loopback only. Every process on this machine may read, register, and write through the client protocols."
         } else {
-            let text = "Every client that can connect may register, and write rules without the API.";
-            finding(FindingLevel::Danger, subject, text, restrict)
-        }
-    } else if port.frontend == Frontend::Dubbo {
+            "Loopback only. Every process on this machine is an operator."
+        };
+        finding(FindingLevel::Ok, subject, text, "")
+    } else if port.frontend == Frontend::Dubbo && !port.has_tls {
         let text = "All clients are refused, because this protocol has no passwords.";
         warning(
             subject,
             text,
             "Require client certificates, or add `dubbo` to `anonymous`.",
         )
-    } else if !is_loopback(port.address) && !port.has_tls {
+    } else if is_remote && !port.has_tls && !policy.plain_logins.contains(&port.frontend) {
         let text = "Clients need a user, but cannot send a password without TLS.";
-        warning(subject, text, "Enable TLS for this port, or add it to `anonymous`.")
+        warning(
+            subject,
+            text,
+            "Enable TLS for this port, or add it to `plain-logins` or `anonymous`.",
+        )
     } else {
-        finding(FindingLevel::Ok, subject, "Clients need a user or a token.", "")
+        let text = "Clients need an account. They read and write what its role and its patterns allow.";
+        finding(FindingLevel::Ok, subject, text, "")
     }
+}
+
+fn check_logins(policy: &AccessPolicy, users: &[Account]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for frontend in &policy.plain_logins {
+        findings.push(warning(
+            frontend.name(),
+            "Passwords and tokens are accepted without TLS. Any machine on their way can read them.",
+            "Enable TLS, then remove this front-end from `plain-logins`.",
+        ));
+    }
+    if users.iter().any(|user| user.by_certificate) && !policy.anonymous.elsewhere.is_empty() {
+        findings.push(warning(
+            "certificates",
+            "A certificate without a user is an anonymous client, also after its user was removed.",
+            "Set `anonymous = \"none\"`, so that each certificate needs a user.",
+        ));
+    }
+    findings
 }
 
 fn check_secrets(state: &State) -> Vec<Finding> {
@@ -126,8 +189,12 @@ fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Finding> {
 impl Operations {
     /// Shows open ports, defaults in use, and clients that bypass the API.
     pub async fn self_check(self: &Arc<Self>, caller: &Caller, _: GetSelfCheck) -> OperationResult<SelfCheck> {
-        let mut findings: Vec<Finding> = self.config.ports.iter().map(check_port).collect();
-        if !self.has_administrator() {
+        let policy = self.access.policy();
+        let has_administrator = self.has_administrator();
+        let ports = self.config.ports.iter();
+        let mut findings: Vec<Finding> = ports.map(|port| check_port(port, policy, has_administrator)).collect();
+        findings.extend(check_logins(policy, &self.access.users()));
+        if !has_administrator {
             findings.push(warning(
                 "users",
                 "There is no administrator yet.",
@@ -215,7 +282,8 @@ mod tests {
                 has_tls,
                 anonymous,
             };
-            assert_eq!(check_port(&port).level, expected, "{frontend:?} {address}");
+            let finding = check_port(&port, &AccessPolicy::default(), true);
+            assert_eq!(finding.level, expected, "{frontend:?} {address}");
         }
     }
 }

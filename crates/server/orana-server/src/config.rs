@@ -15,7 +15,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use orana_access::{AnonymousPolicy, Frontend};
+use orana_access::{AccessPolicy, AnonymousPolicy, Frontend};
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -78,6 +78,12 @@ pub struct ServerConfig {
     pub log_format: LogFormat,
     /// The front-ends that serve clients without an account. `None` for those that listen on loopback.
     pub anonymous: Option<Vec<Frontend>>,
+    /// The front-ends that accept passwords and tokens without TLS on addresses other than loopback.
+    pub plain_logins: Vec<Frontend>,
+    /// The networks that the health checks of remote clients may reach; empty for all ordinary addresses.
+    pub health_check_networks: Vec<ipnet::IpNet>,
+    /// For tests: the clients of loopback ports have the rights of remote ones.
+    pub test_remote_clients: bool,
     /// Address of Dubbo's `MonitorService`.
     pub monitor: Option<SocketAddr>,
     /// Base URL of a Prometheus server with the metrics of Dubbo 3 applications.
@@ -145,6 +151,8 @@ pub struct ServerConfig {
     pub reap_interval: Duration,
     /// Enabled four-letter words.
     pub four_letter_words: FourLetterWords,
+    /// Those of them that remote clients get.
+    pub remote_four_letter_words: FourLetterWords,
     /// Free space on the file system of the data directory below which writes are refused.
     pub disk_reserve: usize,
     /// Size of the log at which a snapshot is taken.
@@ -174,6 +182,7 @@ impl ServerConfig {
         orana_catalog::CatalogConfig {
             list_cache_bytes: self.list_cache_bytes,
             empty_service_timeout: self.empty_service_timeout,
+            health_check_networks: self.health_check_networks.as_slice().into(),
         }
     }
 
@@ -217,6 +226,15 @@ impl ServerConfig {
     /// Longest session time-out.
     pub fn max_session_timeout(&self) -> Duration {
         self.max_session.to_duration(self.tick_time)
+    }
+
+    /// The settings of the access control.
+    pub(crate) fn access_policy(&self) -> AccessPolicy {
+        AccessPolicy {
+            anonymous: self.anonymous_policy(),
+            plain_logins: self.plain_logins.clone(),
+            has_only_remote_clients: self.test_remote_clients,
+        }
     }
 
     /// The front-ends that serve clients without an account.
@@ -273,12 +291,16 @@ impl ServerConfig {
                 (Some(_), _) if tls == TlsMode::Off || self.client_certificates == ClientAuthentication::Off => {
                     "other machines can connect, and clients are not authenticated".to_owned()
                 }
-                (None, _) if frontend == Frontend::Dubbo => {
+                (None, _) if frontend == Frontend::Dubbo && self.client_certificates == ClientAuthentication::Off => {
                     "its clients have no passwords and are all refused; add `dubbo` to `anonymous`".to_owned()
                 }
-                (None, TlsMode::Off) => {
-                    format!("clients need a user, and passwords need TLS; enable TLS, or add `{key}` to `anonymous`")
+                _ if self.plain_logins.contains(&frontend) => {
+                    "`plain-logins` lets clients send passwords without TLS".to_owned()
                 }
+                (None, TlsMode::Off) => format!(
+                    "clients need a user, and passwords need TLS; enable TLS, set `plain-logins`, or add `{key}` to \
+                     `anonymous`"
+                ),
                 _ => return None,
             };
             Some(format!("`{key}` is `{address}`: {problem}"))
@@ -325,6 +347,9 @@ impl Default for ServerConfig {
             log_level: LevelFilter::INFO,
             log_format: LogFormat::Text,
             anonymous: None,
+            plain_logins: Vec::new(),
+            health_check_networks: Vec::new(),
+            test_remote_clients: false,
             monitor: None,
             prometheus: None,
             // Dubbo 3 delays a notification by up to 5 s, and Spring's load balancer caches a list for 35 s.
@@ -369,6 +394,8 @@ impl Default for ServerConfig {
             event_storm_window: Duration::from_secs(1),
             reap_interval: Duration::from_secs(60),
             four_letter_words: value::read_only_words(),
+            // The others show paths, sessions, the addresses of clients, or the machine.
+            remote_four_letter_words: ["isro", "mntr", "ruok", "srvr"].into(),
             disk_reserve: 256 << 20,
             snapshot_log_bytes: 64 << 20,
             snapshot_log_entries: 200_000,

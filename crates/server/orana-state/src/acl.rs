@@ -1,4 +1,4 @@
-//! Access control lists with ZooKeeper's schemes `world`, `auth`, `digest`, `ip` and `super`.
+//! Access control lists with ZooKeeper's schemes `world`, `auth`, `digest`, `sasl`, `ip` and `super`.
 //! Authentication of connections is not part of this module.
 
 use std::cell::LazyCell;
@@ -24,7 +24,7 @@ pub use verdicts::AclVerdicts;
 pub struct AclEntry {
     /// Bits of [`Permission`].
     pub permissions: i32,
-    /// `world`, `digest` or `ip`; before normalisation also `auth`.
+    /// `world`, `digest`, `sasl` or `ip`; before normalisation also `auth`.
     #[serde(deserialize_with = "shared_text::deserialize")]
     pub scheme: Arc<str>,
     /// The identity, in the format of the scheme.
@@ -130,6 +130,7 @@ pub fn normalise(requested: &[AclEntry], identities: &[ClientIdentity]) -> Resul
         match &*entry.scheme {
             "world" if entry.is_anyone() => list.push(entry.clone()),
             "digest" if is_digest(&entry.id) => list.push(entry.clone()),
+            "sasl" if is_principal(&entry.id) => list.push(entry.clone()),
             "ip" if parse_network(&entry.id).is_some() => list.push(entry.clone()),
             "auth" if !proved.is_empty() => list.extend(proved.iter().map(|identity| AclEntry {
                 permissions: entry.permissions,
@@ -150,6 +151,14 @@ pub fn normalise(requested: &[AclEntry], identities: &[ClientIdentity]) -> Resul
 /// Expects two parts separated by a colon. Like Java's `split`, ignores empty parts at the end.
 fn is_digest(id: &str) -> bool {
     id.trim_end_matches(':').split(':').count() == 2
+}
+
+/// A name, `NAME@REALM` or `NAME/HOST@REALM`, as ZooKeeper's `KerberosName` accepts them.
+fn is_principal(id: &str) -> bool {
+    match id.split_once('@') {
+        Some((name, realm)) => name.matches('/').count() <= 1 && !realm.contains(['/', '@']),
+        None => !id.is_empty(),
+    }
 }
 
 fn parse_network(id: &str) -> Option<(IpAddr, u32)> {

@@ -1,16 +1,18 @@
 //! The audit log: which client has changed rules, configurations, drains and users, and which requests were
 //! refused. The command that makes a change also writes its entry, so no change can lack one.
 
+mod areas;
+
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use self::areas::{AREAS, CHANGES, CLIENT_WRITES, area_of};
 use crate::acl::ClientIdentity;
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction, WriteOp};
 use crate::drain;
 use crate::id::{LeaseId, Zxid};
-use crate::node::NodeOwner;
 use crate::outcome::{CommandEffect, RefusalReason};
 use crate::state::State;
 use crate::system::{RecordRef, RecordWrite};
@@ -18,12 +20,18 @@ use crate::system::{RecordRef, RecordWrite};
 /// The scheme of the identity that names an authenticated user or token.
 pub const USER_SCHEME: &str = "user";
 
-/// Areas with their maximum number of entries. Refusals and the writes of applications have their own,
-/// so that they cannot displace the changes of operators.
-const CHANGES: (&str, u32) = ("audit", 100_000);
-const CLIENT_WRITES: (&str, u32) = ("client-writes", 100_000);
-const REFUSALS: (&str, u32) = ("refusals", 10_000);
-const RETENTION_MS: i64 = 365 * 86_400_000;
+/// The action of a login.
+pub const LOG_IN: &str = "log in";
+/// The action of a user who changes its own password.
+pub const CHANGE_PASSWORD: &str = "change password";
+/// The action of a ZooKeeper client that changes the access list of a node.
+pub const SET_ACCESS_LIST: &str = "set access list";
+/// The action of a backup.
+pub const BACK_UP: &str = "back up";
+
+/// Clients choose names, and a path can have a megabyte.
+const MAX_SUBJECT_BYTES: usize = 1024;
+const MAX_REASON_BYTES: usize = 2048;
 
 /// Writes that are applied completely or not at all. A part of the log format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -96,10 +104,17 @@ fn decode(record: RecordRef<'_>) -> Option<AuditEntry> {
     postcard::from_bytes(record.data).ok()
 }
 
+fn shorten(text: &str, max_bytes: usize) -> String {
+    if text.len() <= max_bytes {
+        return text.to_owned();
+    }
+    format!("{}…", text.split_at(text.floor_char_boundary(max_bytes)).0)
+}
+
 impl State {
     /// Changes and refusals, the newest one first.
     pub fn audit_log(&self) -> impl Iterator<Item = AuditEntry> + '_ {
-        let mut areas = [CHANGES, CLIENT_WRITES, REFUSALS].map(|(area, _)| self.newest_records(&[area]).peekable());
+        let mut areas = AREAS.map(|area| self.newest_records(&[area.name]).peekable());
         let newest = std::iter::from_fn(move || {
             let heads = areas.iter_mut().filter_map(|area| Some((area.peek()?.created, area)));
             heads.max_by_key(|(created, _)| *created)?.1.next()
@@ -107,11 +122,22 @@ impl State {
         newest.filter_map(decode)
     }
 
+    /// The first `limit` entries after the command `after`, the oldest one first.
+    pub fn audit_log_after(&self, after: Zxid, limit: usize) -> Vec<AuditEntry> {
+        let later = AREAS.iter().flat_map(|area| {
+            let records = self.newest_records(&[area.name]);
+            records.take_while(|record| record.created > after)
+        });
+        let mut later: Vec<_> = later.collect();
+        later.sort_by_key(|record| record.created);
+        later.into_iter().filter_map(decode).take(limit).collect()
+    }
+
     /// The entry of a change.
     pub fn audit_entry(&self, zxid: Zxid) -> Option<AuditEntry> {
         [CHANGES, CLIENT_WRITES]
             .iter()
-            .find_map(|(area, _)| decode(self.record(&[area, &zxid.0.to_string()])?))
+            .find_map(|area| decode(self.record(&[area.name, &zxid.0.to_string()])?))
     }
 
     pub(crate) fn apply_audited(
@@ -132,6 +158,10 @@ impl State {
             .records
             .iter()
             .try_for_each(|write| self.check_record(write).map(drop))?;
+        // A ZooKeeper client expects the new stat in its reply.
+        if let ([write @ WriteOp::SetAcl { .. }], []) = (&change.writes[..], &change.records[..]) {
+            return self.write(by, write, changes);
+        }
         let mut refusals = self
             .multi(by, &change.writes, changes)
             .into_iter()
@@ -177,11 +207,16 @@ impl State {
             },
         };
         let [user, frontend, address] = describe_client(&command.identities).map(str::to_owned);
-        let is_from_operator = matches!(&*frontend, "" | "http");
-        let (area, _) = match &command.action {
-            _ if note.is_refusal => REFUSALS,
-            CommandAction::Audited(_) | CommandAction::SetInstance(_) if is_from_operator => CHANGES,
-            _ => CLIENT_WRITES,
+        let is_from_operator = matches!(&*frontend, "" | "http")
+            && matches!(
+                command.action,
+                CommandAction::Audited(_) | CommandAction::SetInstance(_)
+            );
+        let area = area_of(&note, is_from_operator);
+        let note = AuditNote {
+            subject: shorten(&note.subject, MAX_SUBJECT_BYTES),
+            reason: shorten(&note.reason, MAX_REASON_BYTES),
+            ..note
         };
         let entry = AuditEntry {
             zxid: self.zxid,
@@ -193,33 +228,7 @@ impl State {
             note,
             texts,
         };
-        let area = self.create_system_node(&[area]);
         // Writing to memory cannot fail.
-        let data = postcard::to_allocvec(&entry).unwrap_or_default();
-        self.insert_system_node(
-            area,
-            &self.zxid.0.to_string(),
-            &data,
-            NodeOwner::Persistent,
-            &mut Vec::new(),
-        );
-        for (area, limit) in [CHANGES, CLIENT_WRITES, REFUSALS] {
-            self.forget_old_entries(area, limit);
-        }
-    }
-
-    fn forget_old_entries(&mut self, area: &str, limit: u32) {
-        let Some(area) = self.system_node(&[area]) else { return };
-        while let Some(oldest) = self.tree.node(area).first_child.some()
-            && (self.tree.node(area).children > limit || self.at - self.tree.node(oldest).ctime > RETENTION_MS)
-        {
-            if let Some(entry) = self.record_ref(oldest).and_then(decode) {
-                entry
-                    .texts
-                    .iter()
-                    .for_each(|path| self.forget_versions(path, entry.zxid));
-            }
-            self.forget_system_node(oldest);
-        }
+        self.append_audit_entry(area, &postcard::to_allocvec(&entry).unwrap_or_default());
     }
 }

@@ -101,6 +101,12 @@ impl State {
                 &touched
             }
             (CommandAction::Write(WriteOp::SetAcl { path, .. }), _) => return report_path(path),
+            (CommandAction::Audited(change), CommandEffect::AclSet(_)) => {
+                if let [WriteOp::SetAcl { path, .. }] = &change.writes[..] {
+                    report_path(path);
+                }
+                return;
+            }
             (CommandAction::SetInstance(write), _) => {
                 // The removal of a setting that has outlived its instance changes nothing.
                 if self.has_instance(&write.directory, &write.instance) {

@@ -33,6 +33,9 @@ pub struct User {
     pub patterns: Vec<String>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: bool,
+    /// Whether a client certificate with this common name logs in as this user.
+    #[serde(default)]
+    pub by_certificate: bool,
 }
 
 /// An account for a program.
@@ -75,14 +78,17 @@ pub struct UserList {
 pub struct AddUser {
     /// At most 64 letters, digits and `._-@`.
     pub name: String,
-    /// 8 to 1,024 bytes.
+    /// 8 to 1,024 bytes. A user with `by_certificate` needs none.
+    #[serde(default)]
     pub password: String,
     /// `viewer` if absent.
     pub role: Option<Role>,
-    /// The places where the rights apply, such as `service:shop*`.
+    /// The places where the rights apply, such as `service:shop*`, or `read:service:bank` for reading only.
     pub patterns: Option<TextList>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: Option<bool>,
+    /// Whether a client certificate with this common name logs in as this user.
+    pub by_certificate: Option<bool>,
     /// For the audit log.
     pub reason: Option<String>,
 }
@@ -104,6 +110,8 @@ pub struct ChangeUser {
     pub patterns: Option<TextList>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5. A change needs `password`.
     pub digest_md5: Option<bool>,
+    /// Whether a client certificate with this common name logs in as this user.
+    pub by_certificate: Option<bool>,
     /// For the audit log.
     pub reason: Option<String>,
 }
@@ -148,7 +156,7 @@ pub struct AddToken {
     pub name: String,
     /// `viewer` if absent.
     pub role: Option<Role>,
-    /// The places where the rights apply, such as `service:shop*`.
+    /// The places where the rights apply, such as `service:shop*`, or `read:service:bank` for reading only.
     pub patterns: Option<TextList>,
     /// Its lifetime; endless if absent.
     #[serde(rename = "for")]
@@ -187,7 +195,7 @@ endpoint!(RemoveToken => Token, DELETE "/v1/tokens/{name}", Query, path(name));
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetUp {
-    /// From the server's log, or from `orana users reset`.
+    /// From the file `setup-secret` in the data directory, or from `orana users reset`.
     pub secret: String,
     /// A new or an existing user.
     pub name: String,
@@ -217,7 +225,21 @@ pub struct Login {
     pub user: User,
     /// The value for the cookie or for `Authorization: Bearer`.
     pub ticket: String,
+    /// After the set-up: what needs a user or a token from now on.
+    pub notice: Option<String>,
 }
+
+/// Changes the password of the user who sends the request. All its sessions end, and a new one starts.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ChangePassword {
+    /// The present password.
+    pub current: String,
+    /// The new one, 8 to 1,024 bytes.
+    pub password: String,
+}
+endpoint!(ChangePassword => Login, PUT "/v1/session/password", Json);
 
 /// Shows the user and the role of this client, and extends its session.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -30,6 +30,7 @@ pub struct Context(Arc<ContextInner>);
 struct ContextInner {
     invocation: Invocation,
     caller: Option<SocketAddr>,
+    certificate_name: OnceLock<Arc<str>>,
     /// The connection and the called service.
     via: Option<(CallerConnection, Arc<ExportEntry>)>,
     /// The attachments without those of the protocol, computed on first use.
@@ -61,6 +62,7 @@ impl Context {
         Context(Arc::new(ContextInner {
             invocation,
             caller,
+            certificate_name: OnceLock::new(),
             via: over,
             attachments: OnceLock::new(),
             response_attachments: Mutex::default(),
@@ -107,6 +109,20 @@ impl Context {
     /// The address of the caller. `None` for a call within this process.
     pub fn caller(&self) -> Option<SocketAddr> {
         self.0.caller
+    }
+
+    /// Adds the name in the certificate of a gRPC caller.
+    pub(crate) fn with_certificate_name(self, name: Option<Arc<str>>) -> Context {
+        if let Some(name) = name {
+            self.0.certificate_name.get_or_init(|| name);
+        }
+        self
+    }
+
+    /// The common name in the verified certificate of a caller over `dubbo://` or gRPC, if it has one.
+    pub fn certificate_name(&self) -> Option<&Arc<str>> {
+        let of_connection = || self.connection()?.certificate_name();
+        self.0.certificate_name.get().or_else(of_connection)
     }
 
     /// The connection of the call. `None` if it did not arrive over `dubbo://`.

@@ -11,6 +11,7 @@
 //! Changed files are used for new connections without a restart.
 
 mod client;
+mod common_name;
 #[cfg(feature = "create")]
 mod create;
 mod handshake;

@@ -67,7 +67,7 @@ pub struct ConfigPlan {
 }
 
 /// Checks the patterns of a caller, and the access lists of the configuration and its history. An account that
-/// sees one of `services` may also use the rules of that service.
+/// may read or change one of `services` may do the same with the rules of that service.
 ///
 /// # Errors
 /// [`CatalogError::Denied`]. The refusal is audited.
@@ -78,7 +78,7 @@ pub fn check_rights(
     id: &ConfigId,
     access: Access,
 ) -> Result<(), CatalogError> {
-    if !is_rule_of_visible_service(services, caller, id) {
+    if !is_rule_of_granted_service(services, caller, id, access) {
         match access {
             Access::Read => caller.check_reading(&id.namespace, &id.path())?,
             Access::Write => caller.check_path(&id.namespace, &id.path())?,
@@ -91,7 +91,7 @@ pub fn check_rights(
     Ok(())
 }
 
-fn is_rule_of_visible_service(services: &[Arc<Service>], caller: &Caller, id: &ConfigId) -> bool {
+fn is_rule_of_granted_service(services: &[Arc<Service>], caller: &Caller, id: &ConfigId, access: Access) -> bool {
     if caller.patterns().is_none() || !id.is_rule() {
         return false;
     }
@@ -102,9 +102,13 @@ fn is_rule_of_visible_service(services: &[Arc<Service>], caller: &Caller, id: &C
             && *service.id.group == *crate::DEFAULT_GROUP
             && service.id.short_name() == subject
     };
+    let is_granted = |service: &Service| match access {
+        Access::Read => service.is_visible(caller),
+        Access::Write => service.is_writable(caller),
+    };
     services
         .iter()
-        .any(|service| is_governed(service) && service.is_visible(caller))
+        .any(|service| is_governed(service) && is_granted(service))
 }
 
 /// Clients of other protocols than ZooKeeper's have the rights of a client without a password. The lists are
@@ -132,7 +136,7 @@ impl ConfigId {
     /// Whether the patterns of a caller include the configuration. Nothing is audited. `services` is as in
     /// [`check_rights`].
     pub fn is_visible(&self, services: &[Arc<Service>], caller: &Caller) -> bool {
-        caller.sees(&self.namespace, &self.path()) || is_rule_of_visible_service(services, caller, self)
+        caller.sees(&self.namespace, &self.path()) || is_rule_of_granted_service(services, caller, self, Access::Read)
     }
 
     /// Whether an access list hides the configuration or one of its versions.

@@ -1,5 +1,7 @@
 //! One health check of one instance.
 
+use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Request, StatusCode, header};
@@ -7,10 +9,16 @@ use hyper_util::rt::TokioIo;
 use orana_state::InstanceAddress;
 use orana_state::setting::{CheckMethod, HealthCheck};
 use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
+
+use super::reach::CheckReach;
 
 /// Time for a connection, and then for an answer.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A look-up blocks a thread beyond the time-out of its check.
+static LOOKUPS: Semaphore = Semaphore::const_new(128);
 
 /// The result of one check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +28,10 @@ pub(super) enum CheckResult {
     Unhealthy,
     /// There is nothing at this address, or it says that it does not work.
     Refused,
+    /// The check may not connect to this address.
+    OutOfReach,
+    /// The server has made no check, because too many look-ups are running.
+    Postponed,
 }
 
 /// Names a check for operators.
@@ -31,15 +43,16 @@ pub(super) fn describe(check: &HealthCheck, address: &InstanceAddress<'_>) -> St
     }
 }
 
-pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>) -> CheckResult {
+/// Follows no redirect, so the only connection is the one to the instance.
+pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>, reach: &CheckReach) -> CheckResult {
     let target = InstanceAddress {
         host: address.host.clone(),
         port: check.port.unwrap_or(address.port),
     };
-    let stream = match timeout(CHECK_TIMEOUT, TcpStream::connect((&*target.host, target.port))).await {
+    let stream = match timeout(CHECK_TIMEOUT, connect(&target, reach)).await {
         Ok(Ok(stream)) => stream,
-        Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused => return CheckResult::Refused,
-        _ => return CheckResult::Unhealthy,
+        Ok(Err(result)) => return result,
+        Err(_) => return CheckResult::Unhealthy,
     };
     let CheckMethod::Http { path, headers } = &check.method else {
         return CheckResult::Healthy;
@@ -52,6 +65,36 @@ pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>) -> C
         // Overloaded or moved; everything else is certain.
         Ok(Some(StatusCode::SERVICE_UNAVAILABLE | StatusCode::FOUND) | None) | Err(_) => CheckResult::Unhealthy,
         Ok(Some(_)) => CheckResult::Refused,
+    }
+}
+
+async fn connect(target: &InstanceAddress<'_>, reach: &CheckReach) -> Result<TcpStream, CheckResult> {
+    let mut addresses = resolve(target).await?;
+    addresses.retain(|address| reach.includes(address.ip()));
+    if addresses.is_empty() {
+        return Err(CheckResult::OutOfReach);
+    }
+    TcpStream::connect(&addresses[..])
+        .await
+        .map_err(|error| match error.kind() {
+            io::ErrorKind::ConnectionRefused => CheckResult::Refused,
+            _ => CheckResult::Unhealthy,
+        })
+}
+
+async fn resolve(target: &InstanceAddress<'_>) -> Result<Vec<SocketAddr>, CheckResult> {
+    if let Ok(address) = target.host.parse::<IpAddr>() {
+        return Ok(vec![SocketAddr::new(address, target.port)]);
+    }
+    let permit = LOOKUPS.try_acquire().map_err(|_| CheckResult::Postponed)?;
+    let name = (target.host.to_string(), target.port);
+    let lookup = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        name.to_socket_addrs()
+    });
+    match lookup.await {
+        Ok(Ok(addresses)) => Ok(addresses.collect()),
+        _ => Err(CheckResult::Unhealthy),
     }
 }
 
@@ -107,12 +150,44 @@ mod tests {
             path: "/health".into(),
             headers: Vec::new(),
         });
-        assert_eq!(run(&tcp, &address).await, CheckResult::Healthy);
-        assert_eq!(run(&http, &address).await, CheckResult::Healthy);
-        assert_eq!(run(&http, &address).await, CheckResult::Refused);
-        assert_eq!(run(&http, &address).await, CheckResult::Unhealthy);
+        assert_eq!(run(&tcp, &address, &CheckReach::Everywhere).await, CheckResult::Healthy);
+        assert_eq!(
+            run(&http, &address, &CheckReach::Everywhere).await,
+            CheckResult::Healthy
+        );
+        assert_eq!(
+            run(&http, &address, &CheckReach::Everywhere).await,
+            CheckResult::Refused
+        );
+        assert_eq!(
+            run(&http, &address, &CheckReach::Everywhere).await,
+            CheckResult::Unhealthy
+        );
         server.await.expect("the server ends");
-        assert_eq!(run(&tcp, &address).await, CheckResult::Refused);
+        assert_eq!(run(&tcp, &address, &CheckReach::Everywhere).await, CheckResult::Refused);
+    }
+
+    #[tokio::test]
+    async fn no_spelling_of_loopback_is_reached_for_a_remote_client() {
+        let check = HealthCheck {
+            method: CheckMethod::Tcp,
+            port: None,
+        };
+        for host in [
+            "127.0.0.1",
+            "localhost",
+            "::ffff:127.0.0.1",
+            "0.0.0.0",
+            "2130706433",
+            "127.1",
+        ] {
+            let address = InstanceAddress {
+                host: host.into(),
+                port: 1,
+            };
+            let result = run(&check, &address, &CheckReach::Networks([].into())).await;
+            assert_eq!(result, CheckResult::OutOfReach, "{host}");
+        }
     }
 
     #[test]

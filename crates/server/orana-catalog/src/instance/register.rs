@@ -2,12 +2,13 @@
 
 use std::time::Instant;
 
+use orana_access::places::DirectoryEntry;
 use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
 use orana_state::{
     CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, RefusalReason, RegistrationKey,
-    RegistrationOwner,
+    RegistrationOwner, ServiceDirectory,
 };
 
 use super::listed::tls_from_metadata;
@@ -40,16 +41,27 @@ impl Catalog {
             mut record,
             owner,
         } = registration;
-        check_rights(caller, &key)?;
         tls_from_metadata(&mut record);
         if kind == InstanceKind::DubboProvider {
             omit_url_metadata(&key.name, &mut record);
+        }
+        let record = record.encode();
+        let is_ephemeral = !matches!(owner, RegistrationOwner::Persistent);
+        check_rights(
+            caller,
+            &key,
+            record.len(),
+            is_ephemeral && !self.is_persistent(caller, &key),
+        )?;
+        if !is_ephemeral {
+            let directory = ServiceDirectory::new(&key.namespace, &key.directory);
+            self.note_author_of_checks(caller, &directory).await?;
         }
         let directory = key.directory.clone();
         let action = CommandAction::Register(orana_state::Registration {
             key,
             kind,
-            record: record.encode(),
+            record,
             owner,
         });
         let applied = self.execute(Author::Client(caller), &directory, action).await?;
@@ -68,7 +80,7 @@ impl Catalog {
         ends_lease: bool,
     ) -> Result<bool, CatalogError> {
         if let Author::Client(caller) = author {
-            check_rights(caller, &key)?;
+            self.check_own_registration(caller, &key)?;
         }
         let directory = key.directory.clone();
         match self
@@ -79,6 +91,22 @@ impl Catalog {
             Err(CatalogError::Refused(RefusalReason::NoNode)) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Checks that the caller may renew or remove a registration.
+    ///
+    /// # Errors
+    /// [`CatalogError::Denied`]. The refusal is audited.
+    pub fn check_own_registration(&self, caller: &Caller, key: &RegistrationKey) -> Result<(), CatalogError> {
+        check_rights(caller, key, 0, !self.is_persistent(caller, key))
+    }
+
+    /// Whether a caller that may only read would touch a persistent registration. Other callers cost no look-up.
+    fn is_persistent(&self, caller: &Caller, key: &RegistrationKey) -> bool {
+        !caller.may_write(&key.namespace, &key.directory)
+            && self
+                .member
+                .read(|state| state.registration(key).is_some_and(|stored| stored.lease.is_none()))
     }
 
     /// The keys of the registrations of all clients that have the name and the protocol of `key`.
@@ -100,9 +128,20 @@ impl Catalog {
     }
 }
 
-fn check_rights(caller: &Caller, key: &RegistrationKey) -> Result<(), CatalogError> {
+fn check_rights(
+    caller: &Caller,
+    key: &RegistrationKey,
+    data_bytes: usize,
+    is_ephemeral: bool,
+) -> Result<(), CatalogError> {
     caller.require(Role::Client, "register", &key.directory)?;
-    caller.check_path(&key.namespace, &key.directory)?;
+    caller.check_entry(DirectoryEntry {
+        namespace: &key.namespace,
+        directory: &key.directory,
+        name: &key.name,
+        data_bytes,
+        is_ephemeral,
+    })?;
     if caller.role() < Some(Role::Operator) && is_rule(&key.directory, &key.name) {
         caller.require(Role::Operator, "write", &key.directory)?;
     }

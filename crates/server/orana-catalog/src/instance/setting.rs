@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use orana_access::{Caller, Role};
+use orana_access::Caller;
 use orana_member::unix_ms;
 use orana_state::audit::AuditNote;
 use orana_state::setting::{
@@ -131,8 +131,7 @@ impl Catalog {
     ) -> Result<i64, CatalogError> {
         let directory = service.directory();
         let subject = format!("{} of {service}", key.address());
-        caller.require(Role::Client, "change instance", &subject)?;
-        caller.check_path(&directory.namespace, &directory.path)?;
+        self.check_right_to_settings(caller, directory, "change instance")?;
         for _ in 0..MAX_ATTEMPTS {
             let listing = self.index.listing(directory);
             let mut instances = listing.instances_of(service.key()).iter();
@@ -142,6 +141,9 @@ impl Catalog {
                 return Err(CatalogError::Invalid(format!(
                     "`{subject}` is no persistent instance; the renewals of its client show its health"
                 )));
+            }
+            if sets_check {
+                self.note_author_of_checks(caller, directory).await?;
             }
             let registered = instance.map(|instance| InstanceRecord {
                 // Switching it on must reach the readers of each registration.

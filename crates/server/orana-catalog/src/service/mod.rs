@@ -2,6 +2,7 @@
 
 mod id;
 mod removal;
+mod rights;
 mod settings;
 mod snapshot;
 
@@ -153,12 +154,21 @@ impl Service {
 
     /// The patterns of an account can name the service, or all applications that provide it.
     pub fn is_visible(&self, caller: &Caller) -> bool {
+        self.is_granted(|namespace, path| caller.sees(namespace, path))
+    }
+
+    /// Like [`Service::is_visible`], for a change.
+    pub fn is_writable(&self, caller: &Caller) -> bool {
+        self.is_granted(|namespace, path| caller.may_write(namespace, path))
+    }
+
+    fn is_granted(&self, permits: impl Fn(&str, &str) -> bool) -> bool {
         let directory = self.id.directory();
-        let sees_application = |name: &Arc<str>| caller.sees(&directory.namespace, &application_directory(name).path);
-        caller.sees(&directory.namespace, &directory.path)
+        let permits_application = |name: &Arc<str>| permits(&directory.namespace, &application_directory(name).path);
+        permits(&directory.namespace, &directory.path)
             || (*self.id.group == *DEFAULT_GROUP
                 && !self.provided_by.is_empty()
-                && self.provided_by.iter().all(sees_application))
+                && self.provided_by.iter().all(permits_application))
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_access::{Caller, Role};
+use orana_access::Caller;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::setting::{CheckMethod, HealthCheck};
 use orana_state::{CommandAction, RecordWrite, RefusalReason, ServiceDirectory, State, Zxid};
@@ -207,10 +207,7 @@ impl Catalog {
         mut change: impl FnMut(&mut ServiceSettings) -> Result<(), E>,
     ) -> Result<(), E> {
         let directory = service.directory();
-        let permitted = caller
-            .require(Role::Client, "change service", &directory.path)
-            .and_then(|()| caller.check_path(&directory.namespace, &directory.path));
-        permitted.map_err(CatalogError::from)?;
+        self.check_right_to_settings(caller, directory, "change service")?;
         for _ in 0..MAX_ATTEMPTS {
             let stored = self.member.read(|state| ServiceSettings::read(state, service));
             let (before, changed) = stored.map_err(CatalogError::from)?;
@@ -223,6 +220,9 @@ impl Catalog {
             }
             if settings == before {
                 return Ok(());
+            }
+            if settings.clusters != before.clusters {
+                self.note_author_of_checks(caller, directory).await?;
             }
             let audited = AuditedChange {
                 note: AuditNote {

@@ -1,6 +1,6 @@
 //! The registry itself: members, clients, the audit log, accounts and the self-check.
 
-use orana_api::accounts::{AddToken, AddUser, ListTokens, ListUsers, RemoveToken, RemoveUser};
+use orana_api::accounts::{AddToken, AddUser, ChangePassword, ListTokens, ListUsers, RemoveToken, RemoveUser};
 use orana_api::changes::ListAudit;
 use orana_api::cluster::GetCentre;
 use orana_api::overview::GetSelfCheck;
@@ -15,10 +15,14 @@ use crate::tables::DataTable;
 pub(super) async fn show(request: &PageRequest<'_>) -> PageResult {
     let words = request.words;
     let mut page = PageContent::new(words.centre);
-    match page.tabs(request, labels!(words; members, changes, users, tokens, self_check)) {
+    match page.tabs(
+        request,
+        labels!(words; members, changes, users, tokens, password, self_check),
+    ) {
         "changes" => audit_log(request, page).await,
         "users" => users(request, page).await,
         "tokens" => tokens(request, page).await,
+        "password" => own_password(request, page).await,
         "self_check" => self_check(request, page).await,
         _ => members(request, page).await,
     }
@@ -89,6 +93,25 @@ async fn self_check(request: &PageRequest<'_>, mut page: PageContent) -> PageRes
         )
     });
     page.add(DataTable::new(request, words.self_check, rows));
+    Ok(page)
+}
+
+async fn own_password(request: &PageRequest<'_>, mut page: PageContent) -> PageResult {
+    let words = request.words;
+    if !request.action().is_empty() {
+        let change = ChangePassword {
+            current: request.value("current").to_owned(),
+            password: request.value("password").to_owned(),
+        };
+        match request.call_secretly(&change).await {
+            Ok(_) => page.blocks.push(notice("ok", words.password_changed)),
+            Err(problem) => page.fail(&problem),
+        }
+    }
+    let form = FormBuilder::action(request, "", labels!(words; change_password))
+        .field("password", "current", words.current_password, "")
+        .field("password", "password", words.new_password, "");
+    page.add(form);
     Ok(page)
 }
 
@@ -194,6 +217,9 @@ fn remove_button(request: &PageRequest<'_>, account: &str) -> InlineItem {
 
 fn with_rights<'a>(request: &PageRequest<'_>, form: FormBuilder<'a>) -> FormBuilder<'a> {
     let roles = ["viewer", "client", "operator", "admin"].map(|role| (role, role));
-    form.select("role", request.words.role, &roles)
-        .text("patterns", request.words.patterns, "shop*, namespace:dev")
+    form.select("role", request.words.role, &roles).text(
+        "patterns",
+        request.words.patterns,
+        "shop*, read:bank*, namespace:dev",
+    )
 }

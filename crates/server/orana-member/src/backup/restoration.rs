@@ -1,6 +1,6 @@
 //! Creates a data directory from a backup, for the first member of a new cluster.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::Path;
 
@@ -24,7 +24,10 @@ const LOST_FILES: &str = "lost+found";
 ///
 /// # Errors
 /// [`BackupError`] if the backup is damaged, or if the directory cannot be used.
-pub fn restore_backup(backup: &mut File, directory: &Path) -> Result<(BackupHeader, ClusterId), BackupError> {
+pub fn restore_backup(
+    backup: &mut (impl Read + Seek),
+    directory: &Path,
+) -> Result<(BackupHeader, ClusterId), BackupError> {
     let existed = directory.exists();
     if existed && !content(directory)?.is_empty() {
         return Err(BackupError::NotEmpty(directory.to_owned()));
@@ -53,7 +56,7 @@ fn create_directory(directory: &Path, cluster: ClusterId, state: State) -> Resul
 }
 
 /// Reads the file twice: first the checksum, then the state.
-fn read_backup(file: &mut File) -> Result<(BackupHeader, State), BackupError> {
+fn read_backup(file: &mut (impl Read + Seek)) -> Result<(BackupHeader, State), BackupError> {
     let mut checker = BackupChecker::default();
     let mut buffer = vec![0; BUFFER_BYTES];
     loop {
@@ -118,6 +121,7 @@ fn remove_content(directory: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::File;
     use std::io::Write;
 
     use super::*;

@@ -147,7 +147,10 @@ impl Operations {
         let address = parse_address("address", &request.address)?.to_string();
         let snapshot = self.catalog.snapshot().await?;
         let may_end = match DrainRecord::read(&snapshot.state, &address) {
-            Ok(drain) => drain.is_some_and(|drain| drain.is_visible(caller)),
+            Ok(Some(drain)) if drain.is_visible(caller) && !drain.is_writable(caller) => {
+                return Err(caller.refuse_change(&address).into());
+            }
+            Ok(drain) => drain.is_some_and(|drain| drain.is_writable(caller)),
             // A damaged record still hides its instances.
             Err(_) => caller.patterns().is_none(),
         };
@@ -189,7 +192,7 @@ impl Operations {
         let address = target.to_string();
         if snapshot
             .instances_at(target)
-            .any(|(service, _)| !service.is_visible(caller))
+            .any(|(service, _)| !service.is_writable(caller))
         {
             return Err(caller.refuse_foreign(&address).into());
         }
@@ -197,7 +200,7 @@ impl Operations {
         let situation = DrainSituation {
             author: caller.name(),
             is_limited: caller.patterns().is_some(),
-            is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_visible(caller)),
+            is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_writable(caller)),
             existing,
             dubbo_apply_time: self.config.dubbo_apply_time,
             plain_apply_time: self.config.plain_apply_time,

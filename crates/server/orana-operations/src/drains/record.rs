@@ -84,12 +84,21 @@ impl DrainRecord {
 
     /// An account with patterns sees a drain if it sees each of its services, or all of its applications.
     pub(crate) fn is_visible(&self, caller: &Caller) -> bool {
-        let sees = |directory: &ServiceDirectory| {
-            let sees_application = |name: &String| caller.sees(&directory.namespace, &application_directory(name).path);
-            caller.sees(&directory.namespace, &directory.path)
-                || (!self.applications.is_empty() && self.applications.iter().all(sees_application))
+        caller.patterns().is_none() || self.is_granted(|namespace, path| caller.sees(namespace, path))
+    }
+
+    /// Like [`DrainRecord::is_visible`], for a change.
+    pub(super) fn is_writable(&self, caller: &Caller) -> bool {
+        caller.patterns().is_none() || self.is_granted(|namespace, path| caller.may_write(namespace, path))
+    }
+
+    fn is_granted(&self, permits: impl Fn(&str, &str) -> bool) -> bool {
+        let permits_service = |directory: &ServiceDirectory| {
+            let permits_application = |name: &String| permits(&directory.namespace, &application_directory(name).path);
+            permits(&directory.namespace, &directory.path)
+                || (!self.applications.is_empty() && self.applications.iter().all(permits_application))
         };
-        caller.patterns().is_none() || (!self.directories.is_empty() && self.directories.iter().all(sees))
+        !self.directories.is_empty() && self.directories.iter().all(permits_service)
     }
 
     /// A drain in advance concerns every namespace.

@@ -162,6 +162,9 @@ pub(crate) fn find_service(
             service.id.namespace
         )));
     }
+    if wanted.is_change && !service.is_writable(caller) {
+        return Err(caller.refuse_change(id).into());
+    }
     if !may_read_details(&service, caller) {
         let reason = format!("a ZooKeeper access list protects `{id}`; only administrators see its details");
         return Err(AccessDenied::Forbidden(reason).into());

@@ -11,6 +11,7 @@ use orana_api::services::{self as api, ListNamespaces, NamespaceList};
 use orana_catalog::{ConfigId, Namespace, Service};
 use orana_member::unix_ms;
 use orana_state::InstanceEvent;
+use orana_state::audit::{BACK_UP, LOG_IN};
 
 use super::addresses::registrations_at;
 use super::applications::summarize;
@@ -123,7 +124,7 @@ impl Operations {
                 drains: drains.map(DrainRecord::describe).collect(),
                 damaged: Vec::new(),
             };
-            if caller.patterns().is_none() {
+            if caller.patterns().is_none() && !caller.is_guest() {
                 sources.damaged = [&book.damaged[..], &stored.damaged].concat();
             }
             let latest = AuditQuery {
@@ -131,7 +132,9 @@ impl Operations {
                 limit: LATEST_CHANGES,
                 ..AuditQuery::default()
             };
-            let changes = latest.search(state, &caller, |entry| !entry.note.is_refusal);
+            let changes = latest.search(state, &caller, |entry| {
+                !entry.note.is_refusal && !matches!(&*entry.note.action, LOG_IN | BACK_UP)
+            });
             let applications = summarize(&services);
             let ports = operations.config.ports.iter();
             Ok(Overview {

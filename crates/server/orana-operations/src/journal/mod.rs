@@ -10,7 +10,8 @@ use orana_api::journal::{Journal, JournalEntry, JournalEvent, ListJournal};
 use orana_api::{Side, TextList};
 use orana_core::percent;
 use orana_member::unix_ms;
-use orana_state::InstanceEvent;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{InstanceEvent, Permission, State};
 
 use crate::members::MemberQuery;
 use crate::{OperationResult, Operations};
@@ -83,6 +84,14 @@ fn namespace_of(text: &str) -> Option<String> {
     }
 }
 
+/// Whether an access list hides the instances in the directory of the entry.
+fn is_protected(state: &State, entry: &StoredEvent<String>) -> bool {
+    let directory = state
+        .node(&entry.directory)
+        .filter(|_| entry.namespace == PUBLIC_NAMESPACE);
+    directory.is_some_and(|directory| !directory.permits(Permission::Read, &[]))
+}
+
 impl Operations {
     /// Lists the newest entries of the journal.
     pub async fn list_journal(self: &Arc<Self>, caller: &Caller, request: ListJournal) -> OperationResult<Journal> {
@@ -109,6 +118,10 @@ impl Operations {
         let limit = query.limit;
         let mut entries: Vec<StoredEvent<String>> = self.ask_members(&MemberQuery::Journal(query)).await;
         entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
+        if !caller.overrides_access_lists() {
+            let state = self.member.clone_state();
+            entries.retain(|entry| !is_protected(&state, entry));
+        }
         entries.sort_unstable_by(|one, other| other.cmp(one));
         entries.dedup();
         entries.truncate(limit);

@@ -81,7 +81,7 @@ fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> O
         .application
         .as_ref()
         .map_or("/".into(), |name| application_directory(name).path);
-    Ok(caller.check_path(DEFAULT_NAMESPACE, &path)?)
+    Ok(caller.check_reading(DEFAULT_NAMESPACE, &path)?)
 }
 
 impl Operations {

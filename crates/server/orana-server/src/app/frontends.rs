@@ -48,7 +48,7 @@ impl Frontends {
         stopping: &watch::Receiver<bool>,
         tasks: &mut JoinSet<()>,
     ) -> Frontends {
-        let access = AccessControl::new(member.clone(), config.anonymous_policy());
+        let access = AccessControl::new(member.clone(), config.access_policy());
         let catalog = Catalog::new(member.clone(), config.catalog());
         if !member.has_other_members()
             && let Err(error) = catalog.upgrade().await

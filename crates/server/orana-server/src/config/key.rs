@@ -38,6 +38,8 @@ pub(super) enum SettingField {
     LogFormat(Field<LogFormat>),
     HostNames(Field<Vec<String>>),
     Frontends(Field<Option<Vec<orana_access::Frontend>>>),
+    LoginFrontends(Field<Vec<orana_access::Frontend>>),
+    CheckNetworks(Field<Vec<ipnet::IpNet>>),
     HttpUrl(Field<Option<String>>),
     PeerAddresses(Field<Vec<String>>),
     PeerAddress(Field<Option<String>>),
@@ -79,7 +81,8 @@ impl SettingKey {
             SettingField::ClientAuthentication(_) => "off|required",
             SettingField::PeerAddresses(_) => "HOST:PORT,…",
             SettingField::PeerAddress(_) => "HOST:PORT",
-            SettingField::Frontends(_) => "FRONTEND,…",
+            SettingField::Frontends(_) | SettingField::LoginFrontends(_) => "FRONTEND,…",
+            SettingField::CheckNetworks(_) => "CIDR,…",
             SettingField::HttpUrl(_) => "URL",
             SettingField::Flag(_) => "true|false",
             SettingField::Duration(..) => "TIME",
@@ -106,6 +109,8 @@ impl SettingKey {
             SettingField::LogLevel(field) => *field(config) = parse_word(text, LOG_LEVELS)?,
             SettingField::LogFormat(field) => *field(config) = parse_word(text, LOG_FORMATS)?,
             SettingField::Frontends(field) => *field(config) = parse_frontends(text)?,
+            SettingField::LoginFrontends(field) => *field(config) = parse_login_frontends(text)?,
+            SettingField::CheckNetworks(field) => *field(config) = parse_check_networks(text)?,
             SettingField::HttpUrl(_) if !text.is_empty() && !text.starts_with("http://") => {
                 return Err("a URL such as `http://prometheus:9090`".to_owned());
             }
@@ -139,6 +144,12 @@ impl SettingKey {
             SettingField::LogLevel(field) => format_word(field(config), LOG_LEVELS),
             SettingField::LogFormat(field) => format_word(field(config), LOG_FORMATS),
             SettingField::HostNames(field) | SettingField::PeerAddresses(field) => field(config).join(","),
+            SettingField::LoginFrontends(field) => {
+                Vec::from_iter(field(config).iter().map(|frontend| frontend.name())).join(",")
+            }
+            SettingField::CheckNetworks(field) => {
+                Vec::from_iter(field(config).iter().map(ToString::to_string)).join(",")
+            }
             SettingField::Frontends(field) => match field(config).as_deref() {
                 None => "loopback".to_owned(),
                 Some([]) => "none".to_owned(),
@@ -284,6 +295,17 @@ pub const KEYS: &[SettingKey] = &[
         doc: "Front-ends that serve clients without a user: any of zookeeper,nacos,eureka,dubbo,http, or none, \
          or loopback for those on a loopback address",
         field: SettingField::Frontends(|c| &mut c.anonymous),
+    },
+    SettingKey {
+        name: "plain-logins",
+        doc: "Front-ends that accept passwords and tokens from other machines without TLS: any of \
+         zookeeper,nacos,eureka,http",
+        field: SettingField::LoginFrontends(|c| &mut c.plain_logins),
+    },
+    SettingKey {
+        name: "health-check-networks",
+        doc: "Networks that the health checks of remote clients may reach; if empty, all but loopback and link-local",
+        field: SettingField::CheckNetworks(|c| &mut c.health_check_networks),
     },
     SettingKey {
         name: "monitor",
@@ -459,6 +481,11 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::FourLetterWords(|c| &mut c.four_letter_words),
     },
     SettingKey {
+        name: "remote-four-letter-words",
+        doc: "Those of the enabled four-letter words that a port answers if other machines reach it, or if it needs a user",
+        field: SettingField::FourLetterWords(|c| &mut c.remote_four_letter_words),
+    },
+    SettingKey {
         name: "disk-reserve",
         doc: "Free disk space below which writes are refused; reads still work",
         field: SettingField::Size(|c| &mut c.disk_reserve, 0..=usize::MAX),
@@ -482,6 +509,11 @@ pub const KEYS: &[SettingKey] = &[
         name: "super-digest",
         doc: "Superuser that passes every access check, as user:base64(sha1(user:password)); none by default",
         field: SettingField::SuperDigest(|c| &mut c.super_digest),
+    },
+    SettingKey {
+        name: "test-remote-clients",
+        doc: "Only for tests: the clients of loopback ports have the rights of remote ones",
+        field: SettingField::Flag(|c| &mut c.test_remote_clients),
     },
     SettingKey {
         name: "test-upgrade-format",

@@ -67,6 +67,7 @@ const OTHER_VARIABLES: &[&str] = &[
     "ORANA_TOKEN",
     "ORANA_USER",
     "ORANA_PASSWORD",
+    "ORANA_ALLOW_PLAIN",
 ];
 
 impl ConfigSources {

@@ -280,6 +280,27 @@ fn check_limits<T: PartialOrd + Copy>(
     Ok(value)
 }
 
+/// Parses a list of the front-ends that have passwords.
+pub(super) fn parse_login_frontends(text: &str) -> Result<Vec<Frontend>, String> {
+    match parse_frontends(text) {
+        Ok(Some(named)) if !named.contains(&Frontend::Dubbo) => Ok(named),
+        _ => Err("a list of `zookeeper`, `nacos`, `eureka`, `http`, or `none`".to_owned()),
+    }
+}
+
+/// Parses networks and single addresses.
+pub(super) fn parse_check_networks(text: &str) -> Result<Vec<ipnet::IpNet>, String> {
+    let parse = |network: &str| {
+        network
+            .parse()
+            .ok()
+            .or_else(|| Some(network.parse::<IpAddr>().ok()?.into()))
+    };
+    let networks = text.split(',').map(str::trim).filter(|network| !network.is_empty());
+    let networks = networks.map(parse).collect::<Option<_>>();
+    networks.ok_or_else(|| "networks such as `10.0.0.0/8`, separated by commas".to_owned())
+}
+
 /// `None` for `loopback`, which stands for the front-ends on a loopback address.
 pub(super) fn parse_frontends(text: &str) -> Result<Option<Vec<Frontend>>, String> {
     let names = Frontend::ALL.map(|frontend| (frontend.name(), frontend));

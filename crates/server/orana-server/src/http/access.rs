@@ -49,10 +49,12 @@ fn is_from_own_page(headers: &HeaderMap) -> bool {
         })
 }
 
-/// Identifies the client of a request, and checks that it has the role that the path needs.
+/// Identifies the client of a request, and checks that it has the role that the path needs. `certificate` is the
+/// name in its certificate.
 pub(super) async fn admit(
     access: &Arc<AccessControl>,
     origin: ClientOrigin,
+    certificate: Option<&str>,
     required: PathAccess,
     method: &Method,
     uri: &Uri,
@@ -78,7 +80,9 @@ pub(super) async fn admit(
         }
         caller = Some(known);
     }
-    let caller = caller.unwrap_or_else(|| access.anonymous(origin));
+    // Credentials without effect must not free a certificate from the limits of its user.
+    let caller = caller.filter(|caller| caller.account().is_some());
+    let caller = caller.unwrap_or_else(|| access.identify(origin, certificate));
     if let PathAccess::Role(role) = required {
         caller.require(role, method.as_str(), path)?;
     }

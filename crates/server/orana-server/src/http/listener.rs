@@ -160,6 +160,10 @@ impl HttpStream {
         matches!(self.stream, AcceptedStream::Encrypted(_))
     }
 
+    pub(super) fn certificate_name(&self) -> Option<Arc<str>> {
+        self.stream.certificate_name()
+    }
+
     fn or_timeout<T>(&mut self, context: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if polled.is_ready() {
             return polled;

@@ -39,7 +39,7 @@ impl RequestGuard {
         }
     }
 
-    /// Without an account, the user of the server's process counts as an administrator.
+    /// Until the set-up, the user of the server's process counts as an administrator.
     pub(crate) fn check_server_user(&self, request: &Parts) -> Result<(), ApiError> {
         let Some(ConnectInfo(connection)) = request.extensions.get::<ConnectInfo<HttpConnection>>() else {
             return Err(AccessDenied::Anonymous(Role::Admin).into());

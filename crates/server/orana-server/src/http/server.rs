@@ -33,6 +33,7 @@ struct ConnectionHandler {
     ends: HttpConnection,
     origin: ClientOrigin,
     site: Arc<HttpSite>,
+    certificate_name: Option<Arc<str>>,
 }
 
 /// Serves requests until the server stops, then waits up to `timeout` for the connections to close.
@@ -112,6 +113,7 @@ impl ConnectionHandler {
                 is_encrypted: stream.is_encrypted(),
             },
             site,
+            certificate_name: stream.certificate_name(),
         }
     }
 
@@ -134,7 +136,18 @@ impl ConnectionHandler {
             ..self.origin
         };
         let required = (protocol.access)(method, uri.path());
-        let caller = match access::admit(&routes.access, origin, required, method, uri, request.headers()).await {
+        let certificate = self.certificate_name.as_deref();
+        let caller = match access::admit(
+            &routes.access,
+            origin,
+            certificate,
+            required,
+            method,
+            uri,
+            request.headers(),
+        )
+        .await
+        {
             Ok(caller) => caller,
             Err(denial) => return (protocol.refuse)(denial, uri),
         };

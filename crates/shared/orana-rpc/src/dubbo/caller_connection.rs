@@ -24,6 +24,7 @@ struct CallerConnectionInner {
     id: u64,
     address: SocketAddr,
     handle: Weak<ConnectionHandle>,
+    certificate_name: std::sync::OnceLock<Arc<str>>,
     closed: watch::Sender<bool>,
     is_silent: AtomicBool,
     was_heard: AtomicBool,
@@ -47,6 +48,7 @@ impl CallerConnection {
             id: next_connection_id(),
             address,
             handle,
+            certificate_name: std::sync::OnceLock::new(),
             closed: watch::Sender::new(false),
             is_silent: AtomicBool::new(false),
             was_heard: AtomicBool::new(false),
@@ -62,6 +64,14 @@ impl CallerConnection {
     /// The address of the caller.
     pub fn address(&self) -> SocketAddr {
         self.0.address
+    }
+
+    pub(super) fn set_certificate_name(&self, name: Arc<str>) {
+        self.0.certificate_name.get_or_init(|| name);
+    }
+
+    pub(crate) fn certificate_name(&self) -> Option<&Arc<str>> {
+        self.0.certificate_name.get()
     }
 
     /// Whether the connection is open.

@@ -85,9 +85,13 @@ enum ConnectionPhase {
 impl ServerConnection {
     /// Creates the task of a connection from `peer`.
     pub(super) fn new(shared: Arc<ServerState>, stream: AcceptedStream, peer: SocketAddr) -> ServerConnection {
+        let certificate_name = stream.certificate_name();
         let (read, write) = stream.into_split();
         let writer = FrameWriter::new(write, shared.options.max_queued_bytes.max(MAX_UNREAD_RESPONSES));
         let handle = ConnectionHandle::new(writer, peer, shared.options.max_payload);
+        if let Some(name) = certificate_name {
+            handle.caller.set_certificate_name(name);
+        }
         let id = handle.caller.id();
         shared.add_connection(id, &handle);
         let now = Instant::now();

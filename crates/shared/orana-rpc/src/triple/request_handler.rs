@@ -25,7 +25,7 @@ use super::request::{RequestHead, TripleTarget};
 use super::response::{ResponseSender, send_status};
 use super::send_budget::SendBudget;
 use super::served_messages::{ServedMessages, time_is_over};
-use super::server_connection::ArrivingRequest;
+use super::server_connection::{ArrivingRequest, CertificateName};
 use crate::context::Context;
 use crate::dubbo::server::ServerState;
 use crate::request_task::{MethodCall, RequestTask};
@@ -83,9 +83,11 @@ pub(super) async fn handle_request(
         }
         Ok((TripleTarget::Call(call), compression)) => {
             let wrapper = response_wrapper(&call);
+            let certificate_name = parts.extensions.get::<CertificateName>().map(|name| name.0.clone());
+            let context = Context::new(call.invocation.clone(), Some(peer)).with_certificate_name(certificate_name);
             serve_call(
                 *call,
-                peer,
+                context,
                 response_sender(respond, &shared, wrapper, compression, send_budget),
             )
             .await
@@ -175,9 +177,8 @@ fn response_wrapper(call: &MethodCall) -> WrapperKind {
 ///
 /// A call with streams is dropped when the caller cancels it or its time is over. Other calls are completed,
 /// as with `dubbo://`, because a method of an existing service may not expect to stop halfway.
-async fn serve_call(call: MethodCall, peer: SocketAddr, mut sender: ResponseSender) -> Result<(), h2::Error> {
+async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSender) -> Result<(), h2::Error> {
     let kind = call.invocation.method().kind;
-    let context = Context::new(call.invocation.clone(), Some(peer));
     let task = RequestTask::new(call, sender.format.limit, |_, _| context.clone());
     if kind == MethodKind::Unary {
         let (result, attachments) = task.run().await;

@@ -59,6 +59,10 @@ impl ServerConnectionControl for HttpConnectionControl {
 /// Counts a request that is not complete yet.
 pub(super) struct ArrivingRequest(Arc<ServerState>);
 
+/// The extension of a request with the name in the certificate of its caller.
+#[derive(Clone)]
+pub(super) struct CertificateName(pub(super) Arc<str>);
+
 /// Counts a running call until it is dropped.
 pub(super) struct ActiveRequest(Arc<ServerState>);
 
@@ -94,6 +98,7 @@ impl Drop for ActiveRequest {
 
 /// Serves a connection until the caller or the server closes it. Running calls are completed.
 pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
+    let certificate_name = socket.certificate_name().map(CertificateName);
     let socket = BatchedSocket::new(socket);
     let handshake = h2::server::Builder::new()
         .initial_window_size(STREAM_WINDOW)
@@ -133,7 +138,10 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
                 Some(Ok((_, mut respond))) if calls.len() >= MAX_RUNNING_CALLS => {
                     respond.send_reset(Reason::REFUSED_STREAM);
                 }
-                Some(Ok((request, respond))) => {
+                Some(Ok((mut request, respond))) => {
+                    if let Some(name) = &certificate_name {
+                        request.extensions_mut().insert(name.clone());
+                    }
                     let arriving = ArrivingRequest::new(&shared);
                     let send_budget = Arc::clone(&send_budget);
                     calls.spawn(handle_request(arriving, peer, request, respond, budget.clone(), send_budget));

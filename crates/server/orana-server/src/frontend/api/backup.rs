@@ -1,17 +1,20 @@
 //! `/v1/backup`: streams a copy of the state, as a file for `orana restore`. It contains the data of all
-//! nodes, whatever their access control lists say, and the secrets of all sessions. So only clients on the
-//! machine of the server get it.
+//! nodes, whatever their access control lists say, and the secrets of all sessions. So only
+//! administrators get it.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::poll_fn;
+use orana_access::Caller;
 use orana_member::{Backup, MemberHandle};
+use orana_state::audit::BACK_UP;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
@@ -43,13 +46,18 @@ impl BackupSource {
 
 /// Sends a backup of all data.
 #[utoipa::path(get, path = "/v1/backup", responses((status = 200, description = "A file for `orana restore`.", body = BinaryBody, content_type = "application/octet-stream")))]
-pub(super) async fn get_backup(State(source): State<BackupSource>) -> Result<Response, ApiError> {
+pub(super) async fn get_backup(
+    State(source): State<BackupSource>,
+    Extension(caller): Extension<Caller>,
+) -> Result<Response, ApiError> {
     let refusal = "this server is sending another backup; try again when it is complete";
     let permit = source
         .permit
         .try_acquire_owned()
         .map_err(|_| ApiError::unavailable(refusal))?;
-    Ok(stream(source.member.back_up().await, permit))
+    let backup = source.member.back_up().await;
+    caller.audit(BACK_UP, &format!("up to zxid {}", backup.header().zxid));
+    Ok(stream(backup, permit))
 }
 
 /// Encodes the parts as fast as the client reads them. `permit` is released at the end.

@@ -179,8 +179,11 @@ fn instance_key(server: &InstanceServer, path: InstancePath) -> Result<Registrat
         check_name("id", &id)?;
     }
     let directory = service_directory("service", &service)?;
-    server.caller.check_path(&directory.namespace, &directory.path)?;
-    Ok(registration_key(directory, &id, None))
+    let key = registration_key(directory, &id, None);
+    if !server.caller.may_write(&key.namespace, &key.directory) {
+        server.catalog().check_own_registration(&server.caller, &key)?;
+    }
+    Ok(key)
 }
 
 fn registration_key(directory: ServiceDirectory, id: &str, client: Option<LeaseId>) -> RegistrationKey {

@@ -8,8 +8,8 @@ use orana_access::Caller;
 use orana_api::instances::InterfaceList;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
-use orana_state::path;
 use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{Permission, path};
 use serde::Deserialize;
 
 use super::instance_server::InstanceServer;
@@ -58,7 +58,7 @@ pub(super) fn revision(member: &MemberHandle, root: &str) -> i64 {
 /// Reads the names. An interface can be listed before it has a provider.
 pub(super) fn read(member: &MemberHandle, root: &str) -> InterfaceList {
     let mut interfaces: Vec<String> = member.read(|state| {
-        let root = state.node(root);
+        let root = state.node(root).filter(|root| root.permits(Permission::Read, &[]));
         let children = root.iter().flat_map(|root| root.children());
         children
             .filter_map(|child| tree::interface_of_node(&child.name()))

@@ -110,6 +110,11 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
     );
     api = cluster::add_routes(api, &member, &administrators);
     api = operator::add_routes(api, &parts.operations);
+    api = api.add_handlers(
+        &parts.operations,
+        RouteAccess::ViewerButNoGuest,
+        routes!(operator::audit_stream::follow_audit),
+    );
     let api = add_application_routes(api, &parts.instances).finish();
 
     let metrics = move || std::future::ready(([(header::CONTENT_TYPE, METRICS_TYPE)], (parts.metrics)()));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use orana_access::{AccessControl, Frontend};
+use orana_access::{AccessControl, Caller, Frontend};
 use orana_catalog::{ClientLabel, Following, Subscriber, SubscriberSource};
 use orana_core::LogThrottle;
 use orana_core::registry::tree;
@@ -75,7 +75,7 @@ impl DubboFrontend {
     }
 
     /// Returns the session of a connection. The first request creates it.
-    pub(super) fn session(self: &Arc<Self>, connection: &CallerConnection) -> Arc<ClientSession> {
+    pub(super) fn session(self: &Arc<Self>, connection: &CallerConnection, caller: &Caller) -> Arc<ClientSession> {
         let mut sessions = self.sessions.lock();
         let number = connection.id();
         if let Some(known) = sessions.get(&number) {
@@ -85,11 +85,15 @@ impl DubboFrontend {
         sessions.insert(number, session.clone());
         drop(sessions);
         let (running, connection) = (session.clone(), connection.clone());
+        let caller = caller.clone();
         let mut tasks = self.tasks.lock();
         while tasks.try_join_next().is_some() {}
         tasks.spawn(async move {
             let closed = async {
-                connection.closed().await;
+                tokio::select! {
+                    _ = connection.closed() => {}
+                    () = super::access::account_changed(&caller) => connection.close(),
+                }
                 connection.is_silent()
             };
             running.run(closed, || connection.take_was_heard()).await;

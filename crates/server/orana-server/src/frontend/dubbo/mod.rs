@@ -10,8 +10,9 @@
 //!
 //! Registrations have the same place in the tree as those of Dubbo's ZooKeeper registry (`layout.rs`), so
 //! clients of both protocols see each other. `orana-rpc` handles frames, size limits and callbacks. This
-//! protocol has no authentication.
+//! protocol has no passwords; a client certificate can be a user (`access.rs`).
 
+mod access;
 mod client_session;
 mod directory;
 mod exception;

@@ -12,10 +12,10 @@ use orana_rpc::{
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage, UrlList};
 use orana_wire::hessian::Value;
 
-use super::exception;
 use super::frontend::DubboFrontend;
 use super::notifier::RemoteListener;
 use super::query::SubscriptionQuery;
+use super::{access, exception};
 
 /// Index of the listener argument of `subscribe` and `unsubscribe`.
 const LISTENER_ARGUMENT: usize = 1;
@@ -83,23 +83,17 @@ impl RegistryService {
             connection.close();
             return Err(exception::serves_no_clients(&removal));
         }
-        // The protocol has no credentials.
-        let caller = self.frontend.access.anonymous(self.frontend.config.origin(
-            orana_access::Frontend::Dubbo,
-            connection.address(),
-            false,
-        ));
-        if caller
-            .require(orana_access::Role::Client, &method.name, "RegistryService")
-            .is_err()
-        {
-            return Err(exception::illegal_argument(
-                "this registry serves no anonymous clients; add `dubbo` to its setting `anonymous`",
-            ));
-        }
+        let origin = self
+            .frontend
+            .config
+            .origin(orana_access::Frontend::Dubbo, connection.address(), false);
+        let certificate = context.certificate_name().map(|name| &**name);
+        let caller = self.frontend.access.identify(origin, certificate);
+        access::check_role(&caller, &method.name)?;
         let mut arguments = decode_arguments(arguments, Some(method));
         let DecodedUrl { url, .. } = arguments.next()?;
-        let session = || self.frontend.session(connection);
+        access::check_url(&caller, &method.name, &url)?;
+        let session = || self.frontend.session(connection, &caller);
         match &*method.name {
             "register" => session().register(&url).await?,
             "unregister" => session().unregister(&url).await?,

@@ -28,7 +28,7 @@ fn frontend(member: &MemberHandle) -> Arc<DubboFrontend> {
         dubbo_session_timeout: Duration::from_secs(60),
         ..ServerConfig::default()
     };
-    let access = orana_access::AccessControl::new(member.clone(), config.anonymous_policy());
+    let access = orana_access::AccessControl::new(member.clone(), config.access_policy());
     DubboFrontend::new(member.clone(), Arc::new(config), access)
 }
 

@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
-use orana_catalog::{ClientLabel, ListRead, application_directory};
+use orana_catalog::{Access, ClientLabel, ListRead, application_directory};
 use orana_state::ServiceDirectory;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::eureka::{
@@ -66,11 +66,20 @@ impl<'r> RequestHandler<'r> {
                         .list_selected(|entry| self.sees(entry.directory).then(|| entry.info()))
                         .await;
                 }
+                EurekaRequest::ListVip { name, is_secure } => {
+                    return self
+                        .list_selected(|entry| {
+                            self.sees(entry.directory)
+                                .then(|| entry.info())
+                                .filter(|info| has_vip(info, name, *is_secure))
+                        })
+                        .await;
+                }
                 // As with Eureka's `disableDelta`, the client then asks for the whole list.
                 EurekaRequest::ListChanges => return Ok(StatusCode::FORBIDDEN.into_response()),
                 other => match other.application() {
-                    Some(name) => self.check_application(name)?,
-                    None => self.caller.check_path(PUBLIC_NAMESPACE, ALL_APPLICATIONS)?,
+                    Some(name) => self.check_application(name, Access::Read)?,
+                    None => self.caller.check_reading(PUBLIC_NAMESPACE, ALL_APPLICATIONS)?,
                 },
             }
         }
@@ -90,7 +99,10 @@ impl<'r> RequestHandler<'r> {
             EurekaRequest::SetStatus(name) => self.set_status(&name).await.map(done),
             EurekaRequest::DeleteStatus(name) => self.delete_status(&name).await.map(done),
             EurekaRequest::SetMetadata(name) => self.set_metadata(&name).await.map(done),
-            EurekaRequest::ReplicateBatch => self.replicate(body).await,
+            EurekaRequest::ReplicateBatch => {
+                self.caller.check_path(PUBLIC_NAMESPACE, ALL_APPLICATIONS)?;
+                self.replicate(body).await
+            }
             EurekaRequest::ListStatusOverrides => self.list_status_overrides().await,
             EurekaRequest::GetServerStatus => Ok(self.server_status()),
             EurekaRequest::SetAsgStatus => Err(EurekaError::Invalid(
@@ -107,11 +119,15 @@ impl<'r> RequestHandler<'r> {
         self.caller.sees(&directory.namespace, &directory.path)
     }
 
-    /// The caller must see one of the spellings of the name.
-    fn check_application(&self, name: &str) -> Result<(), EurekaError> {
+    /// The caller needs the right for one of the spellings of the name.
+    fn check_application(&self, name: &str, access: Access) -> Result<(), EurekaError> {
         let mut spellings = self.frontend.catalog.applications_named(name);
         spellings.push(application_directory(name));
-        if spellings.iter().any(|directory| self.sees(directory)) {
+        let is_granted = |directory: &ServiceDirectory| match access {
+            Access::Read => self.sees(directory),
+            Access::Write => self.caller.may_write(&directory.namespace, &directory.path),
+        };
+        if spellings.iter().any(is_granted) {
             return Ok(());
         }
         let usual = application_directory(&name.to_lowercase());
@@ -215,13 +231,13 @@ impl<'r> RequestHandler<'r> {
             let reason = format!("Mismatched appName, expecting {app} but was {}", instance.app);
             return Err(EurekaError::Invalid(reason));
         }
-        if self.is_limited() {
+        if !self.caller.may_write(PUBLIC_NAMESPACE, ALL_APPLICATIONS) {
             let directory = directory_of(&instance);
             self.caller.check_path(&directory.namespace, &directory.path)?;
             // Spring Cloud finds instances by these names.
             let names = instance.vip_address.iter().chain(&instance.secure_vip_address);
             for name in names.flat_map(|names| names.split(',')).filter(|name| !name.is_empty()) {
-                self.check_application(name)?;
+                self.check_application(name, Access::Write)?;
             }
         }
         self.registrar.register(instance, self.client.is_replicated).await?;

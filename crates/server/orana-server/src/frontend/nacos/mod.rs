@@ -114,7 +114,7 @@ mod tests {
             running.await;
             drop(stop);
         });
-        let access = AccessControl::new(member, config.anonymous_policy());
+        let access = AccessControl::new(member, config.access_policy());
         let caller = access.anonymous(config.origin(Frontend::Nacos, ([127, 0, 0, 1], 1).into(), false));
         (catalog, access, caller)
     }

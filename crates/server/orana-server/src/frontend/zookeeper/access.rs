@@ -1,5 +1,5 @@
-//! The users of the server on the ZooKeeper port: `digest` and SASL logins, and the check of each request.
-//! The access lists of nodes apply in addition.
+//! The users of the server on the ZooKeeper port: logins with `digest`, SASL or a certificate, and the end of sessions
+//! with their accounts. `request_rights.rs` decides about each request.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,18 +11,16 @@ use orana_access::{AccessDenied, Account, Caller, Credentials, DigestChallenge, 
 use orana_member::panic_policy::Mutex;
 use orana_state::acl::limits;
 use orana_state::audit::USER_SCHEME;
-use orana_state::ensemble::CONFIG_PATH;
-use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{ClientIdentities, ClientIdentity};
-use orana_wire::zookeeper::request::{AuthRequest, SetWatchesRequest};
+use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
+use orana_wire::zookeeper::request::AuthRequest;
 use orana_wire::zookeeper::response::token_body;
-use orana_wire::zookeeper::{Acl, request::CreateRequest};
-use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp};
+use orana_wire::zookeeper::{ClientRequest, ErrorCode};
 use tokio::sync::watch;
 
 use super::auth;
 use super::client_connection::ClientConnection;
 use super::frontend::ZooKeeperFrontend;
+use super::request_rights::{self, RequestRights};
 use super::response_queue::{CloseState, DeferredRequest};
 
 const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,41 +33,40 @@ pub(super) struct ConnectionRights {
     /// Later requests wait while a password is checked.
     is_checking: AtomicBool,
     challenge: Mutex<Option<DigestChallenge>>,
+    /// Set until the session is bound to the user of a certificate.
+    has_unbound_user: AtomicBool,
 }
 
 fn is_unrestricted(caller: &Caller) -> bool {
-    caller.role() >= Some(Role::Client) && caller.patterns().is_none()
-}
-
-/// Clients need the directories above their nodes, and the list of members.
-fn is_shared(caller: &Caller, path: &str) -> bool {
-    path == CONFIG_PATH || caller.patterns().is_some_and(|patterns| patterns.lead_through(path))
-}
-
-/// Other clients can use such a node as a parent. Curator stores its IP address in it.
-fn is_plain_directory(node: &CreateRequest<'_>) -> bool {
-    const PERSISTENT: i32 = 0;
-    const CONTAINER: i32 = 4;
-    matches!(node.flags, PERSISTENT | CONTAINER)
-        && node.acl.as_deref() == Some(&[Acl::open_unsafe()])
-        && node.data.unwrap_or_default().len() <= 64
+    caller.role() >= Some(Role::Client) && caller.patterns().is_none() && !caller.is_guest()
 }
 
 impl ConnectionRights {
-    pub(super) fn new(frontend: &ZooKeeperFrontend, peer: SocketAddr, is_encrypted: bool) -> ConnectionRights {
-        let caller = frontend
-            .access
-            .anonymous(frontend.config.origin(Frontend::ZooKeeper, peer, is_encrypted));
+    /// `certificate` is the name in the certificate of the client.
+    pub(super) fn new(
+        frontend: &ZooKeeperFrontend,
+        peer: SocketAddr,
+        is_encrypted: bool,
+        certificate: Option<&str>,
+    ) -> ConnectionRights {
+        let origin = frontend.config.origin(Frontend::ZooKeeper, peer, is_encrypted);
+        let caller = frontend.access.identify(origin, certificate);
         ConnectionRights {
             is_unrestricted: is_unrestricted(&caller).into(),
+            has_unbound_user: caller.account().is_some().into(),
             caller: Mutex::new(caller),
             is_checking: false.into(),
             challenge: Mutex::default(),
         }
     }
 
-    fn caller(&self) -> Caller {
+    pub(super) fn caller(&self) -> Caller {
         self.caller.lock().clone()
+    }
+
+    /// `None` if the client may read and write everywhere.
+    pub(super) fn restricted_caller(&self) -> Option<Caller> {
+        (!self.is_unrestricted.load(Acquire)).then(|| self.caller())
     }
 
     pub(super) fn is_checking(&self) -> bool {
@@ -78,69 +75,40 @@ impl ConnectionRights {
 
     /// Whether the client gets events about this path.
     pub(super) fn may_see(&self, path: &str) -> bool {
-        self.is_unrestricted.load(Acquire) || {
-            let caller = self.caller();
-            caller.sees(PUBLIC_NAMESPACE, path) || is_shared(&caller, path)
-        }
-    }
-
-    /// `None` is a malformed request, which can cost a write.
-    pub(super) fn check(&self, request: Option<&ClientRequest<'_>>) -> Result<(), AccessDenied> {
-        use ClientRequest as R;
-        if self.is_unrestricted.load(Acquire) {
-            return Ok(());
-        }
-        let caller = self.caller();
-        let read = |path: Option<&str>| {
-            let path = path.unwrap_or("/");
-            caller.require(Role::Viewer, "read", path)?;
-            if is_shared(&caller, path) {
-                Ok(())
-            } else {
-                caller.check_reading(PUBLIC_NAMESPACE, path)
-            }
-        };
-        let write = |path: Option<&str>| {
-            caller.require(Role::Client, "write", path.unwrap_or("/"))?;
-            caller.check_path(PUBLIC_NAMESPACE, path.unwrap_or("/"))
-        };
-        let restore = |watches: &SetWatchesRequest<'_>| {
-            read(None)?;
-            [&watches.data, &watches.exist, &watches.child]
-                .into_iter()
-                .flatten()
-                .flatten()
-                .try_for_each(|path| read(path.as_deref()))
-        };
-        match request {
-            Some(R::Ping | R::CloseSession | R::WhoAmI | R::Sasl(_)) => Ok(()),
-            Some(R::Exists(node) | R::GetData(node) | R::GetChildren(node) | R::GetChildren2(node)) => {
-                read(node.path.as_deref())
-            }
-            Some(R::GetAcl(path) | R::GetAllChildrenNumber(path)) => read(path.as_deref()),
-            Some(R::AddWatch(watch)) => read(watch.path.as_deref()),
-            Some(R::Sync(_) | R::GetEphemerals(_) | R::CheckWatches(_) | R::RemoveWatches(_)) => read(None),
-            Some(R::SetWatches(watches)) => restore(watches),
-            Some(R::SetWatches2(watches)) => restore(&watches.one_shot),
-            Some(R::MultiRead(ops)) => read(None).and_then(|()| ops.iter().map(MultiOp::path).try_for_each(read)),
-            Some(R::Create(node) | R::Create2(node) | R::CreateContainer(node) | R::CreateTtl(node)) => {
-                match node.path.as_deref() {
-                    Some(path) if is_shared(&caller, path) && is_plain_directory(node) => {
-                        caller.require(Role::Client, "write", path)
-                    }
-                    path => write(path),
-                }
-            }
-            Some(R::Delete(node)) => write(node.path.as_deref()),
-            Some(R::SetData(node)) => write(node.path.as_deref()),
-            Some(R::SetAcl(node)) => write(node.path.as_deref()),
-            Some(R::Multi(ops)) if !ops.is_empty() => ops.iter().map(MultiOp::path).try_for_each(write),
-            _ => write(None),
-        }
+        self.is_unrestricted.load(Acquire) || request_rights::may_see(&self.caller.lock(), path)
     }
 }
 
 impl ClientConnection {
+    /// Whether the rights of the client allow a request. `None` is a malformed one.
+    pub(super) fn permits(&self, request: Option<&ClientRequest<'_>>) -> bool {
+        if self.rights.has_unbound_user.load(Relaxed) {
+            self.rights.has_unbound_user.store(false, Relaxed);
+            let identities = self.queue.lock().identities.clone();
+            self.accept(self.rights.caller(), &identities);
+        }
+        let Some(caller) = self.rights.restricted_caller() else {
+            return true;
+        };
+        let own = self.session.get().map(|session| session.lease.0);
+        let is_foreign = |path: &str| {
+            let owner = self
+                .frontend
+                .member
+                .read(|state| Some(state.node(path)?.stat().ephemeral_owner));
+            owner.is_some() && owner != own
+        };
+        let rights = RequestRights {
+            caller: &caller,
+            is_foreign: &is_foreign,
+        };
+        // The protocol has only a code for the client.
+        let checked = rights.check(request);
+        checked
+            .inspect_err(|denial| self.log_client_error(format_args!("request refused: {denial}")))
+            .is_ok()
+    }
+
     /// Answers an `auth` request. Its name can be a user of the server, or only a name in access lists.
     pub(super) fn authenticate(self: &Arc<Self>, xid: i32, request: &AuthRequest<'_>) {
         let (known, super_digest) = (
@@ -189,6 +157,12 @@ impl ClientConnection {
             .filter(|identity| *identity.scheme == *USER_SCHEME);
         self.queue.lock().identities = identities.iter().chain(user).cloned().collect();
         self.rights.is_unrestricted.store(is_unrestricted(&caller), Release);
+        if let Some(session) = self.session.get().filter(|_| caller.account().is_some()) {
+            self.frontend
+                .session_accounts
+                .lock()
+                .insert(session.lease, caller.clone());
+        }
         *self.rights.caller.lock() = caller;
     }
 
@@ -197,6 +171,14 @@ impl ClientConnection {
         if let Err(denial) = &result {
             self.frontend.stats.auth_failed.fetch_add(1, Relaxed);
             self.log_client_error(format_args!("authentication failed: {denial}"));
+        }
+        // Clients give up after "authentication failed". After a closed connection, they try again.
+        if matches!(
+            result,
+            Err(AccessDenied::TooManyAttempts | AccessDenied::Unavailable(_))
+        ) {
+            self.queue.lock().close(CloseState::Now);
+            return self.wakeup.notify();
         }
         let code = result.map_or(ErrorCode::AuthFailed, |()| ErrorCode::Ok);
         self.queue.lock().defer(DeferredRequest::Ready { xid, zxid: 0, code });
@@ -248,16 +230,17 @@ impl ZooKeeperFrontend {
         self.connections.lock().values().cloned().collect()
     }
 
-    /// Closes the connections of accounts that were changed or removed. Their clients keep their sessions and
-    /// log in again. Runs until the server stops.
+    /// Ends the sessions of accounts that were removed or have a new password. If an account has only other rights,
+    /// its clients lose their connections, keep their sessions and log in again. Runs until the server stops.
     pub(crate) async fn disconnect_changed_accounts(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
         while tokio::time::timeout(ACCOUNT_CHECK_INTERVAL, stopping.wait_for(|stopping| *stopping))
             .await
             .is_err()
         {
-            if self.access.users().is_empty() {
+            if !self.access.has_administrator() {
                 continue;
             }
+            self.end_sessions_without_account();
             for connection in self
                 .all_connections()
                 .iter()
@@ -265,6 +248,20 @@ impl ZooKeeperFrontend {
             {
                 connection.queue.lock().close(CloseState::Now);
                 connection.wakeup.notify();
+            }
+        }
+    }
+
+    /// Also reaches sessions whose clients have disconnected, or have resumed them without a login.
+    fn end_sessions_without_account(&self) {
+        let sessions = self.session_accounts.lock().clone();
+        for (lease, caller) in sessions {
+            if self.member.find_lease(lease).is_none() {
+                self.session_accounts.lock().remove(&lease);
+            } else if caller.has_lost_account() && self.member.has_majority() {
+                tracing::info!(session = %lease, account = caller.name(), "session ends with its account or password");
+                self.member
+                    .submit_and_forget(Command::of_server(CommandAction::Revoke(lease)));
             }
         }
     }

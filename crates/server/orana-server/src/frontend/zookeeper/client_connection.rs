@@ -89,6 +89,7 @@ impl ClientConnection {
         peer: SocketAddr,
         local_port: u16,
         is_encrypted: bool,
+        certificate: Option<&str>,
         writer: SocketWriter,
     ) -> Arc<ClientConnection> {
         let identities = auth::address_identity(peer.ip());
@@ -105,7 +106,7 @@ impl ClientConnection {
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
             watcher: Mutex::new(None),
-            rights: super::access::ConnectionRights::new(&frontend, peer, is_encrypted),
+            rights: super::access::ConnectionRights::new(&frontend, peer, is_encrypted, certificate),
             followed_lists: Mutex::default(),
             missing_directories: Mutex::new(None),
             connected_at: std::time::SystemTime::now(),
@@ -343,6 +344,7 @@ impl ClientConnection {
             watcher,
             lease: session.lease,
             identities,
+            rights: &self.rights,
             max_watches: self.frontend.config.max_watches_per_connection,
             max_data_bytes: self.frontend.config.max_request_bytes,
         };

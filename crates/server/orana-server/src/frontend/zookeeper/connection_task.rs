@@ -116,13 +116,21 @@ pub(super) async fn serve(
     frontend: Arc<ZooKeeperFrontend>,
 ) {
     let is_encrypted = matches!(stream, AcceptedStream::Encrypted(_));
+    let certificate = stream.certificate_name();
     let (stream, socket) = stream.into_split();
     if let Err(error) = stream.as_ref().set_nodelay(true) {
         tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
     }
     let local_port = stream.as_ref().local_addr().map_or(0, |address| address.port());
     let writer = SocketWriter::new(socket, accepted);
-    let client = ClientConnection::new(frontend.clone(), peer, local_port, is_encrypted, writer);
+    let client = ClientConnection::new(
+        frontend.clone(),
+        peer,
+        local_port,
+        is_encrypted,
+        certificate.as_deref(),
+        writer,
+    );
     frontend.connections.lock().insert(client.id, client.clone());
     let mut task = ConnectionTask {
         stream,

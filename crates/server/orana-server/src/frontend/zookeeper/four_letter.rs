@@ -32,7 +32,13 @@ pub(super) fn parse_word(bytes: &[u8]) -> Option<&'static str> {
 
 /// Queues the reply and closes the connection after it.
 pub(super) fn answer(asking: &ClientConnection, word: &'static str) {
-    let text = if asking.frontend.config.four_letter_words.contains(word) {
+    let config = &asking.frontend.config;
+    // The words have no credentials.
+    let caller = asking.rights.caller();
+    let is_trusted = caller.is_local() && caller.role().is_some();
+    let is_enabled =
+        config.four_letter_words.contains(word) && (is_trusted || config.remote_four_letter_words.contains(word));
+    let text = if is_enabled {
         let page = FourLetterReport {
             frontend: &asking.frontend,
             connection: asking,

@@ -25,6 +25,8 @@ pub struct ZooKeeperFrontend {
     pub(crate) stats: ZooKeeperCounters,
     pub(super) response_cache: ResponseCache,
     pub(super) connections: Mutex<HashMap<u64, Arc<ClientConnection>, ahash::RandomState>>,
+    /// The accounts of the sessions that have logged in at this member.
+    pub(super) session_accounts: Mutex<HashMap<orana_state::LeaseId, orana_access::Caller>>,
     /// Limits log lines about clients, by address.
     log_throttle: Mutex<LogThrottle<IpAddr>>,
     pub(super) partial_request_bytes: AtomicUsize,
@@ -41,22 +43,9 @@ impl ZooKeeperFrontend {
     /// Creates the front-end of this member.
     pub fn new(
         member: MemberHandle,
-        mut config: Arc<ServerConfig>,
+        config: Arc<ServerConfig>,
         access: Arc<orana_access::AccessControl>,
     ) -> Arc<ZooKeeperFrontend> {
-        // Four-letter words have no credentials, and the others show paths, addresses and sessions.
-        if config
-            .anonymous_policy()
-            .role(
-                orana_access::Frontend::ZooKeeper,
-                config.zookeeper.is_none_or(crate::config::is_loopback),
-            )
-            .is_none()
-        {
-            Arc::make_mut(&mut config)
-                .four_letter_words
-                .retain(|word| matches!(*word, "ruok" | "isro" | "srvr" | "mntr"));
-        }
         let output_budget = OutputBudget::new(config.max_unread_bytes);
         Arc::new(ZooKeeperFrontend {
             member,
@@ -67,6 +56,7 @@ impl ZooKeeperFrontend {
             output_budget,
             evicting: AtomicBool::new(false),
             connections: Mutex::default(),
+            session_accounts: Mutex::default(),
             log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
             partial_request_bytes: AtomicUsize::new(0),
             started: Instant::now(),

@@ -14,6 +14,7 @@
 //! same event to many clients.
 
 mod access;
+mod access_lists;
 mod auth;
 mod client_connection;
 mod command;
@@ -28,6 +29,7 @@ mod output_budget;
 mod read;
 mod reconfig;
 mod request;
+mod request_rights;
 mod response_cache;
 mod response_queue;
 mod session;

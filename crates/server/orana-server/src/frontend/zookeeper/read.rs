@@ -16,8 +16,10 @@ use orana_wire::zookeeper::response::{
 };
 use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp, MultiResult, NullableString, multi};
 
+use super::access::ConnectionRights;
 use super::auth::identity_parts;
 use super::command::{self, wire_stat};
+use super::request_rights::count_visible;
 use super::response_cache::{ResponseCache, ResponseKind};
 use super::response_queue::ResponseQueue;
 use super::watch;
@@ -33,6 +35,7 @@ pub(super) struct ReadContext<'a> {
     pub(super) watcher: &'a WatchHandle,
     pub(super) lease: LeaseId,
     pub(super) identities: &'a [ClientIdentity],
+    pub(super) rights: &'a ConnectionRights,
     pub(super) max_watches: usize,
     /// Clients close their connection if a reply has more data.
     pub(super) max_data_bytes: usize,
@@ -313,10 +316,12 @@ impl ReadContext<'_> {
         };
         match self.readable(path) {
             Ok(node) => {
+                let count = match self.rights.restricted_caller() {
+                    Some(caller) => count_visible(&caller, path, node),
+                    None => node.descendants(),
+                };
                 queue.release_held_events();
-                queue.reply(xid, self.state.zxid().0, |body| {
-                    number_body(body, node.descendants() as i32)
-                });
+                queue.reply(xid, self.state.zxid().0, |body| number_body(body, count as i32));
             }
             Err(code) => self.refuse_at(xid, code, path, queue),
         }

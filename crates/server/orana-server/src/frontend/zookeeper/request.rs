@@ -12,6 +12,7 @@ use orana_wire::zookeeper::record::RecordReader;
 use orana_wire::zookeeper::request::{RequestDecodeError, decode_request};
 use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ErrorCode, OpCode, RequestHeader};
 
+use super::access_lists;
 use super::client_connection::ClientConnection;
 use super::command::{self, ReplyKind};
 use super::response_queue::{CloseState, DeferredRequest, ResponseQueue};
@@ -270,7 +271,7 @@ impl ClientConnection {
                 self.continue_sasl(xid, token.unwrap_or_default());
                 return Ok(true);
             }
-            decoded if self.rights.check(decoded.as_ref().ok()).is_err() => {
+            decoded if !self.permits(decoded.as_ref().ok()) => {
                 self.answer_reads(pending_reads, now);
                 self.queue.lock().defer(DeferredRequest::Ready {
                     xid,
@@ -423,9 +424,15 @@ impl ClientConnection {
             identities: self.queue.lock().identities.clone(),
             action,
         };
+        if access_lists::creates_protected_node(&mut command.action)
+            && let Some(before) = access_lists::keep_shared_nodes_open(&self.rights.caller(), &mut command.action)
+        {
+            self.frontend.member.submit_and_forget(before);
+        }
         if let Some(limit) = limits::refuse_oversized_lists(&mut command.action, &command.identities) {
             self.log_client_error(format_args!("write refused: {limit}"));
         }
+        command.action = access_lists::audited(command.action);
         self.frontend.member.submit(command, bytes, self.clone(), tag);
     }
 

@@ -1,6 +1,7 @@
 //! The routes for operators. Each line names the role and the operation; method and path follow from the type
 //! of the operation's request.
 
+pub(super) mod audit_stream;
 pub(super) mod events;
 
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use orana_access::Role::{Admin, Operator, Viewer};
 use orana_api::{ExplainProblem, ProblemAdvice};
 use orana_operations::Operations;
 
-use super::routing::RouteAccess::Public;
+use super::routing::RouteAccess::{Public, ViewerButNoGuest};
 use super::routing::{AnswerHead, ApiRouter, RouteContext, route};
 use crate::http::ApiError;
 
@@ -72,7 +73,7 @@ fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
 }
 
 fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
-    let get = route(Viewer, Operations::get_config).head(|config| AnswerHead {
+    let get = route(ViewerButNoGuest, Operations::get_config).head(|config| AnswerHead {
         etag: Some(config.etag.clone()),
         ..AnswerHead::default()
     });
@@ -85,28 +86,40 @@ fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         });
     router
         .add(on, route(Viewer, Operations::list_rules).rows(|list| list.rules))
-        .add(on, route(Viewer, Operations::list_configs).rows(|list| list.configs))
+        .add(
+            on,
+            route(ViewerButNoGuest, Operations::list_configs).rows(|list| list.configs),
+        )
         .add(on, get)
         .add(on, put)
         .add(on, route(Operator, Operations::delete_config))
         .add(on, route(Operator, Operations::start_gray_release))
         .add(on, route(Operator, Operations::end_gray_release))
-        .add(on, route(Viewer, Operations::list_versions).rows(|list| list.versions))
-        .add(on, route(Viewer, Operations::get_version))
-        .add(on, route(Viewer, Operations::diff_versions))
-        .add(on, route(Viewer, Operations::get_draft))
+        .add(
+            on,
+            route(ViewerButNoGuest, Operations::list_versions).rows(|list| list.versions),
+        )
+        .add(on, route(ViewerButNoGuest, Operations::get_version))
+        .add(on, route(ViewerButNoGuest, Operations::diff_versions))
+        .add(on, route(ViewerButNoGuest, Operations::get_draft))
         .add(on, route(Operator, Operations::put_draft))
         .add(on, route(Operator, Operations::delete_draft))
 }
 
 fn changes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
     router
-        .add(on, route(Viewer, Operations::list_changes).rows(|list| list.changes))
+        .add(
+            on,
+            route(ViewerButNoGuest, Operations::list_changes).rows(|list| list.changes),
+        )
         .add(on, route(Operator, Operations::apply_intent).creates())
-        .add(on, route(Viewer, Operations::get_change))
+        .add(on, route(ViewerButNoGuest, Operations::get_change))
         .add(on, route(Operator, Operations::undo_change))
         .add(on, route(Operator, Operations::call_method))
-        .add(on, route(Viewer, Operations::list_audit).rows(|list| list.entries))
+        .add(
+            on,
+            route(ViewerButNoGuest, Operations::list_audit).rows(|list| list.entries),
+        )
 }
 
 fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
@@ -115,7 +128,7 @@ fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Viewer, Operations::list_top).rows(|list| list.rows))
         .add(on, route(Viewer, Operations::prometheus_targets))
         .add(on, route(Viewer, Operations::centre))
-        .add(on, route(Viewer, Operations::self_check))
+        .add(on, route(ViewerButNoGuest, Operations::self_check))
 }
 
 fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
@@ -128,6 +141,10 @@ fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Admin, Operations::list_tokens).rows(|list| list.tokens))
         .add(on, route(Admin, Operations::add_token).creates())
         .add(on, route(Admin, Operations::remove_token))
+        .add(
+            on,
+            route(Viewer, Operations::change_password).head(|login| cookie(Some(&login.ticket))),
+        )
         .add(on, set_up.head(|login| cookie(Some(&login.ticket))))
         .add(
             on,

@@ -38,7 +38,9 @@ pub(super) enum RouteAccess {
     Role(Role),
     /// Those with at least this role and without patterns, because the route concerns all services.
     RoleEverywhere(Role),
-    /// Administrators, and processes of the server's own user on its machine.
+    /// Viewers, but no guests, because the route shows configurations or what other clients have done.
+    ViewerButNoGuest,
+    /// Administrators. Until there is one, also processes of the server's own user on its machine.
     AdminOrServerUser(RequestGuard),
 }
 
@@ -57,6 +59,7 @@ impl RouteAccess {
         match self {
             RouteAccess::Public => None,
             RouteAccess::Role(role) | RouteAccess::RoleEverywhere(role) => Some(*role),
+            RouteAccess::ViewerButNoGuest => Some(Role::Viewer),
             RouteAccess::AdminOrServerUser(_) => Some(Role::Admin),
         }
     }
@@ -71,9 +74,16 @@ impl RouteAccess {
                 require(*role)?;
                 caller.check_path("*", "/")?;
             }
+            RouteAccess::ViewerButNoGuest => {
+                require(Role::Viewer)?;
+                if caller.is_guest() {
+                    let denial = AccessDenied::Anonymous(Role::Viewer);
+                    return Err(caller.refuse(head.method.as_str(), head.uri.path(), denial).into());
+                }
+            }
             RouteAccess::AdminOrServerUser(guard) => {
                 require(Role::Viewer)?;
-                if caller.account().is_some() {
+                if caller.account().is_some() || !caller.precedes_setup() {
                     require(Role::Admin)?;
                 } else {
                     guard.check_server_user(head)?;

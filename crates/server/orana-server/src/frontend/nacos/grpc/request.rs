@@ -132,9 +132,14 @@ async fn admit(
         connection.peer,
         config.http_tls != crate::config::TlsMode::Off,
     );
-    let caller = match header(payload, "accessToken") {
-        token if token.is_empty() => access.anonymous(origin),
-        token => access.authenticate(origin, Credentials::Bearer(token)).await?,
+    let token = header(payload, "accessToken");
+    let credentials = (!token.is_empty()).then_some(Credentials::Bearer(token));
+    let caller = match credentials.filter(|credentials| !access.ignores(origin, credentials)) {
+        Some(credentials) => access.authenticate(origin, credentials).await?,
+        None => {
+            let certificate = orana_rpc::Context::current().and_then(|call| call.certificate_name().cloned());
+            access.identify(origin, certificate.as_deref())
+        }
     };
     if only_reads(request) {
         caller.require(Role::Viewer, "read", "gRPC")?;

@@ -33,7 +33,7 @@ async fn frontend(dir: &Path) -> Arc<NacosGrpcFrontend> {
 
 async fn frontend_with(dir: &Path, config: ServerConfig) -> Arc<NacosGrpcFrontend> {
     let (catalog, ..) = start_catalog(dir).await;
-    let access = orana_access::AccessControl::new(catalog.member().clone(), config.anonymous_policy());
+    let access = orana_access::AccessControl::new(catalog.member().clone(), config.access_policy());
     let naming = NamingService::new(catalog.clone());
     NacosGrpcFrontend::new(catalog, Arc::new(config), access, naming)
 }

@@ -3,9 +3,8 @@
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use orana_access::{Credentials, Role, SessionTicket};
+use orana_access::Role;
 use orana_catalog::{DEFAULT_CLUSTER, SettingChange};
-use orana_member::unix_ms;
 use orana_state::InstanceAddress;
 use orana_state::setting::CheckMethod;
 use serde_json::{Value, json};
@@ -196,18 +195,11 @@ pub(super) async fn probe(_request: NamingRequest) -> &'static str {
 pub(super) async fn login(request: NamingRequest) -> Response {
     let origin = request.caller.origin();
     let [name, password] = ["username", "password"].map(|name| request.parameters.find(&[name]).unwrap_or_default());
-    let caller = match request
-        .frontend
-        .access
-        .authenticate(origin, Credentials::Password(name.into(), password.into()))
-        .await
-    {
-        Ok(caller) => caller,
+    let (caller, ticket) = match request.frontend.access.log_in(origin, name, password).await {
+        Ok(login) => login,
         Err(denial) => return (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
     };
-    let token = caller.account().map_or(TOKEN.to_owned(), |account| {
-        SessionTicket::new(account, unix_ms()).sign(account, unix_ms())
-    });
+    let token = ticket.unwrap_or_else(|| TOKEN.to_owned());
     let is_admin = caller.account().is_none_or(|account| account.role == Role::Admin);
     let body = json!({"accessToken": token, "tokenTtl": TOKEN_TTL, "globalAdmin": is_admin, "username": name});
     ([(header::AUTHORIZATION, format!("Bearer {token}"))], axum::Json(body)).into_response()

@@ -65,6 +65,9 @@ impl NamingService {
     pub(crate) fn renew(&self, caller: &Caller, service: &ServiceId, instance: &Instance) -> Option<u32> {
         let now = Instant::now();
         let key = self.find(caller, service, instance)?;
+        if !caller.may_write(&key.namespace, &key.directory) {
+            self.catalog.check_own_registration(caller, &key).ok()?;
+        }
         let member = self.catalog.member();
         let (lease, schedule) = member.read(|state| {
             let registration = state.registration(&key)?;

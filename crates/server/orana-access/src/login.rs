@@ -1,0 +1,324 @@
+//! Checks passwords, tokens and tickets, starts sessions, and sets passwords.
+
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_member::unix_ms;
+use orana_state::audit::LOG_IN;
+use orana_state::{Command, CommandAction};
+
+use crate::account::{Account, AccountKind, TOKEN_PREFIX, is_same_secret, sha256};
+use crate::caller::{AccessDenied, Caller, ClientOrigin, Frontend};
+use crate::control::AccessControl;
+use crate::digest_md5::{DigestChallenge, DigestResponse};
+use crate::hash_queue::HashLane;
+use crate::ticket::{SessionTicket, TICKET_PREFIX, TicketKey};
+
+const TOKEN_USE_PRECISION_MS: i64 = 3_600_000;
+/// The least time of a failed check. An invented name costs no slow hash, and this hides the difference.
+const FAILURE_DELAY: Duration = Duration::from_millis(100);
+const MAX_VERIFIED_TICKETS: usize = 50_000;
+/// Other logins of the same account can change its record at the same time.
+const MAX_KEY_WRITES: usize = 4;
+
+/// The proof that a client has sent.
+pub enum Credentials {
+    /// Name and password. The password can be a token, with any name.
+    Password(String, String),
+    /// A token, or the ticket of a session.
+    Bearer(String),
+}
+
+/// What a member remembers of a password that has matched, so that many clients can reconnect at once.
+pub(crate) struct ConfirmedPassword {
+    slow_hash: String,
+    fast_hash: String,
+    /// Derived when the first client asks for a ticket.
+    ticket_key: Option<TicketKey>,
+}
+
+fn unavailable(error: impl ToString) -> AccessDenied {
+    AccessDenied::Unavailable(error.to_string())
+}
+
+impl AccessControl {
+    /// Whether the credentials are meant for another product and have no effect. Clients keep the names and
+    /// tokens of the registry that Orana has replaced, and ZooKeeper's access lists have their own users.
+    pub fn ignores(&self, origin: ClientOrigin, credentials: &Credentials) -> bool {
+        origin.frontend != Frontend::Http
+            && self.anonymous_role(origin).is_some()
+            && match credentials {
+                Credentials::Password(name, password) => {
+                    !password.starts_with(TOKEN_PREFIX) && self.user(name).is_none()
+                }
+                Credentials::Bearer(text) => !text.starts_with(TOKEN_PREFIX) && !text.starts_with(TICKET_PREFIX),
+            }
+    }
+
+    /// Checks credentials. The login or its refusal is audited.
+    ///
+    /// # Errors
+    /// If they are wrong, have come without TLS, or there were too many failures.
+    pub async fn authenticate(
+        self: &Arc<Self>,
+        origin: ClientOrigin,
+        credentials: Credentials,
+    ) -> Result<Caller, AccessDenied> {
+        self.check_credentials(origin, credentials, false).await
+    }
+
+    /// Like [`AccessControl::authenticate`], and starts a session. There is no ticket if the credentials are
+    /// [ignored](AccessControl::ignores).
+    ///
+    /// # Errors
+    /// Also if this is the first session of an account of an earlier version, and the member cannot write.
+    pub async fn log_in(
+        self: &Arc<Self>,
+        origin: ClientOrigin,
+        name: &str,
+        password: &str,
+    ) -> Result<(Caller, Option<String>), AccessDenied> {
+        let credentials = Credentials::Password(name.to_owned(), password.to_owned());
+        let is_person = origin.frontend == Frontend::Http;
+        let caller = self.check_credentials(origin, credentials, is_person).await?;
+        let Some(account) = caller.account() else {
+            return Ok((caller, None));
+        };
+        let key = match account.kind {
+            AccountKind::Token => TicketKey::of_token(password),
+            AccountKind::User => self.ticket_key(account, password).await,
+        };
+        let key = key.map_err(unavailable)?;
+        if account.ticket_key.is_none() {
+            Box::pin(self.store_ticket_key(account, &key)).await?;
+        }
+        let ticket = key.issue(account, unix_ms());
+        Ok((caller, Some(ticket)))
+    }
+
+    /// Checks the response to a SASL challenge, and returns the last message for the client. It needs no TLS,
+    /// because the password is not sent.
+    ///
+    /// # Errors
+    /// If the response is wrong, the user has no secret for this mechanism, or there were too many failures.
+    pub fn authenticate_digest(
+        self: &Arc<Self>,
+        origin: ClientOrigin,
+        challenge: &DigestChallenge,
+        response: &str,
+    ) -> Result<(Caller, String), AccessDenied> {
+        let response = DigestResponse::parse(response);
+        let name = response.field("username");
+        let checked = self.admit(origin.address, name).and_then(|()| {
+            let proved = self.user(name).and_then(|user| {
+                let proof = challenge.verify(&response, user.digest_md5.as_ref()?)?;
+                Some((user, proof))
+            });
+            proved.ok_or_else(|| self.record_failure(origin.address, name))
+        });
+        let (user, proof) = checked.map_err(|denial| self.refuse_login(origin, name, denial))?;
+        Ok((self.accept(origin, user, "DIGEST-MD5", false), proof))
+    }
+
+    /// Returns the ticket with its account, if the text is a valid ticket.
+    pub fn verify_ticket(&self, text: &str) -> Option<(SessionTicket, Account)> {
+        let (ticket, account) = self.member.read(|state| SessionTicket::open(text, state, unix_ms()))?;
+        let fingerprint = ticket.fingerprint(&account);
+        if self.verified_tickets.lock().contains(&fingerprint) {
+            return Some((ticket, account));
+        }
+        if !ticket.is_signed_by(&account) {
+            return None;
+        }
+        let mut verified = self.verified_tickets.lock();
+        if verified.len() >= MAX_VERIFIED_TICKETS {
+            verified.clear();
+        }
+        verified.insert(fingerprint);
+        Some((ticket, account))
+    }
+
+    /// Returns the user with a new password, and the key for its tickets. The caller stores the user.
+    ///
+    /// # Errors
+    /// If the system provides no random numbers or no memory.
+    pub async fn set_password(
+        &self,
+        mut user: Account,
+        password: String,
+        with_digest_md5: bool,
+    ) -> io::Result<(Account, TicketKey)> {
+        let turn = self.hashes.wait(HashLane::NewPassword).await?;
+        let job = move || {
+            let key = user.set_password(&password, with_digest_md5)?;
+            Ok((user, key))
+        };
+        turn.run(job).await?
+    }
+
+    async fn check_credentials(
+        self: &Arc<Self>,
+        origin: ClientOrigin,
+        credentials: Credentials,
+        is_person: bool,
+    ) -> Result<Caller, AccessDenied> {
+        if self.ignores(origin, &credentials) {
+            return Ok(self.anonymous(origin));
+        }
+        let (name, secret) = match &credentials {
+            Credentials::Password(name, password) => (Some(&**name), password),
+            Credentials::Bearer(text) => (None, text),
+        };
+        let refuse = |denial| self.refuse_login(origin, name.unwrap_or_default(), denial);
+        if !self.policy.accepts_secrets(origin) {
+            return Err(refuse(AccessDenied::PlainText(origin.frontend)));
+        }
+        if let Some(token) = self.check_token(secret) {
+            return Ok(self.accept(origin, token, "token", is_person));
+        }
+        let Some(name) = name else {
+            // The login was audited when it got this ticket.
+            let session = self.verify_ticket(secret);
+            let (_, account) = session.ok_or_else(|| refuse(AccessDenied::WrongCredentials))?;
+            return Ok(Caller::new(self.clone(), origin, Some(account.role), Some(account)));
+        };
+        let started = tokio::time::Instant::now();
+        match self.check_password(origin.address, name, secret).await {
+            Ok(user) => Ok(self.accept(origin, user, "password", is_person)),
+            Err(denial) => {
+                let denial = refuse(denial);
+                tokio::time::sleep_until(started + FAILURE_DELAY).await;
+                Err(denial)
+            }
+        }
+    }
+
+    fn refuse_login(self: &Arc<Self>, origin: ClientOrigin, name: &str, denial: AccessDenied) -> AccessDenied {
+        // An unknown name may be a password in the wrong field.
+        let subject = if self.user(name).is_some() { name } else { "" };
+        self.anonymous(origin).refuse(LOG_IN, subject, denial)
+    }
+
+    fn admit(&self, address: IpAddr, name: &str) -> Result<(), AccessDenied> {
+        if self.limiter.lock().admits(address, name, Instant::now()) {
+            Ok(())
+        } else {
+            Err(AccessDenied::TooManyAttempts)
+        }
+    }
+
+    fn record_failure(&self, address: IpAddr, name: &str) -> AccessDenied {
+        let exists = self.user(name).is_some();
+        self.limiter
+            .lock()
+            .record_failure(address, name, exists, Instant::now());
+        AccessDenied::WrongCredentials
+    }
+
+    fn check_token(&self, text: &str) -> Option<Account> {
+        let (name, _) = text.strip_prefix(TOKEN_PREFIX)?.rsplit_once('_')?;
+        let now = unix_ms();
+        let token = self
+            .member
+            .read(|state| Account::read(state, AccountKind::Token, name).filter(|token| token.is_current(state, now)));
+        let mut token = token.filter(|token| is_same_secret(&token.hash, &sha256(text)))?;
+        if token.used_at.is_none_or(|used| now - used > TOKEN_USE_PRECISION_MS) {
+            token.used_at = Some(now);
+            self.write_if_possible(Command::of_server(CommandAction::WriteRecord(token.save())));
+        }
+        Some(token)
+    }
+
+    async fn check_password(
+        self: &Arc<Self>,
+        address: IpAddr,
+        name: &str,
+        password: &str,
+    ) -> Result<Account, AccessDenied> {
+        self.admit(address, name)?;
+        let user = self.user(name).ok_or_else(|| self.record_failure(address, name))?;
+        let fast_hash = sha256(&format!("{} {password}", user.hash));
+        if self.compare_with_confirmed(address, &user, &fast_hash)? {
+            return Ok(user);
+        }
+        let turn = self.hashes.wait(HashLane::Login(user.name.clone())).await;
+        let turn = turn.map_err(unavailable)?;
+        // The jobs before this one may have confirmed the password, or used up the guesses.
+        self.admit(address, name)?;
+        if self.compare_with_confirmed(address, &user, &fast_hash)? {
+            return Ok(user);
+        }
+        let control = self.clone();
+        let password = password.to_owned();
+        // The job records its result, because its client may not wait for it.
+        let job = move || {
+            if !user.has_password(&password) {
+                return Err(control.record_failure(address, &user.name));
+            }
+            let confirmed = ConfirmedPassword {
+                slow_hash: user.hash.clone(),
+                fast_hash,
+                ticket_key: None,
+            };
+            control.confirmed.lock().insert(user.name.clone(), confirmed);
+            Ok(user)
+        };
+        turn.run(job).await.map_err(unavailable)?
+    }
+
+    /// False until the slow hash has confirmed the present password once. After that, a wrong one is an error.
+    fn compare_with_confirmed(&self, address: IpAddr, user: &Account, fast_hash: &str) -> Result<bool, AccessDenied> {
+        match self.with_confirmed(user, |known| is_same_secret(&known.fast_hash, fast_hash)) {
+            None => Ok(false),
+            Some(true) => Ok(true),
+            Some(false) => Err(self.record_failure(address, &user.name)),
+        }
+    }
+
+    fn with_confirmed<T>(&self, user: &Account, action: impl FnOnce(&mut ConfirmedPassword) -> T) -> Option<T> {
+        let mut confirmed = self.confirmed.lock();
+        let known = confirmed.get_mut(&user.name);
+        known.filter(|known| known.slow_hash == user.hash).map(action)
+    }
+
+    /// `password` was checked.
+    async fn ticket_key(self: &Arc<Self>, user: &Account, password: &str) -> io::Result<TicketKey> {
+        let remembered = || self.with_confirmed(user, |known| known.ticket_key.clone()).flatten();
+        if let Some(key) = remembered() {
+            return Ok(key);
+        }
+        let turn = self.hashes.wait(HashLane::Login(user.name.clone())).await?;
+        if let Some(key) = remembered() {
+            return Ok(key);
+        }
+        let control = self.clone();
+        let user = user.clone();
+        let password = password.to_owned();
+        let job = move || {
+            let key = user.derive_ticket_key(&password)?;
+            control.with_confirmed(&user, |known| known.ticket_key = Some(key.clone()));
+            Ok(key)
+        };
+        turn.run(job).await?
+    }
+
+    /// Gives an account of an earlier version the public half of its key.
+    async fn store_ticket_key(&self, account: &Account, key: &TicketKey) -> Result<(), AccessDenied> {
+        for _ in 0..MAX_KEY_WRITES {
+            let stored = self
+                .member
+                .read(|state| Account::read(state, account.kind, &account.name));
+            let stored = stored.filter(|stored| stored.hash == account.hash);
+            let mut stored = stored.ok_or(AccessDenied::WrongCredentials)?;
+            if stored.ticket_key.is_some() {
+                return Ok(());
+            }
+            stored.ticket_key = Some(key.public_half());
+            let save = Command::of_server(CommandAction::WriteRecord(stored.save()));
+            self.member.propose(save).await.map_err(unavailable)?;
+        }
+        Err(unavailable("other clients keep changing the account"))
+    }
+}

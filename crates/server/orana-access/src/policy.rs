@@ -1,0 +1,52 @@
+//! The settings that decide what a client may do before it has an account.
+
+use crate::account::Role;
+use crate::caller::{ClientOrigin, Frontend};
+
+/// The settings of the access control.
+#[derive(Clone, Debug, Default)]
+pub struct AccessPolicy {
+    /// The front-ends that serve clients without an account.
+    pub anonymous: AnonymousPolicy,
+    /// The front-ends that accept passwords and tokens from other machines without TLS.
+    pub plain_logins: Vec<Frontend>,
+    /// For tests, which have only loopback: no client is local.
+    pub has_only_remote_clients: bool,
+}
+
+/// The front-ends that serve clients without an account.
+#[derive(Clone, Debug, Default)]
+pub struct AnonymousPolicy {
+    /// On loopback ports, where such a client is an operator until there is an administrator.
+    pub on_loopback: Vec<Frontend>,
+    /// On other ports, where it has the role `client`.
+    pub elsewhere: Vec<Frontend>,
+}
+
+impl AnonymousPolicy {
+    /// The role of a client without an account, while there is no administrator.
+    pub fn role(&self, frontend: Frontend, is_loopback_port: bool) -> Option<Role> {
+        if is_loopback_port {
+            self.on_loopback.contains(&frontend).then_some(Role::Operator)
+        } else {
+            self.elsewhere.contains(&frontend).then_some(Role::Client)
+        }
+    }
+
+    /// Whether Nacos clients of other machines need a login. The other ports must not give away what it protects.
+    pub fn protects_configurations(&self) -> bool {
+        !self.elsewhere.contains(&Frontend::Nacos)
+    }
+}
+
+impl AccessPolicy {
+    /// Whether the client runs on the machine of the server.
+    pub fn is_local(&self, origin: ClientOrigin) -> bool {
+        origin.is_loopback_port && !self.has_only_remote_clients
+    }
+
+    /// Whether the client may send a password, a token or the setup secret on this connection.
+    pub fn accepts_secrets(&self, origin: ClientOrigin) -> bool {
+        self.is_local(origin) || origin.is_encrypted || self.plain_logins.contains(&origin.frontend)
+    }
+}

@@ -1,0 +1,69 @@
+//! Remembers the services whose health checks a remote client has influenced: with a persistent instance, a check, or
+//! the settings of a cluster. Each of the three can lead a check to another target, so the mark belongs to the service.
+
+use orana_access::Caller;
+use orana_member::unix_ms;
+use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, State};
+
+use crate::{Author, Catalog, CatalogError, ServiceSettings};
+
+/// The name of a record is the namespace and the path of a directory. Its data name the first remote client.
+const AREA: &str = "remote-checks";
+/// An older mark is written again before it is relied on.
+const REFRESH_MS: i64 = 1_800_000;
+/// A mark without use is removed at this age. The distance to [`REFRESH_MS`] protects the writes that are on their way.
+const RETENTION_MS: i64 = 2 * REFRESH_MS;
+
+fn record_name(directory: &ServiceDirectory) -> String {
+    [&*directory.namespace, &directory.path].concat()
+}
+
+/// The account or address of the remote client, if there is one.
+pub(super) fn remote_author(state: &State, directory: &ServiceDirectory) -> Option<String> {
+    let record = state.record(&[AREA, &record_name(directory)])?;
+    Some(String::from_utf8_lossy(record.data).into_owned())
+}
+
+impl Catalog {
+    /// Must precede each write that can start or change a health check in the directory.
+    pub(crate) async fn note_author_of_checks(
+        &self,
+        caller: &Caller,
+        directory: &ServiceDirectory,
+    ) -> Result<(), CatalogError> {
+        if caller.is_local() {
+            return Ok(());
+        }
+        let name = record_name(directory);
+        let data = self.member.read(|state| match state.record(&[AREA, &name]) {
+            Some(record) if unix_ms() - record.changed_at < REFRESH_MS => None,
+            Some(record) => Some(record.data.to_vec()),
+            None => Some(caller.name().into()),
+        });
+        if data.is_some() {
+            let write = CommandAction::WriteRecord(RecordWrite::new(&[AREA, &name], data));
+            self.execute(Author::Server, &directory.path, write).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the marks of the services that have neither persistent instances nor settings.
+    pub(crate) fn forget_authors_of_checks(&self, now: i64) {
+        let state = self.member.clone_state();
+        for record in state
+            .records(&[AREA])
+            .filter(|record| now - record.changed_at > RETENTION_MS)
+        {
+            let (namespace, path) = record.name.split_at(record.name.find('/').unwrap_or_default());
+            let directory = ServiceDirectory::new(namespace, path);
+            let is_used = self.index.listing(&directory).has_persistent
+                || state.settings(&directory).into_iter().next().is_some()
+                || !ServiceSettings::services_in(&state, &directory).is_empty();
+            if !is_used {
+                let removal = RecordWrite::new(&[AREA, record.name], None).expecting(record.changed);
+                self.member
+                    .submit_and_forget(Command::of_server(CommandAction::WriteRecord(removal)));
+            }
+        }
+    }
+}

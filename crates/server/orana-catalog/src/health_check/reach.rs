@@ -1,0 +1,68 @@
+//! The addresses that a health check may connect to. A remote client must not reach through the server what it cannot
+//! reach itself: the loopback of the server, or the metadata service of a cloud.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use ipnet::IpNet;
+
+/// The targets of one check.
+#[derive(Clone, Debug)]
+pub(super) enum CheckReach {
+    /// Only local clients have asked for the check.
+    Everywhere,
+    /// These networks; if there are none, all ordinary addresses.
+    Networks(Arc<[IpNet]>),
+}
+
+impl CheckReach {
+    /// `address` is the result of the look-up, because any name can lead to loopback.
+    pub(super) fn includes(&self, address: IpAddr) -> bool {
+        let address = address.to_canonical();
+        match self {
+            CheckReach::Everywhere => true,
+            CheckReach::Networks(networks) if networks.is_empty() => is_ordinary(address),
+            CheckReach::Networks(networks) => networks.iter().any(|network| network.contains(&address)),
+        }
+    }
+}
+
+fn is_ordinary(address: IpAddr) -> bool {
+    let is_special = match address {
+        // Linux connects `0.0.0.0` to this machine.
+        IpAddr::V4(address) => address.is_link_local() || address.is_broadcast() || matches!(address.octets(), [0, ..]),
+        IpAddr::V6(address) => address.is_unicast_link_local() || address.is_unspecified(),
+    };
+    !is_special && !address.is_loopback() && !address.is_multicast()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remote_client_reaches_ordinary_addresses_or_the_named_networks() {
+        let default = CheckReach::Networks([].into());
+        let named = CheckReach::Networks(["127.0.0.0/8".parse().unwrap()].into());
+        for (address, by_default, when_named) in [
+            ("10.0.0.1", true, false),
+            ("fd00::1", true, false),
+            ("127.9.0.1", false, true),
+            ("::ffff:127.0.0.1", false, true),
+            ("::1", false, false),
+            ("0.0.0.0", false, false),
+            ("::", false, false),
+            ("::ffff:0.0.0.0", false, false),
+            ("169.254.169.254", false, false),
+            ("fe80::1", false, false),
+        ] {
+            let address = address.parse().unwrap();
+            assert_eq!(
+                (default.includes(address), named.includes(address)),
+                (by_default, when_named),
+                "{address}"
+            );
+            assert!(CheckReach::Everywhere.includes(address));
+        }
+    }
+}

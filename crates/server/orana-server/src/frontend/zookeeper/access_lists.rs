@@ -1,0 +1,124 @@
+//! The access lists in the writes of ZooKeeper clients: keeps the nodes open that all applications share, and audits
+//! changes of lists.
+
+use std::slice;
+
+use orana_access::{Caller, places};
+use orana_state::audit::{AuditNote, AuditedChange, SET_ACCESS_LIST};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
+
+use super::request_rights::is_shared;
+
+/// The entries of a list that the audit log names.
+const MAX_DESCRIBED_ENTRIES: usize = 8;
+
+fn is_open(acl: &[AclEntry]) -> bool {
+    matches!(acl, [only] if only.permissions == 31 && &*only.scheme == "world")
+}
+
+fn writes(action: &mut CommandAction) -> &mut [WriteOp] {
+    match action {
+        CommandAction::Write(write) => slice::from_mut(write),
+        CommandAction::Multi(writes) => writes,
+        _ => &mut [],
+    }
+}
+
+/// Whether the action creates a node with another list than the open one.
+pub(super) fn creates_protected_node(action: &mut CommandAction) -> bool {
+    writes(action).iter().any(
+        |write| matches!(write, WriteOp::Create { acl, .. } | WriteOp::CreateWithParents { acl, .. } if !is_open(acl)),
+    )
+}
+
+/// A Dubbo client with credentials creates each node with the scheme `auth`, which would lock out the applications
+/// that have other accounts. The grants of the accounts protect these nodes instead.
+fn stays_open(caller: &Caller, path: &str) -> bool {
+    if caller.account().is_none() {
+        return caller.is_guest() && places::is_top_directory(path);
+    }
+    places::is_registry_node(path)
+        || is_shared(caller, path)
+        || (!caller.may_write(PUBLIC_NAMESPACE, path) && caller.may_prepare_directory(PUBLIC_NAMESPACE, path))
+}
+
+/// Keeps shared nodes open. Returns a command that must precede the action, if one is needed.
+pub(super) fn keep_shared_nodes_open(caller: &Caller, action: &mut CommandAction) -> Option<Command> {
+    for write in writes(action) {
+        if let WriteOp::Create { path, acl, .. } | WriteOp::CreateWithParents { path, acl, .. } = write
+            && matches!(&acl[..], [only] if &*only.scheme == "auth")
+            && stays_open(caller, path)
+        {
+            *acl = vec![AclEntry::open()];
+        }
+    }
+    // Missing parents get the list of their node.
+    let CommandAction::Write(WriteOp::CreateWithParents {
+        path,
+        data,
+        acl,
+        lifetime,
+        ..
+    }) = action
+    else {
+        return None;
+    };
+    if is_open(acl) || (!caller.is_guest() && caller.patterns().is_none()) {
+        return None;
+    }
+    match path.split('/').take(3).collect::<Vec<_>>()[..] {
+        ["", "dubbo", "config" | "mapping" | "metadata"] => {
+            *action = CommandAction::Write(WriteOp::Create {
+                path: path.clone(),
+                data: data.take(),
+                acl: std::mem::take(acl),
+                lifetime: *lifetime,
+                sequential: false,
+            });
+            None
+        }
+        ["", root @ ("dubbo" | "services"), _] => Some(Command::of_server(CommandAction::Write(WriteOp::Create {
+            path: format!("/{root}").into(),
+            data: Some(Vec::new()),
+            acl: vec![AclEntry::open()],
+            lifetime: NodeLifetime::Persistent,
+            sequential: false,
+        }))),
+        _ => None,
+    }
+}
+
+/// Gives the change of an access list its entry in the audit log.
+pub(super) fn audited(action: CommandAction) -> CommandAction {
+    let CommandAction::Write(WriteOp::SetAcl { path, acl, version }) = action else {
+        return action;
+    };
+    let entries: Vec<_> = acl.iter().take(MAX_DESCRIBED_ENTRIES).map(describe).collect();
+    CommandAction::Audited(Box::new(AuditedChange {
+        note: AuditNote {
+            action: SET_ACCESS_LIST.to_owned(),
+            subject: crate::http::shorten(&path),
+            reason: entries.join(", "),
+            is_refusal: false,
+        },
+        writes: vec![WriteOp::SetAcl { path, acl, version }],
+        ..AuditedChange::default()
+    }))
+}
+
+/// As ZooKeeper's shell writes an entry, but without the hash of a digest.
+fn describe(entry: &AclEntry) -> String {
+    let id = match &*entry.scheme {
+        "digest" => entry.id.split(':').next().unwrap_or_default(),
+        // Clients put anything there, also a password.
+        "auth" => "",
+        _ => &entry.id,
+    };
+    let granted = "rwcda"
+        .chars()
+        .zip([1, 2, 4, 8, 16])
+        .filter(|(_, bit)| entry.permissions & bit != 0);
+    let letters: String = granted.map(|(letter, _)| letter).collect();
+    format!("{}:{id}:{letters}", entry.scheme)
+}

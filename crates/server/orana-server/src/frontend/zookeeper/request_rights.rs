@@ -1,0 +1,213 @@
+//! Decides whether the role and the grants of a client allow a request. The access lists of nodes apply in addition.
+
+use orana_access::places::{self, DirectoryEntry, MAX_DIRECTORY_BYTES};
+use orana_access::{AccessDenied, Caller, Role};
+use orana_state::ensemble::CONFIG_PATH;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{NodeRef, path};
+use orana_wire::zookeeper::request::{CreateRequest, SetWatchesRequest};
+use orana_wire::zookeeper::{Acl, ClientRequest, MultiOp};
+
+/// The flags of a creation.
+const PERSISTENT: i32 = 0;
+const EPHEMERAL: i32 = 1;
+const CONTAINER: i32 = 4;
+const SEQUENTIAL: [i32; 3] = [2, 3, 6];
+/// Curator stores its IP address in each node.
+const MAX_DIRECTORY_DATA_BYTES: usize = 64;
+
+/// The rights of a client for one request.
+pub(super) struct RequestRights<'a> {
+    pub(super) caller: &'a Caller,
+    /// Whether a node exists that the session of the client does not own.
+    pub(super) is_foreign: &'a dyn Fn(&str) -> bool,
+}
+
+/// Clients need the directories above their nodes, and the list of members.
+pub(super) fn is_shared(caller: &Caller, path: &str) -> bool {
+    path == CONFIG_PATH
+        || (caller.is_guest() && places::is_top_directory(path))
+        || caller.patterns().is_some_and(|patterns| patterns.lead_through(path))
+}
+
+/// Whether the client may learn that the node exists.
+pub(super) fn may_see(caller: &Caller, path: &str) -> bool {
+    caller.sees(PUBLIC_NAMESPACE, path) || is_shared(caller, path)
+}
+
+/// The number of nodes below `node` that the client may see. Only shared directories are walked.
+pub(super) fn count_visible(caller: &Caller, path: &str, node: NodeRef<'_>) -> usize {
+    if caller.sees_all_below(PUBLIC_NAMESPACE, path) {
+        return node.descendants();
+    }
+    let mut count = 0;
+    for child in node.children() {
+        let path = format!("{}/{}", path.trim_end_matches('/'), child.name());
+        if may_see(caller, &path) {
+            count += 1 + count_visible(caller, &path, child);
+        }
+    }
+    count
+}
+
+fn is_open(node: &CreateRequest<'_>) -> bool {
+    node.acl.as_deref() == Some(&[Acl::open_unsafe()])
+}
+
+/// Dubbo clients with credentials send the scheme `auth`. `access_lists.rs` replaces it in these nodes.
+fn will_be_open(node: &CreateRequest<'_>) -> bool {
+    is_open(node) || matches!(node.acl.as_deref(), Some([only]) if only.scheme.as_deref() == Some("auth"))
+}
+
+/// Other clients can use such a node as a parent.
+fn is_plain_directory(path: &str, node: &CreateRequest<'_>) -> bool {
+    matches!(node.flags, PERSISTENT | CONTAINER)
+        && will_be_open(node)
+        && path.len() <= MAX_DIRECTORY_BYTES
+        && node.data.unwrap_or_default().len() <= MAX_DIRECTORY_DATA_BYTES
+}
+
+impl RequestRights<'_> {
+    /// `None` is a malformed request, which can cost a write.
+    pub(super) fn check(&self, request: Option<&ClientRequest<'_>>) -> Result<(), AccessDenied> {
+        use ClientRequest as R;
+        match request {
+            Some(R::Ping | R::CloseSession | R::WhoAmI | R::Sasl(_)) => Ok(()),
+            Some(R::Exists(node) | R::GetData(node)) => self.read(node.path.as_deref()),
+            Some(R::GetChildren(node) | R::GetChildren2(node)) => self.list(node.path.as_deref()),
+            Some(R::GetAcl(path) | R::GetAllChildrenNumber(path)) => self.read(path.as_deref()),
+            Some(R::AddWatch(watch)) => self.read(watch.path.as_deref()),
+            Some(R::Sync(_) | R::GetEphemerals(_) | R::CheckWatches(_) | R::RemoveWatches(_)) => self.read(None),
+            Some(R::SetWatches(watches)) => self.restore(watches),
+            Some(R::SetWatches2(watches)) => self.restore(&watches.one_shot),
+            Some(R::MultiRead(ops)) => {
+                self.read(None)?;
+                ops.iter().try_for_each(|op| match op {
+                    MultiOp::GetChildren(_) => self.list(op.path()),
+                    _ => self.read(op.path()),
+                })
+            }
+            Some(R::Create(node) | R::Create2(node) | R::CreateContainer(node) | R::CreateTtl(node)) => {
+                self.create(node)
+            }
+            Some(R::Delete(node)) => self.delete(node.path.as_deref()),
+            Some(R::SetData(node)) => self.write(node.path.as_deref()),
+            Some(R::SetAcl(node)) => self.set_access_list(node.path.as_deref()),
+            Some(R::Multi(ops)) if !ops.is_empty() => ops.iter().try_for_each(|op| match op {
+                MultiOp::Create(node)
+                | MultiOp::Create2(node)
+                | MultiOp::CreateContainer(node)
+                | MultiOp::CreateTtl(node) => self.create(node),
+                _ => self.write(op.path()),
+            }),
+            _ => self.write(None),
+        }
+    }
+
+    /// A request without a path needs only the role.
+    fn read(&self, path: Option<&str>) -> Result<(), AccessDenied> {
+        self.caller.require(Role::Viewer, "read", path.unwrap_or("/"))?;
+        match path {
+            Some(path) if !is_shared(self.caller, path) => self.caller.check_reading(PUBLIC_NAMESPACE, path),
+            _ => Ok(()),
+        }
+    }
+
+    /// A guest may use a foreign group as a directory, but does not learn the names in it.
+    fn list(&self, path: Option<&str>) -> Result<(), AccessDenied> {
+        self.read(path)?;
+        match path {
+            Some(path) if self.caller.is_guest() => self.caller.check_reading(PUBLIC_NAMESPACE, path),
+            _ => Ok(()),
+        }
+    }
+
+    fn restore(&self, watches: &SetWatchesRequest<'_>) -> Result<(), AccessDenied> {
+        self.read(None)?;
+        let lists = [&watches.data, &watches.exist, &watches.child];
+        let mut paths = lists.into_iter().flatten().flatten();
+        paths.try_for_each(|path| self.read(path.as_deref()))
+    }
+
+    fn write(&self, path: Option<&str>) -> Result<(), AccessDenied> {
+        let path = path.unwrap_or("/");
+        self.caller.require(Role::Client, "write", path)?;
+        self.caller.check_path(PUBLIC_NAMESPACE, path)
+    }
+
+    fn create(&self, node: &CreateRequest<'_>) -> Result<(), AccessDenied> {
+        let caller = self.caller;
+        let Some(path) = node.path.as_deref() else {
+            return self.write(None);
+        };
+        caller.require(Role::Client, "write", path)?;
+        let numbered = SEQUENTIAL.contains(&node.flags).then(|| format!("{path}0000000000"));
+        let path = numbered.as_deref().unwrap_or(path);
+        if is_plain_directory(path, node)
+            && (is_shared(caller, path) || (!caller.is_guest() && caller.may_prepare_directory(PUBLIC_NAMESPACE, path)))
+        {
+            return Ok(());
+        }
+        if caller.is_guest() {
+            caller.check_path(PUBLIC_NAMESPACE, path)?;
+            let locks_others_out = places::is_top_directory(path) || (places::is_config_text(path) && !is_open(node));
+            return if locks_others_out {
+                Err(self.refuse_lock(path))
+            } else {
+                Ok(())
+            };
+        }
+        if node.flags == EPHEMERAL && will_be_open(node) {
+            return self.check_entry(path, node.data.unwrap_or_default().len());
+        }
+        caller.check_path(PUBLIC_NAMESPACE, path)
+    }
+
+    /// A consumer removes its own entry.
+    fn delete(&self, path: Option<&str>) -> Result<(), AccessDenied> {
+        match path {
+            Some(path) if self.caller.patterns().is_some() && !(self.is_foreign)(path) => {
+                self.caller.require(Role::Client, "write", path)?;
+                self.check_entry(path, 0)
+            }
+            _ => self.write(path),
+        }
+    }
+
+    fn check_entry(&self, path: &str, data_bytes: usize) -> Result<(), AccessDenied> {
+        if self.caller.may_write(PUBLIC_NAMESPACE, path) {
+            return Ok(());
+        }
+        match path::split(path) {
+            Some((directory, name)) if !self.caller.may_write(PUBLIC_NAMESPACE, directory) => {
+                self.caller.check_entry(DirectoryEntry {
+                    namespace: PUBLIC_NAMESPACE,
+                    directory,
+                    name,
+                    data_bytes,
+                    is_ephemeral: true,
+                })
+            }
+            _ => self.caller.check_path(PUBLIC_NAMESPACE, path),
+        }
+    }
+
+    fn set_access_list(&self, path: Option<&str>) -> Result<(), AccessDenied> {
+        self.write(path)?;
+        match path {
+            Some(path)
+                if self.caller.is_guest() && (places::is_top_directory(path) || places::is_config_text(path)) =>
+            {
+                Err(self.refuse_lock(path))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn refuse_lock(&self, path: &str) -> AccessDenied {
+        let reason = "an anonymous client must leave Dubbo's top directories and all configurations open to other \
+                      clients; log in as a user of this server (`addauth digest USER:PASSWORD`) to protect the node";
+        self.caller
+            .refuse("protect", path, AccessDenied::Forbidden(reason.to_owned()))
+    }
+}

@@ -1,0 +1,276 @@
+//! Logins, passwords, and what ends with an account.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use orana_core::ServiceUrl;
+use orana_discovery::Registry;
+use orana_tests::admin_client::{AdminClient, PASSWORD};
+use orana_tests::frontends::FrontendCluster;
+use orana_tests::raw_client::{ConnectOptions, RawClient};
+use orana_tests::requests::{self, NodeMode};
+use orana_tests::scenario::eventually;
+use orana_tests::{http, run_scenario, tier};
+use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpSocket;
+use tokio::runtime::Runtime;
+
+use super::client::RightsClient;
+use super::rig::{REMOTE, RightsRig, TIMEOUT};
+
+#[tier(basic)]
+fn plain_logins_work_on_the_named_front_ends_only() {
+    run_scenario("rights-plain", 0, |scenario| {
+        let mut rig = RightsRig::start(scenario, &[("anonymous", "none")])?;
+        let ports = rig.ports;
+        for allowed in ["none", "zookeeper", "nacos", "eureka", "http"] {
+            let server = rig.cluster.members.server(0);
+            server.terminate()?;
+            server.change_setting("test-remote-clients", "true");
+            server.change_setting("plain-logins", allowed);
+            server.restart()?;
+            ensure!(rig.root.zookeeper().is_ok() == (allowed == "zookeeper"), "{allowed}");
+            ensure!(rig.root.grpc().is_ok() == (allowed == "nacos"), "{allowed}");
+            for (frontend, port, path) in [
+                ("nacos", ports.nacos, "/nacos/v1/ns/instance/list?serviceName=a"),
+                ("eureka", ports.eureka, "/eureka/apps"),
+                ("http", ports.http, "/v1/services"),
+            ] {
+                let (status, answer) = rig.root.http(port).request(&format!("GET {path}"), "")?;
+                let is_refused = status == 403 && answer.to_string().contains("`plain-logins`");
+                ensure!(
+                    if frontend == allowed { status == 200 } else { is_refused },
+                    "{allowed}, {frontend}: {answer}"
+                );
+            }
+        }
+        let check = rig.root.api().get("self-check")?.to_string();
+        ensure!(check.contains("accepted without TLS"), "{check}");
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn the_sdk_logs_in_without_tls() {
+    run_scenario("rights-plain-sdk", 0, |scenario| {
+        let rig = RightsRig::start(scenario, &[REMOTE[0], REMOTE[2], ("anonymous", "none")])?;
+        rig.add_user("shop", "client", "shop* read:bank*")?;
+        let runtime = Runtime::new()?;
+        let ports = rig.ports;
+        for (scheme, port) in [
+            ("orana", ports.http),
+            ("zookeeper", ports.zookeeper),
+            ("nacos", ports.nacos),
+        ] {
+            let address = ServiceUrl::parse(&format!("{scheme}://shop:{PASSWORD}@127.0.0.1:{port}"))?;
+            let provider = ServiceUrl::parse(&format!("dubbo://10.0.0.1:{port}/shop.Cart?side=provider"))?;
+            let consumer = ServiceUrl::parse("consumer://10.0.0.1/bank.Vault?category=consumers&side=consumer")?;
+            let query = ServiceUrl::parse("consumer://10.0.0.1/bank.Vault?category=providers,configurators,routers")?;
+            let used = runtime.block_on(async {
+                let registry = Registry::builder(&address).home(scenario.dir()).build()?;
+                let _provider = registry.register(&provider).await?;
+                let _consumer = registry.register(&consumer).await?;
+                let _providers = registry.subscribe(&query).await?;
+                rig.root.api().get("services/shop.Cart::")
+            });
+            used.context(scheme)?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn the_anonymous_operator_ends_with_the_first_administrator() {
+    run_scenario("rights-set-up", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let anonymous = RightsClient::without_password(cluster.ports[0]);
+        let api = anonymous.api().with("If-None-Match: *");
+        api.expect(201, "PUT /v1/configs/public/G/before", "text")?;
+        api.expect(200, "GET /v1/backup", "")?;
+        let server = cluster.members.server(0);
+        let secret = std::fs::read_to_string(server.data().join("setup-secret"))?;
+        let log = server.log().text_from(0);
+        ensure!(log.contains("setup-secret") && !log.contains(secret.trim()), "{log}");
+
+        let login = api.expect(
+            201,
+            "POST /v1/setup",
+            json!({"secret": secret, "name": "root", "password": PASSWORD}),
+        )?;
+        ensure!(login["notice"].to_string().contains("orana tokens add"), "{login}");
+        for (status, line, body) in [
+            (401, "PUT /v1/configs/public/G/after", "text"),
+            (401, "POST /v1/drains", "{}"),
+            (401, "POST /v1/cluster/transfer", "{}"),
+            (401, "GET /v1/backup", ""),
+            (200, "GET /health/ready", ""),
+            (200, "GET /metrics", ""),
+            (
+                201,
+                "POST /v1/instances",
+                r#"{"service": "shop", "address": "10.0.0.1:80"}"#,
+            ),
+            (200, "POST /nacos/v1/cs/configs?group=G&dataId=after&content=text", ""),
+        ] {
+            api.expect(status, line, body)?;
+        }
+        ensure!(
+            anonymous
+                .zookeeper()?
+                .call(&requests::set_data("/dubbo/config/G/before", b"new"))?
+                .is_ok()
+        );
+
+        let secret = api.command(&format!("users reset --data {}", server.data().display()))?;
+        api.expect(
+            201,
+            "POST /v1/setup",
+            json!({"secret": secret, "name": "root", "password": "a new password"}),
+        )?;
+        Ok(())
+    });
+}
+
+/// The content of all files below a directory, as text.
+fn read_files(directory: &Path) -> Result<String> {
+    let mut content = String::new();
+    for entry in std::fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.is_dir() {
+            content += &read_files(&path)?;
+        } else {
+            let bytes = std::fs::read(path)?;
+            content.extend(bytes.split(|byte| *byte == 0).map(String::from_utf8_lossy));
+        }
+    }
+    Ok(content)
+}
+
+#[tier(basic)]
+fn no_secret_in_the_data_directory_logs_anyone_in() {
+    run_scenario("rights-stored", 0, |scenario| {
+        let mut rig = RightsRig::start(scenario, &[("anonymous", "none")])?;
+        let anonymous = AdminClient::new(rig.ports.http);
+        let login = anonymous.expect(200, "POST /v1/session", json!({"name": "root", "password": PASSWORD}))?;
+        let token = rig
+            .root
+            .api()
+            .expect(201, "POST /v1/tokens", json!({"name": "deploy"}))?;
+        let server = rig.cluster.members.server(0);
+        server.terminate()?;
+        let stored = read_files(&server.data())? + &server.log().text_from(0);
+        server.restart()?;
+        for secret in [&login["ticket"], &token["token"]] {
+            anonymous.with_bearer(secret).get("services")?;
+            ensure!(!stored.contains(secret.as_str().context("a text")?));
+        }
+        ensure!(!stored.contains(PASSWORD));
+
+        let hashes: Vec<_> = stored
+            .split(r#""hash":""#)
+            .skip(1)
+            .filter_map(|rest| rest.split('"').next())
+            .collect();
+        ensure!(hashes.len() >= 2, "the accounts were not found in the files");
+        for hash in hashes {
+            anonymous
+                .with_bearer(&hash.into())
+                .expect(401, "GET /v1/services", "")?;
+            let thief = RightsClient::with_password(rig.ports, "root", hash);
+            thief.api().expect(401, "GET /v1/services", "")?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_user_changes_its_own_password() {
+    run_scenario("rights-password", 0, |scenario| {
+        let rig = RightsRig::start(scenario, &[("anonymous", "none")])?;
+        let ann = rig.add_user("ann", "viewer", "shop*")?.api();
+        let login = ann.expect(200, "POST /v1/session", json!({"name": "ann", "password": PASSWORD}))?;
+        let session = ann.with_bearer(&login["ticket"]);
+        let change = |current| json!({"current": current, "password": "a new password"});
+        ensure!(session.request("PUT /v1/session/password", change("a guess"))?.0 >= 400);
+        let renewed = session.expect(200, "PUT /v1/session/password", change(PASSWORD))?;
+
+        ann.expect(401, "GET /v1/services", "")?;
+        session.expect(401, "GET /v1/services", "")?;
+        ann.with_bearer(&renewed["ticket"]).get("services")?;
+        RightsClient::with_password(rig.ports, "ann", "a new password")
+            .api()
+            .get("services")?;
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_zookeeper_session_ends_with_its_account_or_its_password() {
+    run_scenario("rights-sessions", 0, |scenario| {
+        let rig = RightsRig::start(scenario, &REMOTE)?;
+        let mut observer = rig.root.zookeeper()?;
+        for (name, method, body, ends) in [
+            ("limited", "PUT", r#"{"patterns": ["shop*"]}"#, false),
+            ("removed", "DELETE", "", true),
+            ("renewed", "PUT", r#"{"password": "a new password"}"#, true),
+        ] {
+            let node = format!("/{name}");
+            let mut session = rig.add_user(name, "client", "")?.zookeeper()?;
+            ensure!(
+                session
+                    .call(&requests::create(&node, b"", NodeMode::Ephemeral))?
+                    .is_ok()
+            );
+            rig.root
+                .api()
+                .expect(200, &format!("{method} /v1/users/{name}"), body)?;
+            eventually(TIMEOUT, || {
+                session.call(&requests::exists("/")).err().context("still connected")
+            })?;
+            // The port is open, so the client can keep its session alive without a login.
+            let resume = ConnectOptions::resume(600_000, session.session());
+            eventually(TIMEOUT, || {
+                ensure!(RawClient::open(rig.ports.zookeeper, &resume).is_err() == ends, "{name}");
+                ensure!(observer.call(&requests::exists(&node))?.is_ok() != ends, "{name}");
+                Ok(())
+            })?;
+        }
+        Ok(())
+    });
+}
+
+/// Logs in from one of the addresses of loopback. Returns the status.
+async fn log_in_from(address: Ipv4Addr, port: u16, name: &str, password: &str) -> Result<u16> {
+    let socket = TcpSocket::new_v4()?;
+    socket.bind(SocketAddr::from((address, 0)))?;
+    let mut stream = socket.connect((Ipv4Addr::LOCALHOST, port).into()).await?;
+    let body = json!({"name": name, "password": password}).to_string();
+    let head = format!(
+        "POST /v1/session HTTP/1.0\r\n{}Content-Length: {}",
+        http::JSON,
+        body.len()
+    );
+    stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await?;
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).await?;
+    Ok(answer.split(' ').nth(1).context("a status")?.parse()?)
+}
+
+#[tier(basic)]
+fn guesses_from_many_addresses_are_delayed_but_not_the_owner() {
+    run_scenario("rights-guesses", 0, |scenario| {
+        let rig = RightsRig::start(scenario, &[])?;
+        rig.root.api().get("users")?;
+        let port = rig.ports.http;
+        Runtime::new()?.block_on(async {
+            let guesses = (1..=100).map(|host| log_in_from(Ipv4Addr::new(127, 0, 1, host), port, "root", "a guess"));
+            let statuses = futures_util::future::try_join_all(guesses).await?;
+            let checked = statuses.iter().filter(|status| **status != 429).count();
+            ensure!(checked < 50, "{checked} guesses were checked");
+            ensure!(log_in_from(Ipv4Addr::LOCALHOST, port, "root", PASSWORD).await? == 200);
+            Ok(())
+        })
+    });
+}

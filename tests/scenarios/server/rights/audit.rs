@@ -1,0 +1,66 @@
+//! The audit log has the events that concern security, and can be followed.
+
+use anyhow::{Context, ensure};
+use orana_tests::scenario::eventually;
+use orana_tests::{run_scenario, tier};
+use serde_json::Value;
+
+use super::client::{RightsClient, create_node, set_list, stranger_only};
+use super::rig::{REMOTE, RightsRig, TIMEOUT};
+
+fn parse_entry(line: String) -> Option<Value> {
+    serde_json::from_str(&line).ok()
+}
+
+#[tier(basic)]
+fn logins_backups_and_access_lists_are_audited_and_streamed() {
+    run_scenario("rights-audit", 0, |scenario| {
+        let rig = RightsRig::start(scenario, &REMOTE)?;
+        let ann = rig.add_user("ann", "client", "")?;
+        let mut stream = rig.root.stream("/v1/audit/stream")?;
+        ensure!(stream.next().context("a status")?.contains("200"));
+        for _ in 0..20 {
+            ann.http(rig.ports.eureka).expect(200, "GET /eureka/apps", "")?;
+        }
+        ann.grpc()?;
+        ann.api().get("services")?;
+        let mut session = ann.zookeeper()?;
+        ensure!(
+            RightsClient::with_password(rig.ports, "ann", "a guess")
+                .zookeeper()
+                .is_err()
+        );
+        create_node(&mut session, "/own", "")?;
+        ensure!(session.call(&set_list("/own", stranger_only()))?.is_ok());
+        rig.root.api().expect(200, "GET /v1/backup", "")?;
+
+        let is_of_test = |entry: &Value| entry["subject"] != "root";
+        let entries: Vec<_> = stream.filter_map(parse_entry).filter(is_of_test).take(7).collect();
+        let fields = ["action", "frontend", "user"];
+        let describe = |entry: &Value| fields.map(|field| entry[field].as_str().unwrap_or("-")).join(", ");
+        let found: Vec<_> = entries.iter().map(describe).collect();
+        let expected = [
+            "log in, eureka, ann",
+            "log in, nacos, ann",
+            "log in, http, ann",
+            "log in, zookeeper, ann",
+            "log in, zookeeper, -",
+            "set access list, zookeeper, ann",
+            "back up, http, root",
+        ];
+        ensure!(found == expected, "{found:#?}");
+        ensure!(entries[4]["result"] == "refused" && entries[5]["reason"] == "digest:stranger:rwcda");
+
+        let rest = rig
+            .root
+            .stream(&format!("/v1/audit/stream?after={}", entries[5]["revision"]))?;
+        ensure!(rest.filter_map(parse_entry).next().as_ref() == entries.last());
+        eventually(TIMEOUT, || {
+            rig.root.api().get("audit?q=back")?["entries"]
+                .get(0)
+                .cloned()
+                .context("no entry")
+        })?;
+        Ok(())
+    });
+}

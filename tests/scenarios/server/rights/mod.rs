@@ -1,0 +1,12 @@
+//! Grants, access lists, logins and secrets, on all front-ends.
+
+mod accounts;
+mod audit;
+mod client;
+mod guests;
+mod health_checks;
+mod rig;
+mod routes;
+mod same_data;
+mod subject;
+mod tls_bridge;

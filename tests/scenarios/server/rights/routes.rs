@@ -1,0 +1,277 @@
+//! The routes of all front-ends to each kind of data.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use orana_tests::http;
+use orana_tests::nacos_connection::NacosConnection;
+use orana_tests::raw_client::RawClient;
+use orana_tests::registry_client::DubboRegistryClient;
+use orana_tests::requests::{self, NodeMode};
+use orana_wire::dubbo::JavaPackage;
+use orana_wire::nacos::Instance;
+use orana_wire::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigRemoveRequest, NacosConfigKey};
+use orana_wire::nacos::naming::{
+    InstanceRequest, NacosServiceKey, RegisterOp, ServiceQueryRequest, SubscribeServiceRequest,
+};
+use orana_wire::zookeeper::request::PathAndVersion;
+use orana_wire::zookeeper::{ClientRequest, MultiOp};
+
+use self::Route::{Dubbo, Events, Grpc, Http, ZooKeeper};
+use super::client::RightsClient;
+use super::rig::TIMEOUT;
+use super::subject::Subject;
+use super::subject::SubjectKind::{self, Config, Instance as App, Metadata, Provider, Rule};
+
+/// A request. Texts are templates for [`Subject::fill`].
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Route {
+    /// `METHOD PATH`, and the body. The path selects the port.
+    Http(&'static str, &'static str),
+    /// The first event of a topic.
+    Events(&'static str),
+    ZooKeeper(ZooKeeperCall),
+    Grpc(GrpcCall),
+    /// A method of the registry service.
+    Dubbo(&'static str),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ZooKeeperCall {
+    GetData,
+    GetChildren,
+    MultiRead,
+    SetData,
+    Delete,
+    MultiDelete,
+    CreateSibling,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum GrpcCall {
+    QueryConfig,
+    PublishConfig,
+    RemoveConfig,
+    QueryService,
+    Subscribe,
+    Register,
+}
+
+const fn get(line: &'static str) -> Route {
+    Http(line, "")
+}
+
+/// Each answer contains the secret of the subject.
+#[rustfmt::skip]
+pub(super) const READS: &[(SubjectKind, Route)] = &[
+    (Config, ZooKeeper(ZooKeeperCall::GetData)),
+    (Config, ZooKeeper(ZooKeeperCall::MultiRead)),
+    (Config, Grpc(GrpcCall::QueryConfig)),
+    (Config, get("GET /nacos/v1/cs/configs?group=G&dataId={name}")),
+    (Config, get("GET /nacos/v1/cs/configs?group=G&dataId={name}&show=all")),
+    (Config, get("GET /nacos/v1/cs/configs?search=blur&group=&dataId=*{name}*&pageNo=1&pageSize=50")),
+    (Config, get("GET /nacos/v2/cs/config?group=G&dataId={name}")),
+    (Config, get("GET /nacos/v3/client/cs/config?groupName=G&dataId={name}")),
+    (Config, get("GET /v1/configs/public/G/{name}")),
+    (Config, get("GET /v1/configs/public/G/{name}/versions/1")),
+    (Config, get("GET /v1/documents{node}")),
+    (Config, get("GET /v1/audit?q={name}")),
+    (Config, get("GET /v1/changes?q={name}")),
+    (Config, Events("document:{node}")),
+    (Rule, ZooKeeper(ZooKeeperCall::GetData)),
+    (Rule, Grpc(GrpcCall::QueryConfig)),
+    (Rule, get("GET /nacos/v1/cs/configs?group=dubbo&dataId={name}.tag-router")),
+    (Rule, get("GET /v1/rules/{name}.tag-router")),
+    (Rule, get("GET /v1/documents{node}")),
+    (Metadata, ZooKeeper(ZooKeeperCall::GetData)),
+    (Metadata, get("GET /nacos/v1/cs/configs?group=1f&dataId={name}")),
+    (Metadata, get("GET /v1/documents{node}")),
+    (App, ZooKeeper(ZooKeeperCall::GetChildren)),
+    (App, ZooKeeper(ZooKeeperCall::GetData)),
+    (App, Grpc(GrpcCall::QueryService)),
+    (App, Grpc(GrpcCall::Subscribe)),
+    (App, get("GET /nacos/v1/ns/instance/list?serviceName={name}")),
+    (App, get("GET /nacos/v2/ns/instance/list?serviceName={name}")),
+    (App, get("GET /nacos/v1/ns/catalog/instances?serviceName={name}&clusterName=DEFAULT&pageNo=1&pageSize=9")),
+    (App, get("GET /eureka/apps")),
+    (App, get("GET /eureka/apps/{name}")),
+    (App, get("GET /eureka/vips/{name}")),
+    (App, get("GET /v1/instances/{name}")),
+    (App, get("GET /v1/services/{name}/instances")),
+    (App, get("GET /v1/journal?subject={name}")),
+    (App, Events("service:{name}")),
+    (Provider, ZooKeeper(ZooKeeperCall::GetChildren)),
+    (Provider, Dubbo("lookup")),
+    (Provider, Dubbo("subscribe")),
+    (Provider, Grpc(GrpcCall::QueryService)),
+    (Provider, get("GET /nacos/v1/ns/instance/list?serviceName=providers:{name}::")),
+    (Provider, get("GET /v1/instances/{directory}")),
+    (Provider, get("GET /v1/services/{name}::/instances")),
+    (Provider, get("GET /v1/journal?subject={name}")),
+];
+
+const EUREKA_INSTANCE: &str = r#"{"instance": {"app": "{name}", "vipAddress": "{name}", "hostName": "a",
+    "ipAddr": "10.8.0.1", "dataCenterInfo": {"name": "MyOwn"}}}"#;
+
+/// Each request changes the fingerprint of the subject.
+#[rustfmt::skip]
+pub(super) const WRITES: &[(SubjectKind, Route)] = &[
+    (Config, ZooKeeper(ZooKeeperCall::SetData)),
+    (Config, ZooKeeper(ZooKeeperCall::Delete)),
+    (Config, ZooKeeper(ZooKeeperCall::MultiDelete)),
+    (Config, Grpc(GrpcCall::PublishConfig)),
+    (Config, Grpc(GrpcCall::RemoveConfig)),
+    (Config, Http("POST /nacos/v1/cs/configs", "group=G&dataId={name}&content=forged")),
+    (Config, Http("POST /nacos/v2/cs/config", "group=G&dataId={name}&content=forged")),
+    (Config, get("DELETE /nacos/v1/cs/configs?group=G&dataId={name}")),
+    (Config, Http("PUT /v1/configs/public/G/{name}", "forged")),
+    (Config, Http("PUT /v1/configs/public/G/{name}/gray?addresses=10.8.0.1", "forged")),
+    (Config, get("DELETE /v1/configs/public/G/{name}")),
+    (Config, Http("PUT /v1/documents{node}", "forged")),
+    (Config, get("DELETE /v1/documents{node}")),
+    (Rule, ZooKeeper(ZooKeeperCall::SetData)),
+    (Rule, Http("POST /nacos/v1/cs/configs", "group=dubbo&dataId={name}.tag-router&content={encoded-rule}")),
+    (Rule, Http("PUT /v1/rules/{name}.tag-router", "{rule}")),
+    (Rule, get("DELETE /v1/rules/{name}.tag-router")),
+    (Metadata, ZooKeeper(ZooKeeperCall::SetData)),
+    (Metadata, Http("POST /nacos/v1/cs/configs", "group=1f&dataId={name}&content={encoded-metadata}")),
+    (Metadata, Http("PUT /v1/documents{node}", "forged")),
+    (App, ZooKeeper(ZooKeeperCall::CreateSibling)),
+    (App, ZooKeeper(ZooKeeperCall::Delete)),
+    (App, Grpc(GrpcCall::Register)),
+    (App, Http("POST /nacos/v1/ns/instance", "serviceName={name}&ip=10.8.0.1&port=80")),
+    (App, get("PUT /nacos/v1/ns/instance?serviceName={name}&ip={host}&port=80&enabled=false")),
+    (App, Http("POST /eureka/apps/{name}", EUREKA_INSTANCE)),
+    (App, get("PUT /eureka/apps/{name}/{host}:80/status?value=OUT_OF_SERVICE")),
+    (App, Http("POST /v1/instances", r#"{"service": "{name}", "address": "10.8.0.1:80"}"#)),
+    (App, Http("PUT /v1/services/{name}/instances/{host}:80", r#"{"enabled": false}"#)),
+    (App, Http("POST /v1/drains", r#"{"address": "{host}:80", "force": true}"#)),
+    (Provider, ZooKeeper(ZooKeeperCall::CreateSibling)),
+    (Provider, Dubbo("register")),
+    (Provider, Grpc(GrpcCall::Register)),
+    (Provider, Http("POST /v1/instances", r#"{"service": "/dubbo/{name}/providers", "id": "{encoded-url}", "address": "10.8.0.1:80"}"#)),
+    (Provider, Http("POST /v1/drains", r#"{"address": "{host}:80", "force": true}"#)),
+];
+
+/// The connections of one client. They stay open, so that its registrations stay.
+pub(super) struct RouteClient {
+    pub(super) client: RightsClient,
+    session: RawClient,
+    grpc: NacosConnection,
+    dubbo: DubboRegistryClient,
+}
+
+impl RouteClient {
+    pub(super) fn connect(client: RightsClient) -> Result<RouteClient> {
+        Ok(RouteClient {
+            session: client.zookeeper()?,
+            grpc: client.grpc()?,
+            dubbo: DubboRegistryClient::connect(client.ports.dubbo, JavaPackage::Apache)?,
+            client,
+        })
+    }
+
+    /// The answer as text, also if it is a refusal.
+    pub(super) fn send(&mut self, route: Route, subject: &Subject) -> Result<String> {
+        match route {
+            Http(line, body) => self.send_http(&subject.fill(line), &subject.fill(body)),
+            Events(topic) => {
+                let mut lines = self
+                    .client
+                    .stream(&subject.fill(&format!("/v1/events?deltas=true&topics={topic}")))?;
+                Ok(lines.find(|line| line.contains('{')).unwrap_or_default())
+            }
+            ZooKeeper(call) => self.send_zookeeper(call, subject),
+            Grpc(call) => Ok(self.send_grpc(call, subject)),
+            Dubbo(method) => Ok(self.send_dubbo(method, subject)),
+        }
+    }
+
+    pub(super) fn send_http(&self, line: &str, body: &str) -> Result<String> {
+        let ports = self.client.ports;
+        let client = match line.split('/').nth(1) {
+            Some("nacos") => self.client.http(ports.nacos).with(http::FORM.trim()),
+            Some("eureka") => self.client.http(ports.eureka).with(http::JSON.trim()),
+            _ if line.starts_with("GET") => self.client.api(),
+            _ => self.client.api().with("If-Match: *"),
+        };
+        let (status, answer) = client.request(line, body)?;
+        Ok(format!("{status} {answer}"))
+    }
+
+    fn send_zookeeper(&mut self, call: ZooKeeperCall, subject: &Subject) -> Result<String> {
+        let node = &*subject.node;
+        let sibling = format!("{}/{}", subject.directory(), subject.fill("{encoded-url}"));
+        let request = match call {
+            ZooKeeperCall::GetData => requests::get_data(node),
+            ZooKeeperCall::GetChildren => requests::get_children(subject.directory()),
+            ZooKeeperCall::MultiRead => ClientRequest::MultiRead(vec![MultiOp::GetData(requests::without_watch(node))]),
+            ZooKeeperCall::SetData => requests::set_data(node, b"forged"),
+            ZooKeeperCall::Delete => requests::delete(node),
+            ZooKeeperCall::MultiDelete => ClientRequest::Multi(vec![MultiOp::Delete(PathAndVersion {
+                path: Some(node.into()),
+                version: -1,
+            })]),
+            ZooKeeperCall::CreateSibling => requests::create(&sibling, b"", NodeMode::Ephemeral),
+        };
+        let reply = self.session.call(&request)?;
+        Ok(format!("{} {}", reply.header.err, String::from_utf8_lossy(&reply.body)))
+    }
+
+    fn send_grpc(&self, call: GrpcCall, subject: &Subject) -> String {
+        let (group, key) = if subject.kind == Rule {
+            ("dubbo", "{name}.tag-router")
+        } else {
+            ("G", "{name}")
+        };
+        let config = NacosConfigKey {
+            data_id: subject.fill(key),
+            group: group.to_owned(),
+            tenant: String::new(),
+        };
+        let service = NacosServiceKey {
+            namespace: "public".to_owned(),
+            service_name: subject.fill(if subject.kind == Provider {
+                "providers:{name}::"
+            } else {
+                "{name}"
+            }),
+            group_name: "DEFAULT_GROUP".to_owned(),
+        };
+        let grpc = &self.grpc;
+        match call {
+            GrpcCall::QueryConfig => show(grpc.call(&ConfigQueryRequest::new(config))),
+            GrpcCall::PublishConfig => show(grpc.call(&ConfigPublishRequest::new(config, "forged"))),
+            GrpcCall::RemoveConfig => show(grpc.call(&ConfigRemoveRequest::new(config))),
+            GrpcCall::QueryService => show(grpc.call(&ServiceQueryRequest::new(service, String::new(), false, 0))),
+            GrpcCall::Subscribe => show(grpc.call(&SubscribeServiceRequest::new(service, true, String::new()))),
+            GrpcCall::Register => {
+                let metadata = [
+                    ("protocol", "dubbo"),
+                    ("path", &subject.name),
+                    ("interface", &subject.name),
+                ];
+                let metadata = BTreeMap::from(metadata.map(|(name, value)| (name.to_owned(), value.to_owned())));
+                let instance = Instance::new("10.8.0.1", 80, metadata);
+                show(grpc.call(&InstanceRequest::new(service, RegisterOp::RegisterInstance, instance)))
+            }
+        }
+    }
+
+    fn send_dubbo(&mut self, method: &str, subject: &Subject) -> String {
+        let query = subject.fill("consumer://10.8.0.1/{name}?category=providers");
+        match method {
+            "lookup" => show(self.dubbo.lookup(&query)),
+            "register" => show(self.dubbo.register(&subject.fill("{url}"))),
+            _ => {
+                self.dubbo.clear_notifications();
+                let subscribed = self.dubbo.subscribe(&query, 1);
+                show(subscribed.and_then(|()| self.dubbo.next_notification(TIMEOUT)))
+            }
+        }
+    }
+}
+
+fn show(answer: Result<impl std::fmt::Debug>) -> String {
+    answer.map_or_else(|refusal| refusal.to_string(), |answer| format!("{answer:?}"))
+}
