@@ -13,9 +13,6 @@ use crate::control::{AccessControl, audit_command};
 use crate::patterns::AccessPatterns;
 use crate::places::{self, DirectoryEntry};
 
-/// Every Dubbo application reads this text at its start, and fails if it may not.
-const GLOBAL_PROPERTIES: &str = "/dubbo/config/dubbo/dubbo.properties";
-
 /// A client protocol of the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -222,7 +219,7 @@ impl Caller {
         match self.patterns() {
             Some(patterns) => {
                 patterns.permit_reading(namespace, path)
-                    || (path == GLOBAL_PROPERTIES && patterns.include_namespace(namespace))
+                    || (places::is_read_at_start(path) && patterns.include_namespace(namespace))
             }
             None => !self.is_guest() || places::is_open_to_guests(namespace, path),
         }

@@ -65,6 +65,21 @@ pub(crate) fn is_consumer_directory(path: &str) -> bool {
     }
 }
 
+/// Whether every Dubbo application reads this place at its start, and fails or logs errors if it may not: the global
+/// settings, and the names with which Dubbo checks its connection to Nacos.
+pub(crate) fn is_read_at_start(path: &str) -> bool {
+    const PROBE: &str = "Dubbo-Nacos-Test";
+    let Some(names) = path.strip_prefix(CONFIG_ROOT) else {
+        return path::split(path).is_some_and(|(root, name)| name == PROBE && path::parent(root) == "/");
+    };
+    // Dubbo 2.7 asks ZooKeeper for single settings without a group.
+    match names.split_once('/').unwrap_or(("dubbo", names)) {
+        ("dubbo", "dubbo.application.service-discovery.migration" | "dubbo.application.migration.step") => true,
+        (PROBE, PROBE) => true,
+        _ => names == "dubbo/dubbo.properties",
+    }
+}
+
 /// Whether an access list on this node would lock all Dubbo applications out, or a whole group of configurations.
 pub fn is_top_directory(path: &str) -> bool {
     matches!(
@@ -140,6 +155,22 @@ mod tests {
             ("dev", "/services/shop", true),
         ] {
             assert_eq!(is_open_to_guests(namespace, path), is_open, "{namespace} {path}");
+        }
+    }
+
+    #[test]
+    fn all_accounts_read_what_dubbo_needs_to_start() {
+        for (path, expected) in [
+            ("/dubbo/config/dubbo/dubbo.properties", true),
+            ("/dubbo/config/dubbo/dubbo.application.migration.step", true),
+            ("/dubbo/config/dubbo.application.service-discovery.migration", true),
+            ("/dubbo/config/Dubbo-Nacos-Test/Dubbo-Nacos-Test", true),
+            ("/services/Dubbo-Nacos-Test", true),
+            ("/dubbo/config/bank/dubbo.properties", false),
+            ("/dubbo/config/G/Dubbo-Nacos-Test", false),
+            ("/locks/bank/Dubbo-Nacos-Test", false),
+        ] {
+            assert_eq!(is_read_at_start(path), expected, "{path}");
         }
     }
 
