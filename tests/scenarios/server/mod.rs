@@ -17,6 +17,7 @@ mod nacos_requests;
 mod proxies;
 mod real_proxies;
 mod rig;
+mod rights;
 mod simple_registry_clients;
 mod slow_clients;
 mod trusted_lists;

@@ -280,6 +280,14 @@ fn check_limits<T: PartialOrd + Copy>(
     Ok(value)
 }
 
+/// Parses a list of the front-ends that have passwords.
+pub(super) fn parse_login_frontends(text: &str) -> Result<Vec<Frontend>, String> {
+    match parse_frontends(text) {
+        Ok(Some(named)) if !named.contains(&Frontend::Dubbo) => Ok(named),
+        _ => Err("a list of `zookeeper`, `nacos`, `eureka`, `http`, or `none`".to_owned()),
+    }
+}
+
 /// `None` for `loopback`, which stands for the front-ends on a loopback address.
 pub(super) fn parse_frontends(text: &str) -> Result<Option<Vec<Frontend>>, String> {
     let names = Frontend::ALL.map(|frontend| (frontend.name(), frontend));

@@ -22,6 +22,7 @@ use crate::admission::{AdmittedClient, ClientRoute, OpenedConnection};
 /// What the requests of one connection share.
 pub(super) struct ConnectionHandler {
     client: Arc<AdmittedClient>,
+    certificate_name: Option<Arc<str>>,
     site: Arc<HttpSite>,
     pub(super) progress: ReadProgress,
 }
@@ -30,6 +31,7 @@ impl ConnectionHandler {
     pub(super) fn new(connection: &OpenedConnection, site: Arc<HttpSite>) -> ConnectionHandler {
         ConnectionHandler {
             client: connection.client.clone(),
+            certificate_name: connection.stream.certificate_name(),
             site,
             progress: ReadProgress::default(),
         }
@@ -74,7 +76,17 @@ impl ConnectionHandler {
         };
         let origin = route.origin(protocol.frontend);
         let required = (protocol.access)(method, uri.path());
-        let caller = match access::admit(&routes.access, origin, required, method, uri, request.headers()).await {
+        let certificate = self.certificate_name.as_deref();
+        let admitted = access::admit(
+            &routes.access,
+            origin,
+            certificate,
+            required,
+            method,
+            uri,
+            request.headers(),
+        );
+        let caller = match admitted.await {
             Ok(caller) => caller,
             Err(denial) => return (protocol.refuse)(denial, uri),
         };
@@ -138,4 +150,26 @@ fn head_bytes(request: &Request) -> usize {
         + headers
             .map(|(name, value)| name.as_str().len() + value.len())
             .sum::<usize>()
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::routing::any;
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_panic_becomes_an_answer_only_if_the_request_reads() {
+        async fn faulty() {
+            panic!("on purpose");
+        }
+        let router = Router::new().fallback(any(faulty));
+        for only_reads in [true, false] {
+            let answer = dispatch(&router, Request::new(Body::empty()), only_reads);
+            let outcome = std::panic::AssertUnwindSafe(answer).catch_unwind().await;
+            let status = outcome.ok().map(|response| response.status());
+            assert_eq!(status, only_reads.then_some(StatusCode::INTERNAL_SERVER_ERROR));
+        }
+    }
 }

@@ -71,6 +71,10 @@ impl ServerConnectionControl for HttpConnectionControl {
 /// Counts a request that is not complete yet.
 pub(super) struct ArrivingRequest(Arc<ServerState>);
 
+/// The extension of a request with the name in the certificate of its caller.
+#[derive(Clone)]
+pub(super) struct CertificateName(pub(super) Arc<str>);
+
 /// Counts a running call until it is dropped.
 pub(super) struct ActiveRequest(Arc<ServerState>);
 
@@ -119,6 +123,7 @@ pub(crate) async fn serve_connection(
         Some(supervisor) => supervisor.poll_closed(cx),
         None => Poll::Pending,
     });
+    let certificate_name = socket.certificate_name().map(CertificateName);
     let socket = BatchedSocket::new(socket);
     let mut builder = h2::server::Builder::new();
     if supervisor.is_some() {
@@ -166,7 +171,10 @@ pub(crate) async fn serve_connection(
                 Some(Ok((_, mut respond))) if calls.len() >= MAX_RUNNING_CALLS => {
                     respond.send_reset(Reason::REFUSED_STREAM);
                 }
-                Some(Ok((request, respond))) => {
+                Some(Ok((mut request, respond))) => {
+                    if let Some(name) = &certificate_name {
+                        request.extensions_mut().insert(name.clone());
+                    }
                     if let Some(supervisor) = supervisor.as_ref().filter(|_| !is_grpc(request.headers())) {
                         calls.spawn(supervisor.serve_plain(request, respond));
                         continue;

@@ -12,10 +12,10 @@ use orana_rpc::{
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage, UrlList};
 use orana_wire::hessian::Value;
 
-use super::exception;
 use super::frontend::DubboFrontend;
 use super::notifier::RemoteListener;
 use super::query::SubscriptionQuery;
+use super::{access, exception};
 use crate::admission::RequestPermit;
 
 /// Index of the listener argument of `subscribe` and `unsubscribe`.
@@ -84,23 +84,17 @@ impl RegistryService {
             connection.close();
             return Err(exception::serves_no_clients(&removal));
         }
-        // The protocol has no credentials.
         let permit = context.permit::<RequestPermit>();
         let permit = permit.ok_or_else(|| RpcError::new(RpcErrorCode::Unknown, "the call was not admitted"))?;
         let origin = permit.route.origin(orana_access::Frontend::Dubbo);
-        let caller = self.frontend.access.anonymous(origin);
-        if caller
-            .require(orana_access::Role::Client, &method.name, "RegistryService")
-            .is_err()
-        {
-            return Err(exception::illegal_argument(
-                "this registry serves no anonymous clients; add `dubbo` to its setting `anonymous`",
-            ));
-        }
+        let certificate = context.certificate_name().map(|name| &**name);
+        let caller = self.frontend.access.identify(origin, certificate);
+        access::check_role(&caller, &method.name)?;
         permit.client.note_login();
         let mut arguments = decode_arguments(arguments, Some(method));
         let DecodedUrl { url, .. } = arguments.next()?;
-        let session = || self.frontend.session(connection);
+        access::check_url(&caller, &method.name, &url)?;
+        let session = || self.frontend.session(connection, &caller);
         match &*method.name {
             "register" => session().register(&url).await?,
             "unregister" => session().unregister(&url).await?,

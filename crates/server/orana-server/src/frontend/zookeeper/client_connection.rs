@@ -78,6 +78,7 @@ impl ClientConnection {
     pub(super) fn new(
         frontend: Arc<ZooKeeperFrontend>,
         admitted: Arc<AdmittedClient>,
+        certificate: Option<&str>,
         writer: SocketWriter,
     ) -> Arc<ClientConnection> {
         let route = admitted.route();
@@ -97,7 +98,7 @@ impl ClientConnection {
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
             watcher: Mutex::new(None),
-            rights: super::access::ConnectionRights::new(&frontend, route),
+            rights: super::access::ConnectionRights::new(&frontend, route, certificate),
             followed_lists: Mutex::default(),
             missing_directories: Mutex::new(None),
             connected_at: std::time::SystemTime::now(),
@@ -327,6 +328,7 @@ impl ClientConnection {
             watcher,
             lease: session.lease,
             identities,
+            rights: &self.rights,
             max_watches: self.frontend.config.max_watches_per_connection,
             max_data_bytes: self.frontend.config.max_request_bytes,
         };

@@ -113,9 +113,10 @@ struct ConnectionTask {
 pub(super) async fn serve(opened: OpenedConnection, frontend: Arc<ZooKeeperFrontend>) {
     let accepted = opened.client.accepted;
     let partial_claim = opened.client.claim_received();
+    let certificate = opened.stream.certificate_name();
     let (stream, socket) = opened.stream.into_split();
     let writer = SocketWriter::new(socket, accepted);
-    let client = ClientConnection::new(frontend.clone(), opened.client, writer);
+    let client = ClientConnection::new(frontend.clone(), opened.client, certificate.as_deref(), writer);
     frontend.connections.lock().insert(client.id, client.clone());
     let mut task = ConnectionTask {
         stream,

@@ -131,9 +131,14 @@ async fn admit(
     let mut origin = origin.unwrap_or_else(|| config.origin(Frontend::Nacos, connection.peer, false));
     // Passwords travel over HTTP only. A token is accepted wherever such a login is possible.
     origin.is_encrypted |= config.http_tls != crate::config::TlsMode::Off;
-    let caller = match header(payload, "accessToken") {
-        token if token.is_empty() => access.anonymous(origin),
-        token => access.authenticate(origin, Credentials::Bearer(token)).await?,
+    let token = header(payload, "accessToken");
+    let credentials = (!token.is_empty()).then_some(Credentials::Bearer(token));
+    let caller = match credentials.filter(|credentials| !access.ignores(origin, credentials)) {
+        Some(credentials) => access.authenticate(origin, credentials).await?,
+        None => {
+            let certificate = orana_rpc::Context::current().and_then(|call| call.certificate_name().cloned());
+            access.identify(origin, certificate.as_deref())
+        }
     };
     if only_reads(request) {
         caller.require(Role::Viewer, "read", "gRPC")?;
