@@ -128,7 +128,8 @@ fn every_http_route_needs_its_role() {
                 json!({"service": "/dubbo/a.S/providers", "id": orana_core::percent::encode(url), "address": "h:1"});
             tokens[1].expect(status, "POST /v1/instances", instance)?;
         }
-        let foreign = http::exchange(ports.http, "GET /login HTTP/1.0\r\nHost: evil.example\r\n\r\n")?;
+        let of_browser = "GET /login HTTP/1.0\r\nHost: evil.example\r\nUser-Agent: Mozilla/5.0\r\n\r\n";
+        let foreign = http::exchange(ports.http, of_browser)?;
         ensure!(foreign.starts_with("HTTP/1.0 4"), "{foreign}");
         ensure_fields(
             &root.get("audit?q=viewer0")?,
