@@ -31,6 +31,20 @@ pub struct FrontendPorts {
 impl FrontendCluster {
     /// Starts `count` members with further `settings`.
     pub fn start(scenario: &TestScenario, count: usize, settings: &[(&str, &str)]) -> Result<FrontendCluster> {
+        FrontendCluster::start_with(scenario, count, |_, mut setup| {
+            for (key, value) in settings {
+                setup = setup.setting(ServerProduct::Orana, key, value);
+            }
+            setup
+        })
+    }
+
+    /// Starts `count` members. `configure` changes the setup of the member with a number.
+    pub fn start_with(
+        scenario: &TestScenario,
+        count: usize,
+        configure: impl Fn(usize, ServerSetup) -> ServerSetup,
+    ) -> Result<FrontendCluster> {
         let reserve = |_| {
             Ok(FrontendPorts {
                 zookeeper: scenario.reserve_port()?,
@@ -51,11 +65,7 @@ impl FrontendCluster {
             {
                 setup = setup.setting(orana, key, &format!("127.0.0.1:{port}"));
             }
-            settings
-                .iter()
-                .fold(setup.port(ports.zookeeper), |setup, (key, value)| {
-                    setup.setting(orana, key, value)
-                })
+            configure(number, setup.port(ports.zookeeper))
         };
         let mut members = match count {
             1 => TestCluster::of_one(scenario.start_server(adjust(0, ServerSetup::new(orana).tick(tick)))?),

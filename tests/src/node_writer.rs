@@ -150,6 +150,17 @@ impl NodeWriter {
         let mut is_repeated = false;
         loop {
             match self.client.call(request) {
+                // The member has no majority, and the write had no effect.
+                Ok(answer) if answer.header.err == ErrorCode::OperationTimeout as i32 => {
+                    ensure!(
+                        started.elapsed() < RESUME_TIMEOUT,
+                        "member {} keeps refusing the writes of {}",
+                        self.at,
+                        self.directory
+                    );
+                    thread::sleep(RETRY_DELAY);
+                    continue;
+                }
                 Ok(answer) => {
                     self.newest_zxid = answer.header.zxid;
                     return Ok((answer, is_repeated));

@@ -7,14 +7,19 @@ use std::thread;
 use anyhow::Result;
 
 use crate::cluster_drill::TICK;
+use crate::frontends::FrontendCluster;
 use crate::sdk_drill::BlackholeProxy;
-use crate::{ServerProduct, TestCluster, TestScenario};
+use crate::{ServerProduct, ServerSetup, TestCluster, TestScenario};
 
 const MEMBERS: usize = 3;
 
 /// The proxies between the members. Each member has its own proxy to each member.
 #[derive(Debug)]
-pub struct PeerNetwork(Mutex<BTreeMap<PeerRoute, BlackholeProxy>>);
+pub struct PeerNetwork {
+    proxies: Mutex<BTreeMap<PeerRoute, BlackholeProxy>>,
+    /// The peer port of each member.
+    ports: Vec<u16>,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct PeerRoute {
@@ -32,6 +37,20 @@ impl PeerRoute {
 impl PeerNetwork {
     /// Starts the proxies and the members.
     pub fn start(scenario: &TestScenario) -> Result<(TestCluster, PeerNetwork)> {
+        let network = PeerNetwork::new(scenario)?;
+        let connect = |member, setup| network.connect(member, setup);
+        let cluster = TestCluster::start_with(scenario, ServerProduct::Orana, MEMBERS, TICK, connect)?;
+        Ok((cluster, network))
+    }
+
+    /// Like [`PeerNetwork::start`], with the front-ends for all clients.
+    pub fn start_with_frontends(scenario: &TestScenario) -> Result<(FrontendCluster, PeerNetwork)> {
+        let network = PeerNetwork::new(scenario)?;
+        let cluster = FrontendCluster::start_with(scenario, MEMBERS, |member, setup| network.connect(member, setup))?;
+        Ok((cluster, network))
+    }
+
+    fn new(scenario: &TestScenario) -> Result<PeerNetwork> {
         let ports: Vec<u16> = (0..MEMBERS).map(|_| scenario.reserve_port()).collect::<Result<_>>()?;
         let mut proxies = BTreeMap::new();
         for from in 0..MEMBERS {
@@ -39,15 +58,18 @@ impl PeerNetwork {
                 proxies.insert(PeerRoute { from, to }, BlackholeProxy::new(*port)?);
             }
         }
-        let orana = ServerProduct::Orana;
-        let cluster = TestCluster::start_with(scenario, orana, MEMBERS, TICK, |from, setup| {
-            let address = |to| format!("127.0.0.1:{}", proxies[&PeerRoute { from, to }].port());
-            let peers: Vec<_> = (0..MEMBERS).map(address).collect();
-            setup
-                .setting(orana, "peer", &format!("127.0.0.1:{}", ports[from]))
-                .setting(orana, "peers", &format!("{peers:?}"))
-        })?;
-        Ok((cluster, PeerNetwork(Mutex::new(proxies))))
+        let proxies = Mutex::new(proxies);
+        Ok(PeerNetwork { proxies, ports })
+    }
+
+    /// Makes a member reach the others through its proxies.
+    fn connect(&self, from: usize, setup: ServerSetup) -> ServerSetup {
+        let proxies = self.proxies();
+        let address = |to| format!("127.0.0.1:{}", proxies[&PeerRoute { from, to }].port());
+        let peers: Vec<_> = (0..MEMBERS).map(address).collect();
+        setup
+            .setting(ServerProduct::Orana, "peer", &format!("127.0.0.1:{}", self.ports[from]))
+            .setting(ServerProduct::Orana, "peers", &format!("{peers:?}"))
     }
 
     /// Drops all packets between a member and the others, until [`PeerNetwork::repair`].
@@ -77,6 +99,6 @@ impl PeerNetwork {
     }
 
     fn proxies(&self) -> MutexGuard<'_, BTreeMap<PeerRoute, BlackholeProxy>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.proxies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,4 +7,6 @@ mod drills;
 mod locks;
 mod members;
 mod outage;
+mod partitions;
+mod rebalancing;
 mod sessions;

@@ -5,16 +5,20 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::{
-    ServerProduct, TestCluster, TestScenario,
+    ServerProduct, TestCluster, TestScenario, TreeClient,
     cluster_drill::{self, SESSION_MS, finish},
+    dubbo::{DubboApplication, DubboRelease, SERVICE},
     node_writer::NodeWriter,
     raw_client::{ConnectOptions, RawClient, RawError},
     registry_client::DubboRegistryClient,
     requests::{self, NodeMode},
+    run_scenario,
     scenario::eventually,
+    sdk::peers::BuiltProgram,
     tier,
 };
 use orana_wire::dubbo::url::JavaPackage;
+use orana_wire::zookeeper::ErrorCode;
 
 /// The setting `write-timeout`. A reader that waits as long has waited for a majority.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -63,15 +67,17 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             ensure!(text.contains("Mode: read-only"), "{text}");
             ensure!(cluster.server(survivor).status()?["cluster"]["majority"] == false);
 
-            let started = Instant::now();
-            let written = client.call(&requests::create("/refused", b"", NodeMode::Persistent));
-            let waited = started.elapsed();
-            ensure!(
-                matches!(written, Err(RawError::Closed)) && waited >= WRITE_TIMEOUT * 2 / 3,
-                "a write without a majority was answered after {waited:.1?}: {written:?}"
-            );
+            // A write whose outcome is unknown ends the connection. Later ones are refused.
             let session = client.session();
-            let mut client = RawClient::open(port, &ConnectOptions::resume(SESSION_MS, session))?;
+            let resume = || RawClient::open(port, &ConnectOptions::resume(SESSION_MS, session));
+            let mut client = eventually(REACTION_TIMEOUT, || {
+                let mut client = resume()?;
+                let written = client.call(&requests::create("/maybe", b"", NodeMode::Persistent))?;
+                ensure!(written.header.err == ErrorCode::OperationTimeout.as_i32());
+                let refused = client.call(&requests::create("/refused", b"", NodeMode::Persistent))?;
+                ensure!(refused.header.err == ErrorCode::OperationTimeout.as_i32());
+                Ok(client)
+            })?;
             ensure!(client.call(&requests::exists("/known"))?.is_ok());
             // Nothing is written for a client that has only read.
             let started = Instant::now();
@@ -80,6 +86,16 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             ensure!(waited < WRITE_TIMEOUT, "a reader took {waited:.1?}");
 
             cluster.restart(&lost)?;
+            eventually(REACTION_TIMEOUT, || {
+                let read = client.call(&requests::exists("/known"));
+                ensure!(read.is_err(), "the connection with a refused write stays open");
+                Ok(())
+            })?;
+            let mut client = eventually(REACTION_TIMEOUT, || Ok(resume()?))?;
+            ensure!(
+                !client.call(&requests::exists("/refused"))?.is_ok(),
+                "a refused write has appeared"
+            );
             let path = format!("/owned-{survivor}");
             let created = client.call(&requests::create(&path, b"", NodeMode::Ephemeral))?;
             ensure!(created.is_ok(), "the session cannot write after the outage");
@@ -99,6 +115,72 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
 }
 
 #[tier(peers)]
+fn new_consumers_start_without_a_majority_and_register_after_it() {
+    run_scenario("outage-consumers", 3, |scenario| {
+        let mut cluster = TestCluster::start(scenario, ServerProduct::Orana, 3, cluster_drill::TICK)?;
+        let addresses = cluster.addresses();
+        let registry = format!("zookeeper://{}?backup={}", addresses[0], addresses[1..].join(","));
+        let java = |release| DubboApplication::new(scenario, release, &registry);
+        let provider = java(DubboRelease::Java33).start_provider("provider")?.ready()?;
+        let sdk = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let applications = [
+            ("sdk", DubboApplication::from_program(scenario, &sdk, &registry)),
+            ("java27", java(DubboRelease::Java27)),
+            ("java33", java(DubboRelease::Java33)),
+        ];
+
+        cluster.kill(&[1, 2])?;
+        eventually(REACTION_TIMEOUT, || {
+            ensure!(cluster.server(0).log().text_from(0).contains("writes are refused"));
+            Ok(())
+        })?;
+        let mut consumers = Vec::new();
+        for (name, application) in &applications {
+            let started = Instant::now();
+            let mut consumer = application.start_consumer(name)?.ready().context(*name)?;
+            consumer.wait_answered_by(&[provider.port])?;
+            eprintln!("{name} calls after {:.1?}", started.elapsed());
+            consumers.push(consumer);
+        }
+
+        cluster.restart(&[1, 2])?;
+        let tree = TreeClient::new(addresses[1].as_str())?;
+        eventually(Duration::from_secs(60), || {
+            let registered = tree.children(&format!("/dubbo/{SERVICE}/consumers"))?;
+            ensure!(registered.len() == consumers.len(), "{registered:?}");
+            Ok(())
+        })
+    });
+}
+
+#[tier(quick)]
+fn a_resumed_session_belongs_to_its_latest_connection() {
+    run_cluster("resume-twice", |_, cluster| {
+        let ports: Vec<u16> = cluster.ports().iter().map(|port| port.number).collect();
+        for round in 0..50 {
+            let mut first = RawClient::connect(ports[round % 3], SESSION_MS)?;
+            let resume = ConnectOptions::resume(SESSION_MS, first.session());
+            let write = |name: &str| format!("/{name}-{round}");
+            let mut second = RawClient::open(ports[(round + 1) % 3], &resume)?;
+            let stale = first.call(&requests::create(&write("first"), b"", NodeMode::Persistent));
+            ensure!(
+                !stale.is_ok_and(|reply| reply.is_ok()),
+                "the first connection still writes"
+            );
+            let mut third = RawClient::open(ports[(round + 2) % 3], &resume)?;
+            let stale = second.call(&requests::create(&write("second"), b"", NodeMode::Persistent));
+            ensure!(
+                !stale.is_ok_and(|reply| reply.is_ok()),
+                "the second connection still writes"
+            );
+            let latest = third.call(&requests::create(&write("third"), b"", NodeMode::Persistent))?;
+            ensure!(latest.is_ok());
+        }
+        Ok(())
+    });
+}
+
+#[tier(peers)]
 fn new_clients_read_while_the_majority_is_frozen() {
     run_cluster("outage-frozen", |_, cluster| {
         let mut waits = Vec::new();
@@ -112,6 +194,7 @@ fn new_clients_read_while_the_majority_is_frozen() {
             ensure!(client.call(&requests::exists("/"))?.is_ok());
             waits.push(started.elapsed());
             frozen.iter().try_for_each(|member| cluster.resume(*member))?;
+            cluster.roles()?;
             ensure!(
                 client
                     .call(&requests::create(

@@ -150,12 +150,12 @@ impl ClusterCommand {
                 "the disk of this server does not work: it answers reads, and only other members know the present list",
             );
         } else if cluster.leader.is_none() {
-            print::note("there is no leader: the server answers reads, and writes wait until a majority is connected");
+            print::note("there is no leader: the server answers reads, but no writes until a majority is connected");
         } else if cluster.members.iter().any(|member| member.reachable.is_none()) {
             print::note("the leader does not answer, so the list is incomplete");
         } else if let Some((reachable, voters)) = lost_majority(cluster) {
             print::note(format_args!(
-                "only {reachable} of {voters} voters are reachable: the server answers reads, and writes wait until a \
+                "only {reachable} of {voters} voters are reachable: the server answers reads, but no writes until a \
                  majority is connected"
             ));
         }

@@ -137,7 +137,7 @@ fn describe(status: &DrainStatus) -> String {
     let verdict = match status.state {
         DrainState::Safe => "safe to stop".to_owned(),
         DrainState::Applying => "consumers are still applying the list".to_owned(),
-        DrainState::Telling if consumers.missing.is_empty() => "waiting for a member that does not answer".to_owned(),
+        DrainState::Telling if consumers.missing.is_empty() => "waiting until its clients must have moved".to_owned(),
         DrainState::Telling => {
             let names: Vec<_> = consumers.missing.iter().map(consumer_name).collect();
             format!("waiting for {}", names.join(", "))
@@ -146,8 +146,13 @@ fn describe(status: &DrainStatus) -> String {
     let calls = status
         .calls_last_minute
         .map_or("unknown".to_owned(), |calls| calls.to_string());
+    let silent: String = status
+        .silent_members
+        .iter()
+        .map(|member| format!("member {member} does not answer; "))
+        .collect();
     format!(
-        "{} is drained: {} of {} consumers have the new list; calls in the last minute: {calls}; {verdict}",
+        "{} is drained: {} of {} consumers have the new list; calls in the last minute: {calls}; {silent}{verdict}",
         status.drain.address, consumers.told, consumers.total
     )
 }

@@ -65,8 +65,8 @@ pub struct Following {
 pub struct SubscriberReport {
     /// For each directory of the question, sorted by protocol and address.
     pub by_directory: Vec<Vec<Arc<Subscriber>>>,
-    /// The number of members that did not answer.
-    pub silent_members: usize,
+    /// The addresses of the members that did not answer.
+    pub silent_members: Vec<String>,
 }
 
 /// A client that follows a configuration.
@@ -344,19 +344,20 @@ impl Catalog {
         listeners
     }
 
-    /// The rows of all members, and the number of members that did not answer.
-    async fn ask_members<T: DeserializeOwned>(&self, question: &Question) -> (Vec<T>, usize) {
+    /// The rows of all members, and the addresses of the members that did not answer.
+    async fn ask_members<T: DeserializeOwned>(&self, question: &Question) -> (Vec<T>, Vec<String>) {
         // Writing to memory cannot fail.
         let question = postcard::to_allocvec(question).unwrap_or_default();
         let mut rows = Vec::new();
-        let mut silent = 0;
+        let mut silent = Vec::new();
         for answer in self.member.query_members(TOPIC, &question).await {
             match answer
+                .result
                 .ok()
                 .and_then(|bytes| postcard::from_bytes::<Vec<T>>(&bytes).ok())
             {
                 Some(more) => rows.extend(more),
-                None => silent += 1,
+                None => silent.push(answer.address),
             }
         }
         (rows, silent)

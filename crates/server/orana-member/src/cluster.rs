@@ -23,6 +23,7 @@ use tokio::task::JoinSet;
 
 use self::contact::{MajorityContact, RenewalAnswer};
 use self::formation::FormationStatus;
+use crate::diversion::ClientStays;
 use crate::error::StartError;
 use crate::membership::MemberRole;
 use crate::panic_policy::Mutex;
@@ -36,7 +37,7 @@ use crate::replica::Replica;
 use crate::restore::StartProgress;
 
 pub(crate) use report::ConnectionCounter;
-pub use report::{ClusterReport, MemberLoad, MemberQueryHandler, MemberSummary};
+pub use report::{ClusterReport, MemberAnswer, MemberLoad, MemberQueryHandler, MemberSummary};
 
 /// Maximum time for a short call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -88,8 +89,14 @@ pub(crate) struct ClusterMember {
     replica: Arc<Replica>,
     links: Arc<PeerLinks>,
     formation: Mutex<FormationStatus>,
-    /// Whether the leader, if it is another member, did not answer the last report or had no majority.
+    /// Whether the leader, if it is another member, did not answer the last report, had no majority, or does not reach
+    /// this member.
     is_leader_isolated: AtomicBool,
+    /// Set while the majority has been missing for longer than an election takes.
+    refuses_writes: AtomicBool,
+    /// The last time at which that was so, or the start.
+    outage_at: Mutex<Instant>,
+    pub(crate) stays: Arc<ClientStays>,
     /// `None` if the last report has found no majority.
     majority_contact: Mutex<Option<MajorityContact>>,
     /// Set once this member was removed.
@@ -131,7 +138,7 @@ impl PeerService for ClusterMember {
 
     fn call(
         self: Arc<Self>,
-        _from: &PeerHello,
+        from: &PeerHello,
         method: u8,
         body: Vec<u8>,
     ) -> Pin<Box<dyn Future<Output = CallResult> + Send + 'static>> {
@@ -148,13 +155,14 @@ impl PeerService for ClusterMember {
                     .map(|()| Vec::new())
             });
         }
+        let caller = from.member;
         Box::pin(async move {
             match method {
                 1..=method::LAST_OF_ENGINE => self.raft.call(method, body).await,
                 method::STATUS => encode(&self.status()),
                 method::ADOPT => self.adopt(&decode(&body)?),
                 method::JOIN => encode(&self.add(decode(&body)?).await?),
-                method::RENEW => encode(&self.renew(&decode::<Vec<LeaseId>>(&body)?)),
+                method::RENEW => encode(&self.renew(caller, &decode::<Vec<LeaseId>>(&body)?)),
                 method::READ_INDEX => encode(&self.raft.read_index().await?),
                 method::CHANGE => encode(&self.change(decode(&body)?).await?),
                 method::MEMBERS => encode(&self.list_members().await?),
@@ -186,6 +194,9 @@ impl ClusterMember {
             links,
             formation: Mutex::default(),
             is_leader_isolated: AtomicBool::new(false),
+            refuses_writes: AtomicBool::new(false),
+            outage_at: Mutex::new(Instant::now()),
+            stays: Arc::default(),
             majority_contact: Mutex::default(),
         }
     }
@@ -201,7 +212,7 @@ impl ClusterMember {
     }
 
     /// Renews leases at the leader.
-    fn renew(&self, leases: &[LeaseId]) -> RenewalAnswer {
+    fn renew(&self, reporter: MemberId, leases: &[LeaseId]) -> RenewalAnswer {
         let now = Instant::now();
         let mut ended = Vec::new();
         for lease in leases {
@@ -213,9 +224,13 @@ impl ClusterMember {
                 ended.push(*lease);
             }
         }
+        let members = self.raft.members();
         RenewalAnswer {
             majority_age: self.raft.majority_age(),
             ended,
+            receives_log: members
+                .iter()
+                .any(|(one, _)| one.member == reporter && one.is_reachable),
         }
     }
 

@@ -32,6 +32,11 @@ pub enum MemberError {
     /// No leader is available to order the command. The command had no effect.
     #[error("no leader: {0}")]
     NoLeader(String),
+    /// This member has no contact to a majority. The command had no effect.
+    #[error(
+        "this member has no contact to a majority of the members, so it only answers reads; the request had no effect, send it to another member"
+    )]
+    NoMajority,
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]
     Removed(HandshakeRefusal),

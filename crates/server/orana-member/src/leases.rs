@@ -25,8 +25,7 @@ pub trait LeaseHolder: Send + Sync + 'static {
     fn revoked(&self, wakeups: &mut PendingWakeups);
     /// Another holder has attached to the lease.
     fn replaced(&self);
-    /// The leader does not receive renewals from this member. A client that can connect to another one should
-    /// do so before the lease ends.
+    /// This member must not serve the lease any more. The connection must close.
     fn isolated(&self) {}
     /// A majority has committed the claim of this holder. Called while the state is locked.
     fn claimed(&self, _state: &State, _wakeups: &mut PendingWakeups) {}
@@ -213,9 +212,6 @@ fn millis(now: Instant) -> i64 {
 /// Maximum number of leases whose command is not applied yet. Without a majority, the number would grow as
 /// long as clients connect and disconnect.
 const MAX_UNWRITTEN_LEASES: usize = 100_000;
-/// Minimum time without a majority after which a client is told to try other members. Elections take less,
-/// and the shortest usual sessions (5 s) last longer.
-const MIN_ISOLATION: Duration = Duration::from_millis(2500);
 
 /// A connection that was lost, and the time of the loss.
 type LostConnection = (Weak<dyn LeaseHolder>, Instant);
@@ -300,19 +296,6 @@ impl LeaseDeadlines {
         self.get(id)?.holder.lock().clone()
     }
 
-    /// Calls [`LeaseHolder::isolated`] on some holders and returns their number. This member had no contact
-    /// to a majority for `time`, and for `before` at the previous call.
-    ///
-    /// The leader of the others has received the last renewal at most a third of the period before the
-    /// contact was lost. So if a client is told after another third, it has a third to continue elsewhere.
-    pub(crate) fn report_isolation(&self, before: Duration, time: Duration) -> usize {
-        self.disconnect(|deadline| {
-            let due = MIN_ISOLATION.max(deadline.period() / 3);
-            // No other member knows an unwritten lease.
-            before < due && due <= time && deadline.unwritten_secret().is_none()
-        })
-    }
-
     /// A leader with a majority has received the report that this member began at `reported`. A lease whose
     /// confirmation has lapsed gets no new one, because the leader may have ended it in between.
     pub(crate) fn confirm_renewals(&self, reported: Instant, now: Instant) {
@@ -346,18 +329,12 @@ impl LeaseDeadlines {
 
     /// Calls [`LeaseHolder::isolated`] on all holders, because this member serves no clients any more.
     pub(crate) fn disconnect_all(&self) {
-        self.disconnect(|_| true);
-    }
-
-    fn disconnect(&self, is_due: impl Fn(&LeaseDeadline) -> bool) -> usize {
         let holders: Vec<_> = {
             let deadlines = self.deadlines.lock();
-            let due = deadlines.values().filter(|deadline| is_due(deadline));
-            due.filter_map(|deadline| deadline.holder.lock().as_ref()?.upgrade())
-                .collect()
+            let holders = deadlines.values().map(|deadline| deadline.holder.lock().clone());
+            holders.filter_map(|holder| holder?.upgrade()).collect()
         };
         holders.iter().for_each(|holder| holder.isolated());
-        holders.len()
     }
 
     /// The leases that were renewed after `since`.

@@ -11,6 +11,7 @@ mod cluster;
 mod compression;
 mod disk_recovery;
 mod disk_reserve;
+mod diversion;
 mod error;
 mod fan_out;
 mod lease_claim;
@@ -38,7 +39,8 @@ mod watches;
 
 pub use backup::{Backup, BackupChecker, BackupError, BackupHeader, restore_backup};
 pub use clock::unix_ms;
-pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberSummary};
+pub use cluster::{ClusterConfig, ClusterReport, MemberAnswer, MemberLoad, MemberQueryHandler, MemberSummary};
+pub use diversion::ClientStay;
 pub use error::{MemberError, StartError};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use local_member::{MemberConfig, MemberStatus};

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_state::Command;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -28,7 +29,7 @@ use crate::membership::MemberAddresses;
 use crate::peer::{
     self, ClusterId, HandshakeRefusal, MemberId, PROTOCOL_VERSION, PeerHello, PeerLinks, PeerTransport, TcpTransport,
 };
-use crate::proposer::Proposer;
+use crate::proposer::{Proposer, lease_in_use};
 use crate::raft::RaftEngine;
 use crate::replica::Replica;
 use crate::restore::{self, StartProgress};
@@ -298,18 +299,27 @@ impl LocalMember {
         }
     }
 
+    /// Refuses a command that must not be proposed.
+    pub(crate) fn admit(&self, command: &Command) -> Result<(), MemberError> {
+        if self.cluster.has_lost_majority() && lease_in_use(&command.action).is_none() {
+            return Err(self.explain_missing_majority());
+        }
+        Ok(())
+    }
+
+    pub(crate) fn explain_missing_majority(&self) -> MemberError {
+        if let Some(removal) = self.cluster.removal() {
+            return MemberError::Removed(removal.clone());
+        }
+        self.disk
+            .failure()
+            .map_or(MemberError::NoMajority, MemberError::DiskFailure)
+    }
+
     /// Checks whether the member accepts writes now.
     pub(crate) fn check_writable(&self) -> Result<(), MemberError> {
-        if let Some(removal) = self.cluster.removal() {
-            return Err(MemberError::Removed(removal.clone()));
-        }
-        if let Some(reason) = self.disk.failure() {
-            return Err(MemberError::DiskFailure(reason));
-        }
         if !self.cluster.has_majority() {
-            return Err(MemberError::NoLeader(
-                "no majority of the members is connected".to_owned(),
-            ));
+            return Err(self.explain_missing_majority());
         }
         self.disk.admit(false, 0)
     }

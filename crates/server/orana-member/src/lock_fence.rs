@@ -21,6 +21,10 @@ use crate::local_member::LocalMember;
 
 /// Whether a lease may hold a lock that other members could give to another client.
 pub(crate) fn needs_confirmation(member: &LocalMember, lease: LeaseId) -> bool {
+    #[cfg(test)]
+    if crate::simulation::has_bug(crate::simulation::Bug::UnfencedLock) {
+        return false;
+    }
     member.raft.has_other_members() && member.replica.state.read().may_hold_lock(lease)
 }
 

@@ -66,12 +66,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
             }
         }
         revoke_abandoned_leases(&member, config.lost_connection_grace, now);
-        // Alone, a member waits for its own disk only, and the clients have nowhere else to go.
-        if (member.raft.has_other_members() || member.disk.has_failed())
-            && let Some(start) = now.checked_sub(config.write_timeout)
-        {
-            member.proposer.fail_commands_since(start.into());
-        }
+        fail_late_commands(&member, config.write_timeout, now);
         let next_log_format = member.cluster.next_log_format();
         if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_majority()) {
             tracing::info!(format, "all members can read this log format: it is used from now on");
@@ -102,6 +97,18 @@ fn extend_leases_after_pause(member: &LocalMember, gap: Duration, interval: Dura
             );
         }
         member.replica.lease_deadlines.extend_all(pause, now);
+    }
+}
+
+fn fail_late_commands(member: &LocalMember, write_timeout: Duration, now: Instant) {
+    if member.cluster.has_lost_majority() {
+        return member.proposer.fail_commands_since(now.into());
+    }
+    // Alone, a member waits for its own disk only, and the clients have nowhere else to go.
+    if (member.raft.has_other_members() || member.disk.has_failed())
+        && let Some(start) = now.checked_sub(write_timeout)
+    {
+        member.proposer.fail_commands_since(start.into());
     }
 }
 

@@ -1,13 +1,15 @@
 //! The public interface of a member: submit commands, read the state, watch paths, renew leases.
 
+use std::hash::Hash;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 use crate::backup::Backup;
-use crate::cluster::{ClusterConfig, ClusterReport, MemberQueryHandler};
+use crate::cluster::{ClusterConfig, ClusterReport, MemberAnswer, MemberQueryHandler};
+use crate::diversion::ClientStay;
 use crate::error::{MemberError, StartError};
 use crate::lease_claim;
 use crate::leases::{LeaseDeadline, LeaseHolder};
@@ -72,7 +74,14 @@ impl MemberHandle {
     /// Commands of one caller take effect in the order of submission. `bytes` is the approximate size of
     /// the command.
     pub fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
-        self.local.proposer.submit(command, bytes, completion, tag);
+        match self.local.admit(&command) {
+            Ok(()) => self.local.proposer.submit(command, bytes, completion, tag),
+            Err(error) => {
+                let mut wakeups = PendingWakeups::default();
+                completion.failed(tag, &error, &mut wakeups);
+                wakeups.wake_all();
+            }
+        }
     }
 
     /// Submits a command whose outcome the caller does not need.
@@ -142,6 +151,62 @@ impl MemberHandle {
         self.local.cluster.has_majority()
     }
 
+    /// Checks that the leader learns of the renewals at this member.
+    ///
+    /// # Errors
+    /// The reason why it does not. The client must try another member.
+    pub fn check_majority(&self) -> Result<(), MemberError> {
+        if self.has_majority() {
+            Ok(())
+        } else {
+            Err(self.local.explain_missing_majority())
+        }
+    }
+
+    /// Whether the majority has been missing for longer than an election takes. Writes are refused at once then.
+    pub fn has_lost_majority(&self) -> bool {
+        self.local.cluster.has_lost_majority()
+    }
+
+    /// The time since this member has started, or since its last outage has ended.
+    pub fn connected_for(&self) -> Duration {
+        self.local.cluster.connected_for()
+    }
+
+    /// Follows a connection. `close` is called at most once, when its client must connect again; it must not
+    /// block. `client` names the client, and must be the same when it comes back.
+    pub fn begin_stay(
+        &self,
+        client: impl Hash,
+        lease_period: Option<Duration>,
+        close: impl Fn() + Send + Sync + 'static,
+    ) -> ClientStay {
+        let stays = &self.local.cluster.stays;
+        stays.begin(client, lease_period, Box::new(close), Instant::now())
+    }
+
+    /// [`MemberHandle::begin_stay`] for a request that waits. Completes when its client must try another member.
+    pub fn sent_away<C: Hash>(&self, client: C) -> impl Future<Output = ()> + Send + use<C> {
+        let closed = Arc::new(Notify::new());
+        let signal = closed.clone();
+        let stay = self.begin_stay(client, None, move || signal.notify_one());
+        async move {
+            closed.notified().await;
+            drop(stay);
+        }
+    }
+
+    /// For a client that keeps asking one member until it fails. Without a majority, every second call fails.
+    ///
+    /// # Errors
+    /// The client must try another member. It is served if it comes back.
+    pub fn admit_poll(&self, client: impl Hash) -> Result<(), MemberError> {
+        if self.has_lost_majority() && self.local.cluster.stays.diverts_poll(client, Instant::now()) {
+            return Err(self.local.explain_missing_majority());
+        }
+        Ok(())
+    }
+
     /// False during an outage of a cluster and for a moment after it. Another member can have leases then
     /// that it has given to clients and that are not in the log yet.
     pub fn has_stable_majority(&self) -> bool {
@@ -166,7 +231,7 @@ impl MemberHandle {
     }
 
     /// Whether the lease may hold a lock that other members could give away. Its client must not be resumed
-    /// before [`LeaseHolder::claimed`] then.
+    /// before [`LeaseHolder::claimed`] then, even if there is no majority.
     pub fn lease_needs_claim(&self, id: LeaseId) -> bool {
         lock_fence::needs_confirmation(&self.local, id)
     }
@@ -188,8 +253,12 @@ impl MemberHandle {
 
     /// Renews a lease in memory; nothing is written to the log. Returns false if the lease does not
     /// exist.
-    pub fn renew_lease(&self, id: LeaseId, now: Instant) -> bool {
-        self.lease_deadline(id).map(|clock| clock.touch(now)).is_some()
+    ///
+    /// # Errors
+    /// As [`MemberHandle::check_majority`]: the cluster would not honour the renewal.
+    pub fn renew_lease(&self, id: LeaseId, now: Instant) -> Result<bool, MemberError> {
+        self.check_majority()?;
+        Ok(self.lease_deadline(id).map(|deadline| deadline.touch(now)).is_some())
     }
 
     /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member,
@@ -245,7 +314,7 @@ impl MemberHandle {
     }
 
     /// Sends a question to all members, this one first. Returns the answer or the failure of each.
-    pub async fn query_members(&self, topic: &str, question: &[u8]) -> Vec<Result<Vec<u8>, String>> {
+    pub async fn query_members(&self, topic: &str, question: &[u8]) -> Vec<MemberAnswer> {
         let message = [topic.as_bytes(), b" ", question].concat();
         self.local.cluster.query_members(&message).await
     }

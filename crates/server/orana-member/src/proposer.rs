@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use orana_state::{Command, CommandAction};
+use orana_state::{Command, CommandAction, LeaseId};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
@@ -115,11 +115,7 @@ impl Proposer {
     /// Queues a command. Commands of one caller keep their order. Never blocks: front-ends check
     /// [`Proposer::has_capacity`] before they read more from a client.
     pub(crate) fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
-        // Without a majority, clients use their leases before these commands are applied.
-        let lease = match command.action {
-            CommandAction::GrantDrawn { lease, .. } | CommandAction::Attach { lease, .. } => Some(lease),
-            _ => None,
-        };
+        let lease = lease_in_use(&command.action);
         let waiter = PendingCompletion { completion, tag, lease };
         let is_essential = lease.is_some()
             || matches!(
@@ -179,8 +175,8 @@ impl Proposer {
             failed.extend(later);
         }
         drop(queue);
-        let reason = "a majority of the members has not confirmed the write in time";
-        self.fail_pending(failed, &MemberError::NoLeader(reason.to_owned()));
+        self.fail_pending(failed, &MemberError::NoMajority);
+        let reason = "a majority of the members has not confirmed the write in time; it may still take effect";
         self.replica
             .fail_batches_since(start.into_std(), &MemberError::OutcomeUnknown(reason.to_owned()));
     }
@@ -419,6 +415,14 @@ impl Proposer {
     fn release(&self, bytes: usize) {
         self.outstanding.fetch_sub(bytes, Ordering::Relaxed);
         self.drained.notify_waiters();
+    }
+}
+
+/// Without a majority, clients use their leases before these commands are applied. They wait for any time.
+pub(crate) fn lease_in_use(action: &CommandAction) -> Option<LeaseId> {
+    match action {
+        CommandAction::GrantDrawn { lease, .. } | CommandAction::Attach { lease, .. } => Some(*lease),
+        _ => None,
     }
 }
 

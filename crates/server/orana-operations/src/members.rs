@@ -101,7 +101,8 @@ impl Operations {
         // All keys are texts, and writing to memory cannot fail.
         let question = serde_json::to_vec(query).unwrap_or_default();
         let mut rows = Vec::new();
-        for answer in self.member.query_members(TOPIC, &question).await.into_iter().flatten() {
+        let answers = self.member.query_members(TOPIC, &question).await;
+        for answer in answers.into_iter().flat_map(|answer| answer.result) {
             match serde_json::from_slice::<Vec<T>>(&answer) {
                 Ok(more) => rows.extend(more),
                 Err(error) => tracing::debug!(%error, "cannot read the answer of a member; its version may differ"),

@@ -59,8 +59,8 @@ pub struct DrainStatus {
     pub safe_at: Option<i64>,
     /// The subscribers of its services.
     pub consumers: DrainConsumers,
-    /// The number of members that did not answer.
-    pub silent_members: usize,
+    /// The addresses of the members that did not answer. `consumers` lacks their clients.
+    pub silent_members: Vec<String>,
     /// The calls that it has reported; `null` if it sends no statistics.
     pub calls_last_minute: Option<u64>,
 }

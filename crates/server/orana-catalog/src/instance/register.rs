@@ -94,9 +94,15 @@ impl Catalog {
     }
 
     /// Renews the lease of a registration in memory. Returns false if the client must register again.
-    pub fn renew(&self, key: &RegistrationKey, now: Instant) -> bool {
+    ///
+    /// # Errors
+    /// If the leader would not learn of the renewal.
+    pub fn renew(&self, key: &RegistrationKey, now: Instant) -> Result<bool, CatalogError> {
         let lease: Option<LeaseId> = self.member.read(|state| state.registration(key)?.lease);
-        lease.is_some_and(|lease| self.member.renew_lease(lease, now))
+        match lease {
+            Some(lease) => Ok(self.member.renew_lease(lease, now)?),
+            None => Ok(false),
+        }
     }
 }
 

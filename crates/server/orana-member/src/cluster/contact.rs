@@ -1,5 +1,5 @@
 //! Contact with the leader: tells it which leases were renewed here, and replaces it when its process has
-//! ended. If the contact is lost, clients must try other members in time, unless no other member can lead.
+//! ended. If the contact is lost, clients must try other members in time, and writes are refused.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,6 +18,10 @@ use crate::raft::{Leadership, method};
 const BACKLOG_TIME: Duration = Duration::from_secs(2);
 /// Maximum time between two reports. After more, this member was paused, and the majority may have been lost.
 const MAX_REPORT_GAP: Duration = Duration::from_millis(1500);
+/// Time without a majority after which writes are refused. During an election, they wait.
+const MAX_ELECTION_TIME: Duration = Duration::from_secs(4);
+/// Time after which a follower that the leader does not reach counts as cut off. A new leader needs a moment.
+const MAX_UNREACHED_TIME: Duration = Duration::from_secs(2);
 
 /// The leader's answer to a report of renewals.
 #[derive(Default, Serialize, Deserialize)]
@@ -26,6 +30,8 @@ pub(super) struct RenewalAnswer {
     pub(super) majority_age: Option<Duration>,
     /// The reported leases that the leader has ended. A member that receives no log learns it only from here.
     pub(super) ended: Vec<LeaseId>,
+    /// Whether the reporting member answers the leader's messages with the log.
+    pub(super) receives_log: bool,
 }
 
 /// The time in which each report has found a majority.
@@ -54,29 +60,13 @@ impl MajorityContact {
     }
 }
 
-/// The time without contact to a majority.
-struct Isolation {
-    since: Instant,
-    /// The part of it that clients were already told about.
-    reported: Duration,
-}
-
-impl Isolation {
-    /// A majority was connected at this time.
-    fn ended(since: Instant) -> Isolation {
-        Isolation {
-            since,
-            reported: Duration::ZERO,
-        }
-    }
-}
-
 /// Sends the leases that were renewed at this member to the leader, and learns whether it has a majority.
 pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Duration) {
     let mut timer = tokio::time::interval(interval);
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut reported = Instant::now();
-    let mut isolation = Isolation::ended(reported);
+    let mut connected_at = reported;
+    let mut unreached_since = None;
     let mut contact = None;
     let mut leadership = member.raft.leadership();
     loop {
@@ -91,6 +81,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             Leadership::Own { .. } => RenewalAnswer {
                 majority_age: member.raft.majority_age(),
                 ended: Vec::new(),
+                receives_log: true,
             },
             known @ Leadership::Other { leader, .. } => {
                 // A leader that does not answer must not delay the reports to its successor.
@@ -98,14 +89,19 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
                     answer = member.report_to(leader, reported) => answer,
                     () = member.wait_for_other_leader(known) => continue,
                 };
-                member
-                    .is_leader_isolated
-                    .store(answer.majority_age.is_none(), Ordering::Relaxed);
+                if answer.receives_log || answer.majority_age.is_none() {
+                    unreached_since = None;
+                } else {
+                    unreached_since.get_or_insert(now);
+                }
+                let is_unreached = unreached_since.is_some_and(|since| now - since > MAX_UNREACHED_TIME);
+                let is_isolated = answer.majority_age.is_none() || is_unreached;
+                member.is_leader_isolated.store(is_isolated, Ordering::Relaxed);
                 answer
             }
             Leadership::Unknown => RenewalAnswer::default(),
         };
-        let has_majority = answer.majority_age.is_some();
+        let has_majority = answer.majority_age.is_some() && member.has_majority();
         contact = has_majority.then(|| MajorityContact::confirmed(contact, now));
         *member.majority_contact.lock() = contact;
         // The next report contains the leases of a failed one again. The same leader can return after a time
@@ -118,10 +114,11 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             deadlines.withdraw_confirmations(&answer.ended);
             deadlines.confirm_renewals(confirmed, Instant::now());
         }
-        if has_majority || !member.can_others_lead() {
-            isolation = Isolation::ended(now);
+        if has_majority {
+            connected_at = now;
+            member.serve_with_majority();
         } else {
-            member.disconnect_isolated_clients(&mut isolation);
+            member.serve_without_majority(connected_at, Instant::now());
         }
     }
 }
@@ -140,11 +137,44 @@ impl ClusterMember {
         answer.unwrap_or_default()
     }
 
+    /// Whether the majority has been missing for longer than an election takes.
+    pub(crate) fn has_lost_majority(&self) -> bool {
+        self.refuses_writes.load(Ordering::Relaxed) && !self.has_majority()
+    }
+
+    /// The time since this member has started, or since its last outage has ended.
+    pub(crate) fn connected_for(&self) -> Duration {
+        self.outage_at.lock().elapsed()
+    }
+
+    fn serve_with_majority(&self) {
+        let has_refused = self.refuses_writes.swap(false, Ordering::Relaxed);
+        let clients = self.stays.end_diversion();
+        if has_refused || clients > 0 {
+            tracing::info!(
+                clients,
+                "a majority of the members is connected again: writes are accepted, and clients with a refused write \
+                 are disconnected once, so that they register again"
+            );
+        }
+    }
+
     /// If the other members have a leader, it does not receive renewals from here and ends the leases.
-    fn disconnect_isolated_clients(&self, isolation: &mut Isolation) {
-        let time = isolation.since.elapsed();
-        let clients = self.replica.lease_deadlines.report_isolation(isolation.reported, time);
-        isolation.reported = time;
+    fn serve_without_majority(&self, since: Instant, now: Instant) {
+        let time = now - since;
+        if time >= MAX_ELECTION_TIME {
+            *self.outage_at.lock() = now;
+            if !self.refuses_writes.swap(true, Ordering::Relaxed) {
+                tracing::warn!(
+                    seconds = time.as_secs(),
+                    "no contact to a majority of the members: writes are refused until it returns"
+                );
+            }
+        }
+        if !self.can_others_lead() {
+            return;
+        }
+        let clients = self.stays.divert(since, now);
         if clients > 0 {
             tracing::warn!(
                 clients,
@@ -155,17 +185,12 @@ impl ClusterMember {
         }
     }
 
-    /// Whether the others can have a majority without this member. If the port of a member refuses
-    /// connections, its process does not run.
+    /// Whether the other voters are enough for a majority.
     fn can_others_lead(&self) -> bool {
         let members = self.raft.members();
         let voters = || members.iter().filter(|(one, _)| one.role != MemberRole::Learner);
-        let is_running = |member: MemberId| {
-            let connected = self.links.connected(member, ConnectionPurpose::Control);
-            !connected.is_err_and(|error| error.is_refused_by_system())
-        };
-        let running = voters().filter(|(one, _)| one.member != self.member && is_running(one.member));
-        running.count() > voters().count() / 2
+        let others = voters().filter(|(one, _)| one.member != self.member);
+        others.count() > voters().count() / 2
     }
 }
 

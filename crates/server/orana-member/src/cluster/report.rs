@@ -59,6 +59,15 @@ pub struct MemberLoad {
     pub has_disk_failed: bool,
 }
 
+/// The answer of one member to a question for all.
+#[derive(Clone, Debug)]
+pub struct MemberAnswer {
+    /// The address under which the other members reach it; empty in a cluster of one.
+    pub address: String,
+    /// The encoded answer, or the reason why there is none.
+    pub result: Result<Vec<u8>, String>,
+}
+
 /// Answers questions about data that each member keeps for itself, such as its connections.
 pub trait MemberQueryHandler: Send + Sync {
     /// Returns the encoded answer, or the reason why there is none. May block.
@@ -83,27 +92,31 @@ impl ClusterMember {
         answer.map_err(|error| error.to_string())?
     }
 
-    pub(crate) async fn query_members(&self, question: &[u8]) -> Vec<Result<Vec<u8>, String>> {
-        let others = self
-            .raft
-            .members()
-            .into_iter()
-            .map(|(report, _)| report.member)
-            .filter(|member| *member != self.member);
-        let calls = others.map(|member| {
-            self.links.call(
-                member,
-                ConnectionPurpose::Control,
-                method::QUERY,
-                question.to_vec(),
-                super::CALL_TIMEOUT,
-            )
-        });
-        let (own, others) = tokio::join!(self.answer_query(question.to_vec()), join_all(calls));
-        let others = others
-            .into_iter()
-            .map(|answer| answer.map_err(|error| error.to_string()));
+    pub(crate) async fn query_members(&self, question: &[u8]) -> Vec<MemberAnswer> {
+        let mut own_address = String::new();
+        let mut calls = Vec::new();
+        for (report, addresses) in self.raft.members() {
+            if report.member == self.member {
+                own_address = addresses.peer;
+            } else {
+                calls.push(self.query_member(report.member, addresses.peer, question));
+            }
+        }
+        let (result, others) = tokio::join!(self.answer_query(question.to_vec()), join_all(calls));
+        let own = MemberAnswer {
+            address: own_address,
+            result,
+        };
         std::iter::once(own).chain(others).collect()
+    }
+
+    async fn query_member(&self, member: MemberId, address: String, question: &[u8]) -> MemberAnswer {
+        let purpose = ConnectionPurpose::Control;
+        let call = self
+            .links
+            .call(member, purpose, method::QUERY, question.to_vec(), super::CALL_TIMEOUT);
+        let result = call.await.map_err(|error| error.to_string());
+        MemberAnswer { address, result }
     }
 
     /// Lists the members, as the leader sees them if it answers.

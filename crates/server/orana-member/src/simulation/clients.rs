@@ -15,6 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use super::history::{History, SHARED_NODES, shared_path};
 use super::linearizability::{NodeAction, NodeResponse};
+use super::locks::{self, Ping, SessionConnection};
 use super::system::random;
 use super::watches::WatchingClient;
 use crate::membership::{ChangeRequest, MemberRole};
@@ -25,13 +26,16 @@ use crate::{Completion, LeaseHolder, MemberError, MemberHandle, PendingWakeups};
 const MAX_REPORT_TIME: Duration = Duration::from_millis(300);
 
 /// A request to a member, with the place for its response.
-enum ClientRequest {
+pub(super) enum ClientRequest {
     Write(Command, oneshot::Sender<Result<CommandOutcome, MemberError>>),
     /// A read that must contain all earlier writes.
     Synchronize(oneshot::Sender<State>),
     Renew(LeaseId, oneshot::Sender<bool>),
     /// The client has moved to this member.
     Resume(LeaseId, oneshot::Sender<Arc<LeaseConnection>>),
+    /// A client that competes for the lock connects to this member.
+    Connect(LeaseId, oneshot::Sender<Option<Arc<SessionConnection>>>),
+    Ping(Ping, oneshot::Sender<bool>),
     /// Makes another member the leader.
     Transfer,
     /// Removes the member at the first address. The one at the second address takes its place, if there is
@@ -55,7 +59,7 @@ pub(super) struct ClientAccess {
 
 /// The connection of a client that has a lease.
 #[derive(Default)]
-struct LeaseConnection {
+pub(super) struct LeaseConnection {
     is_closed: AtomicBool,
 }
 
@@ -142,7 +146,7 @@ impl ClientAccess {
     }
 
     /// The next member that accepts clients.
-    fn next_member(&self, member: usize) -> usize {
+    pub(super) fn next_member(&self, member: usize) -> usize {
         let ports = self.ports.lock();
         let others = (1..ports.len()).map(|distance| (member + distance) % ports.len());
         others
@@ -191,11 +195,11 @@ impl ClientAccess {
         Some(self.handles.lock()[member].as_ref()?.local.replica.incarnation())
     }
 
-    fn is_ending(&self) -> bool {
+    pub(super) fn is_ending(&self) -> bool {
         self.is_ending.load(Ordering::Relaxed)
     }
 
-    async fn call<T>(
+    pub(super) async fn call<T>(
         &self,
         member: usize,
         patience: Duration,
@@ -215,7 +219,11 @@ impl ClientAccess {
         Some(state)
     }
 
-    async fn write(&self, member: usize, action: CommandAction) -> Option<Result<CommandOutcome, MemberError>> {
+    pub(super) async fn write(
+        &self,
+        member: usize,
+        action: CommandAction,
+    ) -> Option<Result<CommandOutcome, MemberError>> {
         let command = Command {
             issuer: None,
             identities: Arc::from([]),
@@ -234,7 +242,11 @@ async fn execute(access: Arc<ClientAccess>, handle: MemberHandle, request: Clien
         ClientRequest::Synchronize(response) => {
             handle.synchronize(Arc::new(ReadCompletion(Mutex::new(Some(response)))), 0);
         }
-        ClientRequest::Renew(lease, response) => _ = response.send(handle.renew_lease(lease, Instant::now())),
+        ClientRequest::Renew(lease, response) => {
+            // As over a connection, whose messages renew the lease also during an election.
+            let deadline = handle.lease_deadline(lease);
+            let _ = response.send(deadline.map(|deadline| deadline.touch(Instant::now())).is_some());
+        }
         ClientRequest::Resume(lease, response) => {
             if let Some(deadline) = handle.lease_deadline(lease) {
                 let connection: Arc<LeaseConnection> = Arc::default();
@@ -244,6 +256,8 @@ async fn execute(access: Arc<ClientAccess>, handle: MemberHandle, request: Clien
                 let _ = response.send(connection);
             }
         }
+        ClientRequest::Connect(lease, response) => _ = response.send(locks::connect(&handle, lease)),
+        ClientRequest::Ping(ping, response) => _ = response.send(locks::answer(&access, &handle, &ping)),
         ClientRequest::Transfer => {
             let members = handle.members().into_iter().map(|(member, _)| member);
             let followers: Vec<_> = members.filter(|member| member.role == MemberRole::Follower).collect();

@@ -28,6 +28,8 @@ pub(super) struct History {
     pub(super) held: BTreeSet<LeaseId>,
     /// Leases that are no longer renewed.
     pub(super) abandoned: BTreeSet<LeaseId>,
+    /// The command that has given the lock to the latest holder that a member has answered.
+    newest_lock: Zxid,
     /// Of all observations with their times.
     digest: DefaultHasher,
 }
@@ -84,6 +86,18 @@ impl History {
     pub(super) fn create(&mut self, path: String, zxid: Zxid, before: Zxid) {
         self.acknowledge(zxid, before);
         self.created.insert(path, zxid);
+    }
+
+    /// A member has answered the client that got the lock with this command.
+    pub(super) fn confirm_lock(&mut self, lock: Zxid) {
+        self.observe(lock.0);
+        if lock < self.newest_lock {
+            self.fail(format!(
+                "two connected holders: the one of {lock} is answered after the one of {}",
+                self.newest_lock
+            ));
+        }
+        self.newest_lock = self.newest_lock.max(lock);
     }
 
     /// The client was told that the creation has no effect.

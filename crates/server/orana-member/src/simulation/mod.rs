@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! World ─┬─▶ members   one runtime each, as if they were processes: they crash, freeze and restart
-//!        ├─▶ clients   write, read, watch and hold leases at the members, and record the History
+//!        ├─▶ clients   write, read, watch and hold leases and locks at the members, and record the History
 //!        ├─▶ faults    crashes, power failures, pauses, cuts of the network, slow disks, lost disks
 //!        └─▶ operator  adds, removes, replaces and moves members, changes the leader
 //! ```
@@ -19,6 +19,7 @@ mod clients;
 mod disk;
 mod history;
 mod linearizability;
+mod locks;
 mod network;
 mod system;
 mod watches;
@@ -48,10 +49,17 @@ pub(crate) enum Bug {
     EarlyAcknowledgement,
     /// A leader ends leases even if another one leads since.
     DeposedRevocation,
+    /// A member serves the holder of a lock although no majority confirms its lease.
+    UnfencedLock,
 }
 
 impl Bug {
-    const ALL: [Bug; 3] = [Bug::VolatileVote, Bug::EarlyAcknowledgement, Bug::DeposedRevocation];
+    const ALL: [Bug; 4] = [
+        Bug::VolatileVote,
+        Bug::EarlyAcknowledgement,
+        Bug::DeposedRevocation,
+        Bug::UnfencedLock,
+    ];
 
     /// A seed whose world has shown the fault. A change of the product changes the worlds; then the search for
     /// another seed takes minutes and prints the one to put here.
@@ -60,6 +68,7 @@ impl Bug {
             Bug::VolatileVote => 0,
             Bug::EarlyAcknowledgement => 3,
             Bug::DeposedRevocation => 50,
+            Bug::UnfencedLock => 0,
         }
     }
 }

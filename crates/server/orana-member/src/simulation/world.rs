@@ -13,10 +13,10 @@ use tokio::runtime::Runtime;
 
 use super::clients::{self, ClientAccess};
 use super::disk::{self, ProcessEnd};
-use super::log;
 use super::network::{Network, SimulatedTransport};
 use super::system::{now, random, run_until_idle, sleep_until};
 use super::{MAX_DISK_DELAY, RUNNING_MEMBER};
+use super::{locks, log};
 use crate::{ClusterConfig, MemberConfig, MemberHandle};
 
 /// Number of members that form the cluster. The others may join it.
@@ -111,10 +111,14 @@ pub(super) fn run() -> Result<String, String> {
 impl World {
     fn new() -> World {
         let memory = Path::new("/dev/shm");
+        // All worlds draw the same names. A name that is taken would cost random numbers, and change the history.
+        let prefix = format!("world-{:010}-", std::process::id());
+        let mut builder = tempfile::Builder::new();
+        builder.prefix(&prefix);
         let directory = if memory.is_dir() {
-            tempfile::tempdir_in(memory)
+            builder.tempdir_in(memory)
         } else {
-            tempfile::tempdir()
+            builder.tempdir()
         };
         let directory = directory.expect("a directory");
         let members = (0..MAX_MEMBERS).map(|member| Member {
@@ -143,6 +147,7 @@ impl World {
             runtime.spawn(clients::write_and_read(access.clone(), client));
             runtime.spawn(clients::hold_leases(access.clone(), client));
             runtime.spawn(clients::hold_leases(access.clone(), client + 1));
+            runtime.spawn(locks::compete(access.clone(), client));
         }
         (0..MAX_MEMBERS).for_each(|member| world.start(member));
         world

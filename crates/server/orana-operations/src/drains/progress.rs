@@ -14,8 +14,10 @@ use crate::governance::dry_run::MAX_LISTED;
 use crate::inventory::describe_frontend;
 use crate::{OperationResult, Operations};
 
-/// After this time, the clients of a member that does not answer have moved to another one, and a process
-/// without registrations does not reconnect any more.
+/// After this time, the clients of a member that does not answer have moved to another one. The slowest ones are
+/// Eureka clients, which need two polls.
+const MOVE_MS: i64 = 70_000;
+/// After this time, a process without registrations does not reconnect any more.
 const RECONNECT_MS: i64 = 60_000;
 
 /// What this member has seen of each drain, by the command that has created it.
@@ -27,6 +29,8 @@ pub(crate) struct DrainObservations(Mutex<HashMap<Zxid, DrainTimes>>);
 struct DrainTimes {
     /// Since when all subscribers have the new list.
     told_at: Option<i64>,
+    /// Since when each of these members does not answer.
+    silent_since: BTreeMap<String, i64>,
     /// When the drained process was last registered.
     process_seen_at: Option<i64>,
 }
@@ -35,7 +39,7 @@ pub(super) struct DrainProgress {
     subscribers: usize,
     /// The subscribers with an old list.
     behind: Vec<Arc<Subscriber>>,
-    silent_members: usize,
+    silent_members: Vec<String>,
     /// The time from which a stop is safe, in milliseconds since 1970.
     safe_at: Option<i64>,
 }
@@ -55,7 +59,26 @@ impl DrainProgress {
 }
 
 impl DrainTimes {
-    fn progress(&mut self, drain: &DrainRecord, report: SubscriberReport, now: i64) -> DrainProgress {
+    /// Whether a member that does not answer may still have clients.
+    fn may_have_unknown_clients(&mut self, silent_members: &[String], now: i64) -> bool {
+        self.silent_since.retain(|member, _| silent_members.contains(member));
+        for member in silent_members {
+            self.silent_since.entry(member.clone()).or_insert(now);
+        }
+        self.silent_since.values().any(|since| now - since < MOVE_MS)
+    }
+
+    /// Without a majority, the clients of the silent members need not move.
+    fn progress(
+        &mut self,
+        drain: &DrainRecord,
+        report: SubscriberReport,
+        has_majority: bool,
+        now: i64,
+    ) -> DrainProgress {
+        if !has_majority {
+            self.silent_since.clear();
+        }
         // A client that follows several services is told once it has all of their lists.
         let mut by_client: BTreeMap<_, Arc<Subscriber>> = BTreeMap::new();
         for subscriber in report.by_directory.into_iter().flatten() {
@@ -71,7 +94,7 @@ impl DrainTimes {
             .into_values()
             .filter(|subscriber| subscriber.revision < drain.created.0)
             .collect();
-        let may_have_others = report.silent_members > 0 && now - drain.at < RECONNECT_MS;
+        let may_have_others = self.may_have_unknown_clients(&report.silent_members, now);
         self.told_at = if behind.is_empty() && !may_have_others {
             self.told_at.or(Some(now))
         } else {
@@ -123,7 +146,7 @@ impl Operations {
         observations
             .entry(drain.created)
             .or_default()
-            .progress(drain, report, unix_ms())
+            .progress(drain, report, self.member.has_majority(), unix_ms())
     }
 
     pub(super) async fn describe_progress(
@@ -236,7 +259,7 @@ mod tests {
                 .iter()
                 .map(|revision| vec![subscriber(revision).into()])
                 .collect(),
-            silent_members,
+            silent_members: vec!["10.0.0.9:7711".to_owned(); silent_members],
         }
     }
 
@@ -249,11 +272,21 @@ mod tests {
             (599, [10, 11], 0, DrainState::Applying),
             (600, [10, 11], 0, DrainState::Safe),
             (700, [10, 11], 1, DrainState::Telling),
-            (60_000, [10, 11], 1, DrainState::Applying),
-            (60_500, [10, 11], 1, DrainState::Safe),
+            (70_699, [10, 11], 1, DrainState::Telling),
+            (70_700, [10, 11], 1, DrainState::Applying),
+            (71_200, [10, 11], 1, DrainState::Safe),
         ] {
-            let progress = times.progress(&drain(), report(&revisions, silent_members), now);
+            let progress = times.progress(&drain(), report(&revisions, silent_members), true, now);
             assert_eq!((progress.state(now), progress.subscribers), (expected, 1), "at {now}");
+        }
+    }
+
+    #[test]
+    fn a_member_without_a_majority_never_says_that_a_stop_is_safe() {
+        let mut times = DrainTimes::default();
+        for now in [0, 100_000, 200_000] {
+            let progress = times.progress(&drain(), report(&[], 2), false, now);
+            assert_eq!(progress.state(now), DrainState::Telling);
         }
     }
 

@@ -129,7 +129,11 @@ async fn keep_registered(
     paths: &[String],
     lease: &mut Option<LeaseId>,
 ) -> Result<(), OperationError> {
-    if !lease.is_some_and(|lease| operations.member.renew_lease(lease, Instant::now())) {
+    let is_renewed = match *lease {
+        Some(lease) => operations.member.renew_lease(lease, Instant::now())?,
+        None => false,
+    };
+    if !is_renewed {
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(OperationError::internal)?;
         let grant = CommandAction::Grant {

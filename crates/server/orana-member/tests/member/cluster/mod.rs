@@ -176,6 +176,10 @@ fn eventually(what: &str, mut check: impl FnMut() -> bool) {
     }
 }
 
+fn runtime_of(member: &Member) -> &Runtime {
+    member.runtime.as_ref().expect("the member runs")
+}
+
 /// Waits until a member leads. On a busy machine, there can be an election at any time.
 fn leader_index(members: &[Member]) -> usize {
     let mut leader = None;
@@ -263,12 +267,22 @@ fn a_lease_lives_while_any_member_renews_it() {
     let renewed = follower.lease(Duration::from_secs(3));
     let created = follower.propose(Some(renewed), create("/renewed", NodeLifetime::Ephemeral));
     assert!(created.result.is_ok());
-    assert!(follower.handle().renew_lease(renewed, Instant::now()));
+    assert!(
+        follower
+            .handle()
+            .renew_lease(renewed, Instant::now())
+            .expect("a majority")
+    );
     let silent = follower.lease(Duration::from_secs(4));
     let created = follower.propose(Some(silent), create("/silent", NodeLifetime::Ephemeral));
     assert!(created.result.is_ok());
     eventually("the silent lease ends at the follower", || {
-        assert!(follower.handle().renew_lease(renewed, Instant::now()));
+        assert!(
+            follower
+                .handle()
+                .renew_lease(renewed, Instant::now())
+                .expect("a majority")
+        );
         !follower.has("/silent")
     });
     for member in &members {
@@ -366,7 +380,7 @@ fn a_returned_member_follows_a_leader_that_it_has_never_seen() {
 }
 
 #[test]
-fn without_a_majority_reads_continue_and_writes_wait() {
+fn without_a_majority_reads_continue_and_writes_return_with_it() {
     let mut members = start_all(3);
     let lease = members[0].lease(Duration::from_secs(3));
     assert!(
@@ -386,20 +400,11 @@ fn without_a_majority_reads_continue_and_writes_wait() {
     eventually("writes are refused", || {
         members[leader].handle().check_writable().is_err()
     });
-    std::thread::scope(|scope| {
-        let (survivor, returned) = members.split_at_mut(leader + 1);
-        let (survivor, mut returned) = match survivor.split_last_mut() {
-            Some((survivor, before)) => (&*survivor, before.iter_mut().chain(returned)),
-            None => unreachable!("the leader is one of the members"),
-        };
-        let writer = scope.spawn(|| survivor.create("/waits"));
-        std::thread::sleep(Duration::from_millis(500));
-        assert!(!survivor.has("/waits"));
-        let member = returned.next().expect("another member");
-        let wait = member.start(&peers);
-        wait(member);
-        assert!(writer.join().expect("a writer").result.is_ok());
-    });
+    let returned = &mut members[(leader + 1) % 3];
+    let wait = returned.start(&peers);
+    wait(returned);
+    eventually("the majority is back", || members[leader].handle().has_majority());
+    assert!(members[leader].create("/after").result.is_ok());
 }
 
 #[test]
@@ -446,8 +451,9 @@ fn leases_that_are_renewed_elsewhere_survive_an_unreachable_leader() {
     leader.cable.cut();
     let started = Instant::now();
     while started.elapsed() < Duration::from_secs(9) {
+        // A client repeats a renewal that is refused during the election.
         assert!(
-            follower.handle().renew_lease(lease, Instant::now()),
+            follower.handle().renew_lease(lease, Instant::now()).unwrap_or(true),
             "the lease has ended after {:?}",
             started.elapsed()
         );
@@ -481,7 +487,10 @@ fn a_running_member_that_receives_a_snapshot_continues_its_writes() {
     deadline.attach(Arc::downgrade(&as_holder));
     cut.cable.cut();
     std::thread::scope(|scope| {
-        let waiting = scope.spawn(|| cut.create("/waits"));
+        let waiting = scope.spawn(|| {
+            let create = Command::of_server(create("/waits", NodeLifetime::Persistent));
+            runtime_of(cut).block_on(cut.handle().propose(create))
+        });
         let mut number = 0;
         eventually("the log is purged", || {
             for _ in 0..20 {
@@ -492,14 +501,18 @@ fn a_running_member_that_receives_a_snapshot_continues_its_writes() {
         });
         assert!(!cut.has("/n20"));
         cut.cable.repair();
-        assert!(waiting.join().expect("a writer").result.is_ok());
-        assert!((0..number).all(|number| cut.has(&format!("/n{number}"))));
+        // The write fails if the cut has lasted longer than an election.
+        let written = waiting.join().expect("a writer");
+        eventually("the member has caught up", || {
+            cut.handle().has_majority() && (0..number).all(|number| cut.has(&format!("/n{number}")))
+        });
+        assert!(written.is_err() || cut.has("/waits"));
     });
     assert!(
         holder.0.load(Ordering::Relaxed),
         "the client has to set its watches again"
     );
-    assert!(cut.handle().renew_lease(lease, Instant::now()));
+    assert!(cut.handle().lease_deadline(lease).is_some());
     assert!(cut.create("/more").result.is_ok());
 }
 

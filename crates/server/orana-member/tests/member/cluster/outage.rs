@@ -1,9 +1,9 @@
 //! Members without a majority, and members that were removed: which clients can read, and which ones are told
 //! to try other members.
 
-use orana_member::MemberError;
 use orana_member::membership::MemberAddresses;
 use orana_member::peer::{ConnectionPurpose, MemberId, PROTOCOL_VERSION, PeerConnection, PeerHello, TcpTransport};
+use orana_member::{ClientStay, MemberError};
 use orana_state::RefusalReason;
 
 use super::*;
@@ -39,10 +39,6 @@ impl Client {
     }
 }
 
-fn runtime_of(member: &Member) -> &Runtime {
-    member.runtime.as_ref().expect("the member runs")
-}
-
 fn addresses(members: &[Member]) -> Vec<String> {
     members.iter().map(|member| member.address.clone()).collect()
 }
@@ -63,7 +59,7 @@ fn a_member_that_starts_without_a_majority_serves_reads_from_its_disk() {
     assert!(members[0].has("/kept"));
     assert!(matches!(
         members[0].handle().check_writable(),
-        Err(MemberError::NoLeader(_))
+        Err(MemberError::NoMajority)
     ));
     let wait = members[1].start(&peers);
     wait(&mut members[1]);
@@ -103,33 +99,52 @@ fn a_new_client_has_its_lease_before_there_is_a_majority() {
     assert_eq!(deadline.unwritten_secret(), None);
 }
 
+/// Counts how often the member closes a connection with this lease period.
+fn stay(member: &Member, name: &str, period: Duration) -> (ClientStay, Arc<Client>) {
+    let client = Arc::<Client>::default();
+    let closed = client.clone();
+    let stay = member
+        .handle()
+        .begin_stay(name, Some(period), move || closed.isolated());
+    (stay, client)
+}
+
 #[test]
 fn clients_leave_an_isolated_member_in_time_for_their_lease() {
     let members = start_all(3);
     let cut = members.iter().find(|member| !member.is_leader()).expect("a follower");
-    let short = Client::connect(cut, Duration::from_secs(6));
-    let long = Client::connect(cut, Duration::from_secs(600));
+    let (_short_stay, short) = stay(cut, "short", Duration::from_secs(6));
+    let (_long_stay, long) = stay(cut, "long", Duration::from_secs(600));
     let since = Instant::now();
     cut.cable.cut();
     eventually("the client with the short lease tries another member", || {
         short.disconnects() == 1
     });
     assert!(since.elapsed() >= Duration::from_secs(2), "an election takes less");
-    std::thread::sleep(Duration::from_millis(1_000));
-    cut.cable.repair();
-    eventually("the member has contact again", || cut.handle().has_majority());
-    assert_eq!((short.disconnects(), long.disconnects()), (1, 0));
+    let (_next_stay, returned) = stay(cut, "short", Duration::from_secs(6));
+    eventually("the other client tries another member", || long.disconnects() == 1);
+    assert_eq!(returned.disconnects(), 0);
 }
 
 #[test]
-fn clients_stay_if_the_processes_of_the_other_members_have_ended() {
-    let mut members = start_all(3);
-    let client = Client::connect(&members[0], Duration::from_secs(4));
-    members[1].kill();
-    members[2].kill();
-    std::thread::sleep(Duration::from_millis(4_500));
-    assert_eq!(client.disconnects(), 0);
-    eventually("the majority is lost", || !members[0].handle().has_majority());
+fn a_member_that_has_lost_its_majority_refuses_writes_and_renewals() {
+    let members = start_all(3);
+    let cut = members.iter().find(|member| !member.is_leader()).expect("a follower");
+    let lease = cut.lease(Duration::from_secs(600));
+    cut.cable.cut();
+    eventually("the majority is lost", || cut.handle().has_lost_majority());
+    let revoke = Command::of_server(CommandAction::Revoke(lease));
+    let refused = runtime_of(cut).block_on(cut.handle().propose(revoke));
+    assert!(matches!(refused, Err(MemberError::NoMajority)), "{refused:?}");
+    assert!(cut.handle().renew_lease(lease, Instant::now()).is_err());
+
+    cut.cable.repair();
+    eventually("the member has contact again", || cut.handle().has_majority());
+    cut.lease(Duration::from_secs(600));
+    assert!(
+        cut.handle().lease_deadline(lease).is_some(),
+        "the refused write has appeared"
+    );
 }
 
 #[test]
@@ -208,6 +223,7 @@ fn a_member_announces_a_new_address_that_it_cannot_reach_at_first() {
     wait(&mut members[2]);
     std::thread::sleep(Duration::from_secs(3));
     members[2].cable.repair();
+    eventually("the member has contact", || members[2].handle().has_majority());
     assert!(members[2].create("/moved").result.is_ok());
 }
 

@@ -14,7 +14,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::sse::{Event, KeepAlive};
 use axum::response::{IntoResponse, Response, Sse};
-use futures_util::future::OptionFuture;
+use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use serde::Deserialize;
 
@@ -54,6 +54,8 @@ struct EventStream {
     has_deltas: bool,
     lease: Option<LeaseBinding>,
     has_started: bool,
+    /// Completes when the client must try another member.
+    sent_away: BoxFuture<'static, ()>,
 }
 
 /// What a client does not have yet.
@@ -162,7 +164,9 @@ impl EventStream {
             Some(path) => Some(LeaseBinding::new(&server, path).await?),
             None => None,
         };
+        let client = ("events", server.client.ip(), query.lease.clone());
         Ok(EventStream {
+            sent_away: Box::pin(server.member().sent_away(client)),
             server,
             topics,
             nodes,
@@ -209,6 +213,7 @@ impl EventStream {
                 () = self.nodes.changed() => {}
                 () = tokio::time::sleep(KEEPALIVE_INTERVAL) => {}
                 Some(()) = OptionFuture::from(self.lease.as_ref().map(LeaseBinding::ended)) => break,
+                () = &mut self.sent_away => break,
                 () = self.server.stopped() => break,
             }
         }

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use orana_api::instances::{InstanceList, ListedInstance};
 use orana_catalog::{Catalog, ListReader, ListedEntry, Listing};
 use orana_core::registry::tree;
+use orana_member::MemberError;
 use orana_state::{InstanceKind, LeaseId, ServiceDirectory};
 use serde::Deserialize;
 
@@ -103,6 +104,7 @@ pub(super) async fn list(
     tokio::select! {
         listing = changed => Ok(answer(catalog, &listing)),
         () = tokio::time::sleep(wait) => Ok(unchanged),
+        () = server.member().sent_away((server.client.ip(), directory.clone())) => Err(MemberError::NoMajority.into()),
         () = server.stopped() => Err(ApiError::unavailable("stopping")),
     }
 }

@@ -108,17 +108,6 @@ impl InstanceServer {
         }
         Ok(())
     }
-
-    /// Only a leader with a majority receives renewals from this member.
-    pub(super) fn check_majority(&self) -> Result<(), ApiError> {
-        if self.member().has_majority() {
-            return Ok(());
-        }
-        Err(ApiError::unavailable(
-            "no majority of the members is connected, so the leader does not learn of the renewal; send it to another \
-             member",
-        ))
-    }
 }
 
 /// The service in the path of a request.

@@ -11,7 +11,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_api::encode_segment;
 use orana_api::instances::{HttpMemberList, InstanceRequest, RegisteredInstance};
-use orana_catalog::{Author, NewRegistration};
+use orana_catalog::{Author, CatalogError, NewRegistration};
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey, RegistrationOwner, ServiceDirectory};
 use serde::Deserialize;
 
@@ -95,19 +95,23 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
 )]
 pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<StatusCode, ApiError> {
     let key = instance_key(&server, path)?;
-    server.check_majority()?;
+    server.member().check_majority()?;
     let catalog = server.catalog();
-    let renew = || {
+    let renew = || -> Result<bool, CatalogError> {
         let now = Instant::now();
-        catalog.renew(&key, now)
-            || catalog
-                .registrations_like(&key)
-                .iter()
-                .any(|key| catalog.renew(key, now))
+        if catalog.renew(&key, now)? {
+            return Ok(true);
+        }
+        for alike in catalog.registrations_like(&key) {
+            if catalog.renew(&alike, now)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     };
-    if !renew() {
+    if !renew()? {
         server.catch_up().await?;
-        if !renew() {
+        if !renew()? {
             return Err(not_registered(&key, "register it again"));
         }
     }

@@ -192,9 +192,9 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     responses((status = 204, description = "The lease was renewed.")),
 )]
 pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
-    server.check_majority()?;
+    server.member().check_majority()?;
     let lease = find_lease(&server, path).await?;
-    if !server.member().renew_lease(lease, Instant::now()) {
+    if !server.member().renew_lease(lease, Instant::now())? {
         return Err(ApiError::not_found("the lease has expired"));
     }
     let members = [(MEMBERS_HEADER, member_addresses::addresses(server.member()).join(","))];

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 
 use orana_core::{RpcError, ServiceUrl};
 use orana_member::panic_policy::Mutex;
-use orana_member::{LeaseDeadline, LeaseHolder, PendingWakeups};
+use orana_member::{ClientStay, LeaseDeadline, LeaseHolder, PendingWakeups};
 use orana_state::{LeaseId, NodeLifetime};
 use tokio::sync::{Notify, RwLock, Semaphore};
 
@@ -59,6 +59,7 @@ pub(super) struct ClientSession {
     lease_lost: AtomicBool,
     /// The application must continue at another member.
     must_move: AtomicBool,
+    stay: ClientStay,
     wakeup: Notify,
 }
 
@@ -92,6 +93,7 @@ impl ClientSession {
             weak_self: me.clone(),
             id: number,
             peer,
+            stay: begin_stay(&frontend, peer, me.clone()),
             registrar: RegistrationWriter::new(frontend.member.clone(), peer.ip()),
             frontend,
             state: Mutex::default(),
@@ -128,6 +130,9 @@ impl ClientSession {
             self.frontend.path_owners.insert(&node.path, self.id);
         }
         let written = self.write_registration(&node).await;
+        if written.is_err() && self.frontend.member.has_lost_majority() {
+            self.stay.note_refused_write();
+        }
         if written.is_err() && fresh {
             // The outcome may be unknown. In that case the node is removed with the lease.
             self.forget_registration(&node.path);
@@ -425,6 +430,15 @@ impl ClientSession {
             tokio::time::sleep(left.min(self.frontend.config.dubbo_session_timeout / 3)).await;
         }
     }
+}
+
+fn begin_stay(frontend: &DubboFrontend, peer: SocketAddr, session: Weak<ClientSession>) -> ClientStay {
+    let period = Some(frontend.config.dubbo_session_timeout);
+    frontend.member.begin_stay(("dubbo", peer.ip()), period, move || {
+        if let Some(session) = session.upgrade() {
+            session.isolated();
+        }
+    })
 }
 
 impl LeaseHolder for ClientSession {

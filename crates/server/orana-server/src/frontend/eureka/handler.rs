@@ -119,6 +119,11 @@ impl<'r> RequestHandler<'r> {
     }
 
     async fn list(&self, only_changes: bool) -> Answer {
+        // A client keeps polling one member, wherever its renewals go. One that starts needs the whole list at once.
+        if only_changes {
+            let client = ("eureka", self.caller.origin().address);
+            self.frontend.catalog.member().admit_poll(client)?;
+        }
         let key = ListKey {
             only_changes,
             style: self.client.style,

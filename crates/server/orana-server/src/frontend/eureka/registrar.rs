@@ -136,10 +136,7 @@ impl EurekaRegistrar<'_> {
     /// Renews the lease of an instance. A client registers again after [`EurekaError::NotFound`].
     pub(super) async fn renew(&self, name: &InstanceName, renewal: Renewal) -> Result<RenewalResult, EurekaError> {
         let member = self.catalog.member();
-        if !member.has_majority() {
-            let reason = "no majority of the members is connected, so the leader does not learn of the renewal";
-            return Err(EurekaError::Unavailable(reason.to_owned()));
-        }
+        member.check_majority()?;
         let mut stored = self.require(name).await?;
         let is_newer = |stored: &StoredInstance| renewal.last_dirty.is_some_and(|at| at > stored.instance.last_dirty);
         if is_newer(&stored) && member.has_other_members() {
@@ -158,7 +155,7 @@ impl EurekaRegistrar<'_> {
             return Err(EurekaError::NotFound);
         }
         let lease = stored.lease.ok_or(EurekaError::NotFound)?;
-        if !member.renew_lease(lease, Instant::now()) {
+        if !member.renew_lease(lease, Instant::now())? {
             return Err(EurekaError::NotFound);
         }
         let current = stored.instance.status;

@@ -4,11 +4,11 @@
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use orana_member::panic_policy::{Mutex, isolate};
 use orana_member::{
-    Completion, LeaseHolder, MemberError, PendingWakeups, TaskNotify, WakeTarget, WatchEvent, WatchHandle,
+    ClientStay, Completion, LeaseHolder, MemberError, PendingWakeups, TaskNotify, WakeTarget, WatchEvent, WatchHandle,
     WatchObserver,
 };
 use orana_state::acl::permits;
@@ -39,7 +39,9 @@ pub(super) struct ClientConnection {
     pub(super) writer: Mutex<SocketWriter>,
     pub(super) wakeup: TaskNotify,
     pub(super) session: OnceLock<SessionLease>,
-    /// A session that may hold a lock, until a majority has committed its claim.
+    /// Set together with `session`.
+    stay: OnceLock<ClientStay>,
+    /// A resumed session, until a majority has committed its claim.
     pub(super) unclaimed: Mutex<Option<ResumedSession>>,
     /// Set when the client has to wait for the latest writes before it can have a session.
     pub(super) catches_up: AtomicBool,
@@ -101,6 +103,7 @@ impl ClientConnection {
             writer: Mutex::new(writer),
             wakeup: TaskNotify::default(),
             session: OnceLock::new(),
+            stay: OnceLock::new(),
             unclaimed: Mutex::new(None),
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
@@ -266,8 +269,7 @@ impl ClientConnection {
                 };
                 session::attach(&session, self.weak_self.clone(), Instant::now());
                 queue.push_frame(&session::connect_response(*lease, secret, *timeout_ms, *read_only));
-                // Set once, because a connection opens one session.
-                let _ = self.session.set(session);
+                self.serve_session(session);
             }
             (ReplyKind::Session { .. }, _) => queue.close(CloseState::Now),
             (ReplyKind::Close, _) => {
@@ -305,8 +307,31 @@ impl ClientConnection {
                 queue.close(CloseState::AfterFlush);
             }
         }
-        // Set once, because a connection has one session.
+        self.serve_session(session);
+    }
+
+    fn serve_session(&self, session: SessionLease) {
+        let connection = self.weak_self.clone();
+        let close = move || {
+            if let Some(connection) = connection.upgrade() {
+                connection.isolated();
+            }
+        };
+        let period = Duration::from_millis(session.timeout_ms.into());
+        let stay = self.frontend.member.begin_stay(session.lease, Some(period), close);
+        // Both are set once, because a connection has one session.
+        let _ = self.stay.set(stay);
         let _ = self.session.set(session);
+    }
+
+    /// Answers a resumed session whose claim no majority can commit now. Its client can read then.
+    pub(super) fn resume_without_majority(&self) {
+        self.frontend.member.read(|state| {
+            let resumed = self.unclaimed.lock().take();
+            if let Some(resumed) = resumed {
+                self.answer_resumed(state, resumed, &mut self.queue.lock());
+            }
+        });
     }
 
     fn answer_deferred_read(
@@ -396,7 +421,7 @@ impl ClientConnection {
         });
     }
 
-    pub(super) fn record_latency(&self, took: std::time::Duration, requests: u64) {
+    pub(super) fn record_latency(&self, took: Duration, requests: u64) {
         self.frontend.stats.latency.record(took, requests);
         self.stats.latency.record(took, requests);
         self.stats.last_latency_us.store(took.as_micros() as u64, Relaxed);
@@ -443,6 +468,9 @@ impl Completion for ClientConnection {
     }
 
     fn failed(&self, tag: u64, error: &MemberError, _: &mut PendingWakeups) {
+        if let (MemberError::NoMajority, Some(stay)) = (error, self.stay.get()) {
+            stay.note_refused_write();
+        }
         let mut queue = self.queue.lock();
         let code = failure_code(error);
         // The connection will close. Later requests must not take effect without this one.

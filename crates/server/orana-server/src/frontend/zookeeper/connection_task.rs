@@ -339,12 +339,8 @@ impl ConnectionTask {
         let now = Instant::now();
         if self.waits_for_session(status) && now >= self.session_due {
             self.session_due = now + MAJORITY_CHECK_INTERVAL;
-            let claimed_since = self.connection.unclaimed.lock().as_ref().map(|resumed| resumed.since);
-            if claimed_since.is_some_and(|since| now >= since + CLAIM_TIMEOUT) {
-                return Some(CloseReason::Unconfirmed);
-            }
-            if !self.frontend.member.has_majority() || now >= self.accepted + MAX_SESSION_WAIT {
-                self.connection.open_without_majority();
+            if let Some(reason) = self.stop_waiting_for_majority(now) {
+                return Some(reason);
             }
         }
         if !self.handshake_done && now >= self.accepted + self.frontend.config.handshake_timeout {
@@ -363,6 +359,28 @@ impl ConnectionTask {
         let backlogged = self.connection.queue.lock().queued_bytes > READ_PAUSE_BYTES;
         (backlogged && !self.flushed && now >= self.progress + STALL_TIMEOUT)
             .then_some(CloseReason::LimitExceeded("the client has not read replies for 30 s"))
+    }
+
+    /// Gives the client its session if no majority answers, unless the session may hold a lock.
+    fn stop_waiting_for_majority(&self, now: Instant) -> Option<CloseReason> {
+        let member = &self.frontend.member;
+        let unclaimed = self.connection.unclaimed.lock();
+        let claim = unclaimed.as_ref().map(|resumed| (resumed.session.lease, resumed.since));
+        drop(unclaimed);
+        let Some((lease, since)) = claim else {
+            if !member.has_majority() || now >= self.accepted + MAX_SESSION_WAIT {
+                self.connection.open_without_majority();
+            }
+            return None;
+        };
+        if member.lease_needs_claim(lease) {
+            return (now >= since + CLAIM_TIMEOUT).then_some(CloseReason::Unconfirmed);
+        }
+        if !member.has_majority() {
+            self.connection.resume_without_majority();
+            return None;
+        }
+        (now >= since + self.frontend.config.write_timeout).then_some(CloseReason::Aborted)
     }
 
     /// Reads available bytes and processes them.

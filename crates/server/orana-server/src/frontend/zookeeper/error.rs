@@ -32,7 +32,9 @@ pub(super) fn failure_code(error: &MemberError) -> Option<ErrorCode> {
     match error {
         // All client versions know this code, and clients that retry do so for it. The write was not
         // executed.
-        MemberError::DiskReserve { .. } | MemberError::DiskFailure(_) => Some(ErrorCode::OperationTimeout),
+        MemberError::DiskReserve { .. } | MemberError::DiskFailure(_) | MemberError::NoMajority => {
+            Some(ErrorCode::OperationTimeout)
+        }
         _ => None,
     }
 }

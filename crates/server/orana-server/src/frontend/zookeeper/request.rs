@@ -94,9 +94,13 @@ impl ClientConnection {
             return Ok(used);
         }
         let decision = session::decide_connect(&self.frontend.member, &self.frontend.config, &request);
-        if matches!(decision, ConnectDecision::ClientAhead | ConnectDecision::SessionExpired)
-            && self.is_behind(LeaseId(request.session_id))
-        {
+        let needs_latest_state = match decision {
+            ConnectDecision::ClientAhead | ConnectDecision::SessionExpired => true,
+            // The claim is refused unless it follows the one that another member has just committed.
+            ConnectDecision::Resumed(_) => self.frontend.member.has_majority(),
+            _ => false,
+        };
+        if needs_latest_state && self.is_behind(LeaseId(request.session_id)) {
             return Ok(0);
         }
         if matches!(decision, ConnectDecision::Ending) {
@@ -145,14 +149,14 @@ impl ClientConnection {
         Ok(used)
     }
 
-    /// Takes over a session. If it may hold a lock, the client gets its response only after a majority has
-    /// committed the claim.
+    /// Takes over a session. The client gets its response after a majority has committed the claim, so that its
+    /// previous connection cannot write any more. Without a majority, only a session that may hold a lock waits.
     fn resume(&self, resumed: ResumedSession) {
         let member = &self.frontend.member;
         let lease = resumed.session.lease;
         // This closes the previous connection of the session before the client receives the response.
         session::attach(&resumed.session, self.weak_self.clone(), resumed.since);
-        if member.lease_needs_claim(lease) {
+        if (member.has_other_members() && member.has_majority()) || member.lease_needs_claim(lease) {
             *self.unclaimed.lock() = Some(resumed);
         } else {
             member.read(|state| self.answer_resumed(state, resumed, &mut self.queue.lock()));

@@ -2,14 +2,14 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_catalog::{ClientLabel, ConfigId, ConfigSubscription};
 use orana_member::panic_policy::Mutex;
-use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
+use orana_member::{ClientStay, LeaseHolder, MemberHandle, PendingWakeups};
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
 
 use super::connection_lease::{ConnectionLease, LeaseError};
@@ -21,6 +21,8 @@ use super::service_topics::{TopicId, TopicSubscription};
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time in which it must answer.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time in which a client that was asked to move closes its connection.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An open connection after its set-up.
 pub(super) struct ClientConnection {
@@ -36,6 +38,10 @@ pub(super) struct ClientConnection {
     pub(super) fuzzy_watches: Mutex<HashMap<FuzzyPattern, Arc<FuzzyWatch>, RandomState>>,
     /// The sender of the latest request with a token.
     pub(super) caller: Mutex<Option<orana_access::Caller>>,
+    pub(super) stay: ClientStay,
+    pub(super) connected_at: Instant,
+    /// When the client was asked to move to another member.
+    asked_to_move: Mutex<Option<Instant>>,
     lease: ConnectionLease,
     liveness: Mutex<Liveness>,
     /// The client registers its instances on another connection, which replaces them.
@@ -67,7 +73,12 @@ impl ClientConnection {
         setup: ConnectionSetup,
         pushes: Arc<PushQueue>,
     ) -> Arc<ClientConnection> {
-        Arc::new(ClientConnection {
+        let label = |name| setup.labels.get(name).cloned();
+        let client = ("nacos-grpc", peer.ip(), label("module"), label("AppName"));
+        Arc::new_cyclic(|connection| ClientConnection {
+            stay: begin_stay(&member, client, connection.clone()),
+            connected_at: Instant::now(),
+            asked_to_move: Mutex::default(),
             peer,
             address: match address {
                 "" => peer.ip().to_canonical().to_string(),
@@ -137,13 +148,34 @@ impl ClientConnection {
         self.pushes.close();
     }
 
+    /// Asks the client to connect to its next member. It closes this connection after it has the new one. Returns
+    /// false if it was asked before.
+    pub(super) fn ask_to_move(&self, now: Instant) -> bool {
+        let mut asked = self.asked_to_move.lock();
+        if asked.is_some() {
+            return false;
+        }
+        *asked = Some(now);
+        self.pushes.push(Push::Reset);
+        true
+    }
+
     /// The connection has ended.
     pub(super) fn close(&self, server_stops: bool) {
         self.configs.lock().clear();
         self.services.lock().clear();
+        let has_moved = self.asked_to_move.lock().is_some_and(|at| at.elapsed() < MOVE_TIMEOUT);
         self.lease
-            .close(server_stops || self.keeps_instances.load(Ordering::Acquire));
+            .close(server_stops || has_moved || self.keeps_instances.load(Ordering::Acquire));
     }
+}
+
+fn begin_stay(member: &MemberHandle, client: impl std::hash::Hash, connection: Weak<ClientConnection>) -> ClientStay {
+    member.begin_stay(client, None, move || {
+        if let Some(connection) = connection.upgrade() {
+            connection.send_elsewhere();
+        }
+    })
 }
 
 impl LeaseHolder for ClientConnection {

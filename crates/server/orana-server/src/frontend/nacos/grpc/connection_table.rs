@@ -17,7 +17,7 @@ const SUPERVISION_INTERVAL: Duration = Duration::from_secs(1);
 
 /// All connections after their set-up.
 pub(super) struct ConnectionTable {
-    member: MemberHandle,
+    pub(super) member: MemberHandle,
     connections: Mutex<HashMap<SocketAddr, Arc<ClientConnection>, RandomState>>,
     is_stopping: AtomicBool,
 }

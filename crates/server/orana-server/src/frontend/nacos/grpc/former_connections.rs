@@ -48,13 +48,8 @@ pub(super) async fn remove_repeated_registrations(frontend: &NacosGrpcFrontend) 
         // A list of numbers cannot fail.
         let question = serde_json::to_vec(&leases).unwrap_or_default();
         // A member that does not answer sends its clients away.
-        for answer in frontend
-            .member
-            .query_members(TOPIC, &question)
-            .await
-            .into_iter()
-            .flatten()
-        {
+        let answers = frontend.member.query_members(TOPIC, &question).await;
+        for answer in answers.into_iter().flat_map(|answer| answer.result) {
             for connected in serde_json::from_slice::<Vec<LeaseId>>(&answer).into_iter().flatten() {
                 leases.remove(&connected);
             }

@@ -92,6 +92,7 @@ impl NacosGrpcListener {
         tokio::select! {
             () = self.frontend.connections.supervise() => {}
             () = super::fuzzy_watch::follow_changes(&self.frontend) => {}
+            () = super::rebalancing::move_surplus(&self.frontend) => {}
             () = super::former_connections::remove_repeated_registrations(&self.frontend) => {}
             _ = stopping.wait_for(|stop| *stop) => {}
         }

@@ -26,6 +26,7 @@ mod fuzzy_watch;
 mod listener;
 mod naming_request;
 mod push_queue;
+mod rebalancing;
 mod request;
 mod rpc_service;
 mod service_topics;
@@ -58,7 +59,7 @@ pub(crate) struct NacosGrpcFrontend {
     catalog: Arc<Catalog>,
     naming: Arc<NamingService>,
     former: FormerConnections,
-    connections: ConnectionTable,
+    connections: Arc<ConnectionTable>,
     topics: Arc<ServiceTopics>,
 }
 
@@ -85,7 +86,7 @@ impl NacosGrpcFrontend {
     ) -> Arc<NacosGrpcFrontend> {
         let member = catalog.member().clone();
         let frontend = Arc::new(NacosGrpcFrontend {
-            connections: ConnectionTable::new(member.clone()),
+            connections: Arc::new(ConnectionTable::new(member.clone())),
             topics: ServiceTopics::new(naming.clone()),
             former: FormerConnections::default(),
             member,
@@ -94,6 +95,7 @@ impl NacosGrpcFrontend {
             catalog,
             naming,
         });
+        rebalancing::answer_members(&frontend.connections);
         let weak = Arc::downgrade(&frontend);
         frontend.catalog.add_source(weak.clone() as Weak<dyn SubscriberSource>);
         frontend

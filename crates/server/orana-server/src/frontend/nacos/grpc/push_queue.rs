@@ -38,6 +38,8 @@ pub(super) enum Push {
     Abilities,
     /// Asks a silent client for a sign of life.
     Detection,
+    /// Asks the client to connect to another member.
+    Reset,
     /// A configuration has changed. The key is as the client has written it.
     Config(NacosConfigKey),
     /// The instances of a service.
@@ -96,6 +98,7 @@ impl Push {
                 PushMessage::new("SetupAckRequest", "internal", Abilities { ability_table })
             }
             Push::Detection => PushMessage::new("ClientDetectionRequest", "internal", NoFields {}),
+            Push::Reset => PushMessage::new("ConnectResetRequest", "internal", NoFields {}),
             Push::Config(key) => PushMessage::new("ConfigChangeNotifyRequest", "config", key),
             Push::Service(topic) => topic.message(),
             Push::Fuzzy(watch) => watch.next_message()?,
@@ -214,8 +217,8 @@ impl QueueState {
             self.is_closed = true;
             return self.wake();
         }
-        // A client that does not answer these is recognised by its silence.
-        if !matches!(push, Push::Abilities | Push::Detection) {
+        // A client that does not answer the first two is recognised by its silence. Not all clients know the third.
+        if !matches!(push, Push::Abilities | Push::Detection | Push::Reset) {
             self.push(push);
         }
     }

@@ -90,7 +90,11 @@ pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, 
         },
     };
     if !only_reads(&request) {
-        return dispatch(&context, request).await;
+        let answer = dispatch(&context, request).await;
+        if frontend.member.has_lost_majority() {
+            connection.stay.note_refused_write();
+        }
+        return answer;
     }
     let answer = isolate_future("a read of a Nacos client", dispatch(&context, request)).await;
     answer.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))

@@ -48,7 +48,7 @@ pub(super) async fn register_or_renew(request: NamingRequest) -> Answered {
     }
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
-    Ok(match request.naming().renew(&request.caller, &service, &instance) {
+    Ok(match request.naming().renew(&request.caller, &service, &instance)? {
         Some(_) => Answer::Done,
         None => Answer::Code(INSTANCE_NOT_FOUND, "instance not found"),
     })
@@ -83,7 +83,7 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
         return Err(NamingError::MissingParameter("serviceName"));
     }
     let service = request.service_named(&name)?;
-    let (code, interval_ms) = match request.naming().renew(&request.caller, &service, &instance) {
+    let (code, interval_ms) = match request.naming().renew(&request.caller, &service, &instance)? {
         Some(interval_ms) => (BEAT_ACCEPTED, interval_ms),
         None if complete.is_some() => {
             let interval_ms = BeatSchedule::of_metadata(&instance.metadata)?.interval_ms;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use memchr::memmem::Finder;
 use orana_access::Caller;
-use orana_catalog::{ServiceId, full_record};
+use orana_catalog::{CatalogError, ServiceId, full_record};
 use orana_state::{InstanceRecord, RegistrationRef};
 use orana_wire::nacos::Instance;
 
@@ -62,16 +62,30 @@ pub(crate) fn beat_interval(record: &InstanceRecord) -> Option<Duration> {
 impl NamingService {
     /// Renews an instance, and returns the time until its next beat in milliseconds. `None` if the client has
     /// to register the instance again.
-    pub(crate) fn renew(&self, caller: &Caller, service: &ServiceId, instance: &Instance) -> Option<u32> {
-        let now = Instant::now();
-        let key = self.find(caller, service, instance)?;
+    ///
+    /// # Errors
+    /// If the leader would not learn of the beat. The client tries another member then.
+    pub(crate) fn renew(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: &Instance,
+    ) -> Result<Option<u32>, NamingError> {
         let member = self.catalog.member();
-        let (lease, schedule) = member.read(|state| {
-            let registration = state.registration(&key)?;
-            Some((registration.lease, schedule_of(&registration)?))
-        })?;
-        let is_renewed = lease.is_none_or(|lease| member.renew_lease(lease, now));
-        is_renewed.then_some(schedule.interval_ms)
+        let found = self.find(caller, service, instance).and_then(|key| {
+            member.read(|state| {
+                let registration = state.registration(&key)?;
+                Some((registration.lease, schedule_of(&registration)?))
+            })
+        });
+        let Some((lease, schedule)) = found else {
+            return Ok(None);
+        };
+        let is_renewed = match lease {
+            Some(lease) => member.renew_lease(lease, Instant::now()).map_err(CatalogError::from)?,
+            None => true,
+        };
+        Ok(is_renewed.then_some(schedule.interval_ms))
     }
 }
 

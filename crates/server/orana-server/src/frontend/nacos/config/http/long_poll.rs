@@ -7,6 +7,7 @@ use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use orana_access::Frontend;
 use orana_catalog::{ClientLabel, ConfigClient, ConfigListener, ConfigSubscription};
+use orana_member::MemberError;
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::long_poll::{read_listening_configs, write_changed_configs};
 use tokio::sync::Notify;
@@ -51,11 +52,17 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
         }
     };
     let mut stopping = request.frontend.stopping.clone();
+    let first_key = polled.first().map(|polled| &polled.key);
+    let sent_away = request
+        .catalog()
+        .member()
+        .sent_away((request.caller.origin().address, first_key.cloned()));
     let keys = match request.header("Long-Pulling-Timeout-No-Hangup") {
         Some("true") => find_changed(&polled, &client),
         _ => tokio::select! {
             keys = has_changed => keys,
             () = tokio::time::sleep(timeout) => Vec::new(),
+            () = sent_away => return failure(ApiVersion::V1, &MemberError::NoMajority.into()),
             _ = stopping.wait_for(|stopping| *stopping) => Vec::new(),
         },
     };

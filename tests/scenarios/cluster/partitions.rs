@@ -1,0 +1,250 @@
+//! One member is cut off. A client that can reach the majority ends up there, whichever protocol it uses, and the
+//! member confirms nothing that the majority will not honour.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use orana::Application;
+use orana_tests::admin_client::AdminClient;
+use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::nacos_config_peer::{self, NacosConfigPeer};
+use orana_tests::nacos_connection::NacosConnection;
+use orana_tests::nacos_sdk::{self, NacosSdk};
+use orana_tests::peer_network::PeerNetwork;
+use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::raw_client::RawClient;
+use orana_tests::registry_client::DubboRegistryClient;
+use orana_tests::scenario::eventually;
+use orana_tests::{TestScenario, http, requests, run_scenario, tier};
+use orana_wire::dubbo::url::JavaPackage;
+use orana_wire::nacos::setup::HealthCheckRequest;
+use serde_json::json;
+use tokio::runtime::Runtime;
+
+const PATIENCE: Duration = Duration::from_secs(45);
+/// Longer than a member without a majority keeps any client that has not come back.
+const STAY: Duration = Duration::from_secs(12);
+const SESSION_MS: i32 = 20_000;
+
+#[derive(Clone, Copy, Debug)]
+enum CutKind {
+    Drop,
+    Reject,
+    /// The member reaches the others, but they do not reach it.
+    OneWay,
+}
+
+impl CutKind {
+    fn cut_off(self, network: &PeerNetwork, member: usize) -> Result<()> {
+        match self {
+            CutKind::Drop => network.drop_packets_of(member)?,
+            CutKind::Reject => network.reject_packets_of(member),
+            CutKind::OneWay => network.reject_connections_to(member),
+        }
+        Ok(())
+    }
+}
+
+/// Says whether the member still serves a connection or a waiting request.
+type IsServed = Box<dyn FnMut() -> bool>;
+type Connect = fn(FrontendPorts) -> Result<IsServed>;
+
+/// Each way in which a client waits for changes.
+const SUBSCRIBERS: [(&str, Connect); 6] = [
+    ("ZooKeeper", |ports| {
+        let mut client = RawClient::connect(ports.zookeeper, SESSION_MS)?;
+        Ok(Box::new(move || client.call(&requests::exists("/")).is_ok()))
+    }),
+    ("dubbo://", |ports| {
+        let mut client = DubboRegistryClient::connect(ports.dubbo, JavaPackage::Apache)?;
+        let query = "consumer://127.0.0.1/a.Service?interface=a.Service";
+        client.subscribe(query, 1)?;
+        Ok(Box::new(move || client.lookup(query).is_ok()))
+    }),
+    ("Nacos gRPC", |ports| {
+        let connection = NacosConnection::open(ports.nacos)?;
+        Ok(Box::new(move || connection.call(&HealthCheckRequest {}).is_ok()))
+    }),
+    ("Nacos long poll", |ports| {
+        let headers = format!("{}Long-Pulling-Timeout: 120000\r\n", http::FORM);
+        let form = "Listening-Configs=absent%02DEFAULT_GROUP%02%01";
+        waiting_request(ports.nacos, "POST /nacos/v1/cs/configs/listener", &headers, form)
+    }),
+    ("HTTP long poll", |ports| {
+        let list = ProtocolClients::new(ports)?.http("GET /v1/instances/absent", "")?;
+        let line = format!("GET /v1/instances/absent?wait=2m&revision={}", list["revision"]);
+        waiting_request(ports.http, &line, "", "")
+    }),
+    ("event stream", |ports| {
+        waiting_request(ports.http, "GET /v1/events?topics=service:shop", "", "")
+    }),
+];
+
+/// The request is served until its connection ends.
+fn waiting_request(port: u16, line: &str, headers: &str, body: &str) -> Result<IsServed> {
+    let mut stream = TcpStream::connect((HOST, port))?;
+    let length = body.len();
+    let request = format!("{line} HTTP/1.0\r\nHost: localhost\r\n{headers}Content-Length: {length}\r\n\r\n{body}");
+    stream.write_all(request.as_bytes())?;
+    stream.set_read_timeout(Some(Duration::from_millis(50)))?;
+    Ok(Box::new(move || stream.read_to_end(&mut Vec::new()).is_err()))
+}
+
+fn connect_all(ports: FrontendPorts) -> Result<Vec<(&'static str, IsServed)>> {
+    let connect = |(name, connect): (&'static str, Connect)| Ok((name, connect(ports).context(name)?));
+    SUBSCRIBERS.into_iter().map(connect).collect()
+}
+
+/// The names of the subscribers that are served.
+fn served(subscribers: &mut [(&'static str, IsServed)]) -> Vec<&'static str> {
+    let served = subscribers.iter_mut();
+    served
+        .filter_map(|(name, is_served)| is_served().then_some(*name))
+        .collect()
+}
+
+/// Runs a test for each kind of cut, with the number of the member to cut off.
+fn for_each_cut(
+    name: &str,
+    jvms: usize,
+    test: fn(&TestScenario, &FrontendCluster, usize, &dyn Fn() -> Result<()>) -> Result<()>,
+) {
+    thread::scope(|scope| {
+        for kind in [CutKind::Drop, CutKind::Reject, CutKind::OneWay] {
+            scope.spawn(move || {
+                run_scenario(&format!("{name}-{kind:?}"), jvms, |scenario| {
+                    let (cluster, network) = PeerNetwork::start_with_frontends(scenario)?;
+                    let member = cluster.members.roles()?.0[0];
+                    test(scenario, &cluster, member, &|| kind.cut_off(&network, member))
+                });
+            });
+        }
+    });
+}
+
+#[tier(quick)]
+fn every_subscriber_is_sent_away_once_and_no_renewal_is_confirmed() {
+    for_each_cut("partition", 0, |_, cluster, member, cut_off| {
+        let ports = cluster.ports[member];
+        let clients = ProtocolClients::new(ports)?;
+        let nacos_instance = [("serviceName", "shop"), ("ip", HOST), ("port", "1")];
+        clients.nacos("POST ns/instance", &nacos_instance)?;
+        clients.register_in_eureka(&eureka_instance("shop", 2))?;
+        let http_instance = json!({"service": "shop", "id": "3", "address": "127.0.0.1:3", "ttl": "1h"});
+        clients.http("POST /v1/instances", &http_instance.to_string())?;
+        let mut subscribers = connect_all(ports)?;
+        ensure!(served(&mut subscribers).len() == SUBSCRIBERS.len());
+
+        cut_off()?;
+        eventually(PATIENCE, || {
+            let staying = served(&mut subscribers);
+            ensure!(staying.is_empty(), "{staying:?} stay at the member");
+            Ok(())
+        })?;
+        let renewals = [
+            clients.try_nacos("PUT ns/instance/beat", "", &nacos_instance)?,
+            clients.try_eureka("PUT apps/SHOP/eureka-2", "")?,
+            http::request(ports.http, "PUT", "/v1/instances/shop/3/lease", "", "")?,
+        ];
+        ensure!(renewals.iter().all(|(status, _)| *status == 503), "{renewals:?}");
+        let polls = [
+            clients.try_eureka("GET apps/delta", "")?,
+            clients.try_eureka("GET apps/delta", "")?,
+        ];
+        ensure!(polls.map(|(status, _)| status) == [503, 200]);
+
+        // A ZooKeeper client is known by its session, so a new one is sent away again.
+        let mut returned = connect_all(ports)?.split_off(1);
+        let since = Instant::now();
+        while since.elapsed() < STAY {
+            let staying = served(&mut returned);
+            ensure!(
+                staying.len() == returned.len(),
+                "only {staying:?} are served after their return"
+            );
+        }
+        Ok(())
+    });
+}
+
+#[tier(peers)]
+fn a_drain_names_the_member_that_it_cannot_ask() {
+    for_each_cut("partition-drain", 0, |_, cluster, member, cut_off| {
+        let api = AdminClient::new(cluster.ports[cluster.members.roles()?.1].http);
+        let instance = json!({"service": "shop", "address": "127.0.0.1:1", "ttl": "1h"});
+        api.expect(201, "POST /v1/instances", instance)?;
+        let line = "GET /v1/events?topics=service:shop";
+        let _subscriber = waiting_request(cluster.ports[member].http, line, "", "")?;
+        cut_off()?;
+        let printed = api.command("drain 127.0.0.1:1 --force")?;
+        let status = api.get("drains/127.0.0.1:1?wait=5s")?;
+        let silent = status["silent_members"].as_array().context("a list")?;
+        ensure!(silent.len() == 1 && status["safe"] == false, "{status}");
+        ensure!(!printed.contains("safe to stop"), "{printed}");
+        Ok(())
+    });
+}
+
+#[tier(releases)]
+fn real_clients_follow_the_majority() {
+    for_each_cut("partition-clients", 3, |scenario, cluster, member, cut_off| {
+        let nacos = cluster.addresses(|ports| ports.nacos);
+        let majority = ProtocolClients::new(cluster.ports[cluster.members.roles()?.1])?;
+        let publish = |text| {
+            let fields = [("dataId", "shop.yaml"), ("group", "G"), ("content", text)];
+            majority.nacos("POST cs/configs", &fields)
+        };
+        publish("before")?;
+        let mut namings = Vec::new();
+        for (port, program) in [(1, &nacos_sdk::JAVA_1), (2, &nacos_sdk::JAVA_2)] {
+            let mut naming = NacosSdk::start(scenario, program, &format!("naming-{port}"), &nacos, None)?;
+            naming.register("shop", port, &[])?;
+            naming.subscribe("shop")?;
+            namings.push(naming);
+        }
+        let mut config = NacosConfigPeer::start(scenario, &nacos_config_peer::JAVA_3, "config", &nacos, &[])?;
+        config.wait_until_ready()?;
+        config.listen("shop.yaml", "G")?;
+        // The clients above choose their member. These ones start at the member that is cut off.
+        let runtime = Runtime::new()?;
+        let ports = cluster.ports[member];
+        let mut watches = Vec::new();
+        for registry in [
+            format!("orana://{HOST}:{}", ports.http),
+            format!("nacos://{HOST}:{}?backup={nacos}", ports.nacos),
+            format!(
+                "zookeeper://{HOST}:{}?backup={}",
+                ports.zookeeper,
+                cluster.addresses(|ports| ports.zookeeper)
+            ),
+        ] {
+            let application = Application::new("web").registry(&registry);
+            let watch = runtime.block_on(application.instances("shop"))?;
+            watches.push((registry, application, watch));
+        }
+
+        cut_off()?;
+        publish("during")?;
+        let instance = json!({"service": "shop", "address": "127.0.0.1:3", "ttl": "1h"});
+        majority.http("POST /v1/instances", &instance.to_string())?;
+        let since = Instant::now();
+        // Longer than the lease of a Nacos instance.
+        while since.elapsed() < Duration::from_secs(40) {
+            let list = majority.ports.nacos_list("shop")?;
+            let healthy = list.iter().filter(|host| host["healthy"] == true).count();
+            ensure!(healthy == 3, "after {:.1?}: {list:?}", since.elapsed());
+            thread::sleep(Duration::from_millis(200));
+        }
+        config.wait_for_change("shop.yaml", "G", "during")?;
+        for naming in &mut namings {
+            naming.wait_for_ports("shop", &[1, 2, 3])?;
+        }
+        for (registry, _, watch) in &watches {
+            ensure!(watch.current().len() == 3, "{registry}: {:?}", watch.current());
+        }
+        Ok(())
+    });
+}
