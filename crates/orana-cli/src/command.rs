@@ -24,6 +24,7 @@ mod server;
 mod services;
 mod stat;
 mod status;
+mod suspects;
 mod watch;
 
 use clap::Subcommand;
@@ -71,6 +72,8 @@ pub(crate) enum CliCommand {
     Explain(explain::ExplainCommand),
     /// Take a host or an instance out of all lists before it is stopped, or bring it back
     Drain(drain::DrainCommand),
+    /// List the instances whose clients may have ended, or take them out of the lists
+    Suspects(suspects::SuspectsCommand),
     /// Change a time-out, weight, route or other rule of running Dubbo applications
     Change(change::ChangeCommand),
     /// Undo a change of rules or configurations
@@ -113,6 +116,7 @@ impl CliCommand {
             CliCommand::Call(command) => command.run(),
             CliCommand::Explain(command) => command.run(),
             CliCommand::Drain(command) => command.run(),
+            CliCommand::Suspects(command) => command.run(),
             CliCommand::Change(command) => command.run(),
             CliCommand::Undo(command) => command.run(),
             CliCommand::Operations(command) => command.run(),

@@ -20,8 +20,8 @@ use orana_tests::{
 const SHORT_SESSION_MS: i32 = 2_000;
 /// The log format that a member claims to read stands for its version.
 const VERSION_SETTING: &str = "test-upgrade-format";
-const PRESENT_VERSION: &str = "2";
-const NEXT_VERSION: &str = "3";
+const PRESENT_VERSION: &str = "3";
+const NEXT_VERSION: &str = "4";
 /// Longer than members need to notice the version of another one.
 const UPGRADE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Longer than the members need to connect again after a cut.

@@ -11,6 +11,7 @@ use anyhow::{Result, ensure};
 use orana::{Application, ServiceInstance};
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
+use orana_tests::admin_client::{AdminClient, ensure_fields};
 use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::http::{self, FORM, JSON};
 use orana_tests::raw_client::{ConnectOptions, RawClient};
@@ -107,31 +108,79 @@ fn silent_connections_of_dubbo_clients_become_suspects() {
     );
 }
 
-#[tier(peers)]
-fn a_client_whose_connection_was_lost_expires_early_unless_it_returns() {
-    on_one_and_three("lost-connection", &[("lost-connection-grace", "4s")], |_, near, far| {
-        let (runtime, proxy) = (Runtime::new()?, TcpProxy::new(near.http)?);
+#[tier(quick)]
+fn a_client_whose_connection_was_lost_is_hidden_until_it_returns() {
+    on_one_and_three("lost-connection", &[], |_, near, far| {
+        let runtime = Runtime::new()?;
+        let proxy = TcpProxy::new(near.http)?;
         let application = Application::new("shop").registry(&format!("orana://{}?session=600000", proxy.address()));
         let registration =
             runtime.block_on(application.register_instance(&ServiceInstance::new("shop", "127.0.0.1", 1)))?;
-        let (dying, moving) = (register_session(near, 2, 20_000)?, register_session(near, 3, 20_000)?);
+        let mut dying = register_session(near, 2, 20_000)?;
+        ensure!(dying.call(&create("/lock", b"", NodeMode::Ephemeral))?.is_ok());
+        let replaced = register_session(near, 3, 20_000)?;
+        let moving = register_session(near, 4, 20_000)?;
         // A script closes its connection after each request.
-        register(near, "shop", 4, "60s")?;
-        sleep(Duration::from_secs(1));
-        wait_for(far, "shop", 4, 0)?;
+        (5..=6).try_for_each(|port| register(near, "shop", port, "60s"))?;
+        // A member trusts closed connections once it has had a majority for some seconds.
+        sleep(Duration::from_secs(6));
+        wait_for_ports(far, &[1, 2, 3, 4, 5, 6])?;
 
-        let session = moving.session();
-        drop((runtime, registration, proxy, dying, moving));
-        let _moved = RawClient::open(far.zookeeper, &ConnectOptions::resume(20_000, session))?;
-        wait_for(far, "shop", 2, 0)?;
+        let dying_session = dying.session();
+        let moving_session = moving.session();
+        drop((runtime, registration, proxy, dying, replaced, moving));
+        let _moved = RawClient::open(far.zookeeper, &ConnectOptions::resume(20_000, moving_session))?;
+        wait_for_ports(far, &[4, 5, 6])?;
+        let tree = TreeClient::new(format!("127.0.0.1:{}", far.zookeeper))?;
+        ensure!(tree.data("/services/shop/2")?.is_some() && tree.data("/lock")?.is_some());
+        let printed = AdminClient::new(far.http).command("suspects")?;
+        ensure!(printed.matches("lost_connection").count() == 3, "{printed}");
+
+        let _resumed = RawClient::open(far.zookeeper, &ConnectOptions::resume(20_000, dying_session))?;
+        let _new = register_session(near, 3, 20_000)?;
+        wait_for_ports(far, &[2, 3, 4, 5, 6])
+    });
+}
+
+#[tier(peers)]
+fn the_last_instances_stay_after_a_lost_connection_until_their_sessions_end() {
+    on_one_and_three("lost-last", &[], |_, near, far| {
+        sleep(Duration::from_secs(6));
+        let sessions = (1..=6).map(|port| register_session(near, port, 10_000));
+        drop(sessions.collect::<Result<Vec<_>>>()?);
+        let api = AdminClient::new(far.http);
+        eventually(TIMEOUT, || ensure_fields(&api.get("suspects")?, json!({"total": 6})))?;
         sleep(Duration::from_secs(1));
-        let ids: Vec<_> = far
-            .http_list("shop")?
-            .iter()
-            .map(|instance| instance["id"].clone())
-            .collect();
-        ensure!(ids == ["4", "3"], "{ids:?}");
-        Ok(())
+        wait_for_ports(far, &[1, 2, 3, 4, 5, 6])?;
+        wait_for_ports(far, &[])
+    });
+}
+
+#[tier(peers)]
+fn a_hold_needs_more_than_half_of_a_service_and_ends_with_new_instances_or_a_release() {
+    on_one_and_three("half-remain", &[], |_, near, far| {
+        let mut silent = Vec::new();
+        for (service, alive) in [("kept", 6), ("replaced", 2), ("released", 2)] {
+            (11..11 + alive).try_for_each(|port| register(near, service, port, "1h"))?;
+            (1..=6).try_for_each(|port| register(near, service, port, "6s"))?;
+            silent.extend((1..=6).map(|port| format!("/v1/instances/{service}/{port}/lease")));
+        }
+        for path in &silent {
+            ensure!(http::request(near.http, "PUT", path, "", "")?.0 == 204);
+        }
+        wait_for(far, "kept", 6, 0)?;
+        wait_for(far, "replaced", 8, 6)?;
+        wait_for(far, "released", 8, 6)?;
+
+        (21..=22).try_for_each(|port| register(near, "replaced", port, "1h"))?;
+        wait_for(far, "replaced", 4, 0)?;
+        wait_for(far, "released", 8, 6)?;
+        let api = AdminClient::new(far.http);
+        let printed = api.command("suspects release released --reason crashed")?;
+        ensure!(printed.contains("6 suspects have left"), "{printed}");
+        wait_for(far, "released", 2, 0)?;
+        ensure!(api.get("audit")?.to_string().contains("release suspects"));
+        eventually(TIMEOUT, || ensure_fields(&api.get("suspects")?, json!({"total": 0})))
     });
 }
 
@@ -379,6 +428,26 @@ fn register_session(at: FrontendPorts, port: u16, timeout_ms: i32) -> Result<Raw
             .is_ok()
     );
     Ok(client)
+}
+
+/// Waits until the clients of each protocol get as many instances of `shop`, and HTTP clients exactly these.
+fn wait_for_ports(at: FrontendPorts, ports: &[u16]) -> Result<()> {
+    let tree = TreeClient::new(format!("127.0.0.1:{}", at.zookeeper))?;
+    eventually(TIMEOUT, || {
+        let list = at.http_list("shop")?;
+        let has = |port: &u16| list.iter().any(|one| one["address"] == format!("127.0.0.1:{port}"));
+        let counts = [
+            list.len(),
+            at.nacos_list("shop")?.len(),
+            at.eureka_list("shop")?.len(),
+            tree.children("/services/shop")?.len(),
+        ];
+        ensure!(
+            ports.iter().all(has) && counts == [ports.len(); 4],
+            "{counts:?} instead of {ports:?}: {list:?}"
+        );
+        Ok(())
+    })
 }
 
 fn wait_for(at: FrontendPorts, service: &str, listed: usize, suspects: usize) -> Result<()> {

@@ -166,6 +166,8 @@ words! {
     renewed: "Renewed", "已续约";
     drained: "Drained", "已摘流";
     restored: "Brought back", "已恢复";
+    disconnected: "Connection lost", "连接已断开";
+    hidden: "Out of the lists", "已从列表隐藏";
     in_force: "In force", "生效中";
     disabled: "Disabled", "已停用";
     invalid: "Invalid rule", "规则无效";

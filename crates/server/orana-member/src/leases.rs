@@ -8,13 +8,17 @@
 //!  the whole process was paused ─▶ every deadline is extended by the pause
 //! ```
 
+mod deadline;
+
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{LeaseId, LeaseSilence, State};
+use orana_state::{LeaseId, State};
 
+pub use self::deadline::LeaseDeadline;
+use self::deadline::{NEVER_CONFIRMED_MS, millis};
 use crate::mass_expiry::OverdueLease;
 use crate::panic_policy::Mutex;
 use crate::wakeup::PendingWakeups;
@@ -35,186 +39,9 @@ pub trait LeaseHolder: Send + Sync + 'static {
     }
 }
 
-/// The deadline of one lease. Its holder keeps a reference, so a renewal needs no lookup.
-pub struct LeaseDeadline {
-    renewed_ms: AtomicI64,
-    /// The leader is known to have all renewals before this time; see `lock_fence.rs`.
-    confirmed_ms: AtomicI64,
-    period_ms: AtomicU32,
-    /// Time without a renewal after which the lease is silent; 0 if it never is.
-    silence_ms: AtomicU32,
-    /// Whether the state says that it is.
-    is_silent: AtomicBool,
-    /// Whether the state says that the expiry is held back. `renewed_ms` is the start of that time then.
-    is_suspect: AtomicBool,
-    /// Whether the client has renewed the lease since it was granted, or since it became a suspect.
-    was_renewed: AtomicBool,
-    revoking: AtomicBool,
-    /// The secret, until the command that creates the lease is applied.
-    unwritten_secret: Mutex<Option<[u8; 16]>>,
-    /// Whether a claim of this lease is on its way to the log.
-    pub(crate) is_claimed: AtomicBool,
-    holder: Mutex<Option<Weak<dyn LeaseHolder>>>,
-}
-
-impl LeaseDeadline {
-    fn new(period_ms: u32, now: Instant) -> LeaseDeadline {
-        LeaseDeadline {
-            renewed_ms: AtomicI64::new(millis(now)),
-            confirmed_ms: AtomicI64::new(millis(now)),
-            period_ms: AtomicU32::new(period_ms),
-            silence_ms: AtomicU32::new(0),
-            is_silent: AtomicBool::new(false),
-            is_suspect: AtomicBool::new(false),
-            was_renewed: AtomicBool::new(false),
-            revoking: AtomicBool::new(false),
-            unwritten_secret: Mutex::new(None),
-            is_claimed: AtomicBool::new(false),
-            holder: Mutex::new(None),
-        }
-    }
-
-    /// Renews the lease.
-    pub fn touch(&self, now: Instant) {
-        self.postpone(now);
-        self.was_renewed.store(true, Ordering::Relaxed);
-    }
-
-    /// Starts the period again, without a sign of life from the client.
-    pub(crate) fn postpone(&self, now: Instant) {
-        self.renewed_ms.fetch_max(millis(now), Ordering::Relaxed);
-    }
-
-    /// The leader has all renewals before `time`.
-    pub(crate) fn confirm(&self, time: Instant) {
-        self.confirmed_ms.fetch_max(millis(time), Ordering::Relaxed);
-    }
-
-    /// Whether the last confirmation is at most a third of the period old.
-    pub(crate) fn is_confirmed(&self, now: Instant) -> bool {
-        let age_ms = millis(now) - self.confirmed_ms.load(Ordering::Relaxed);
-        age_ms <= i64::from(self.period_ms.load(Ordering::Relaxed)) / 3
-    }
-
-    /// Changes the period. The change is lost when the member restarts.
-    pub fn set_period(&self, period: Duration) {
-        self.period_ms.store(period.as_millis() as u32, Ordering::Relaxed);
-    }
-
-    /// Time until the lease ends, unless it is renewed.
-    pub(crate) fn remaining(&self, now: Instant) -> Duration {
-        let end = self.renewed_ms.load(Ordering::Relaxed) + i64::from(self.period_ms.load(Ordering::Relaxed));
-        let remaining = end - millis(now);
-        Duration::from_millis(u64::try_from(remaining).unwrap_or(0))
-    }
-
-    /// Adopts the period and the health that the lease has in the state.
-    pub(crate) fn follow(&self, state: &State, id: LeaseId, now: Instant) {
-        if let Some(lease) = state.lease(id) {
-            self.period_ms.store(lease.period_ms, Ordering::Relaxed);
-        }
-        self.set_silence(state.silence(id));
-        let is_suspect = state.is_suspect(id);
-        if is_suspect && !self.is_suspect() {
-            self.was_renewed.store(false, Ordering::Relaxed);
-            self.postpone(now);
-            self.revoking.store(false, Ordering::Release);
-        }
-        self.is_suspect.store(is_suspect, Ordering::Release);
-    }
-
-    fn is_suspect(&self) -> bool {
-        self.is_suspect.load(Ordering::Acquire)
-    }
-
-    fn was_renewed(&self) -> bool {
-        self.was_renewed.load(Ordering::Relaxed)
-    }
-
-    fn set_silence(&self, silence: Option<LeaseSilence>) {
-        let after_ms = silence.map_or(0, |silence| silence.after_ms);
-        self.silence_ms.store(after_ms, Ordering::Relaxed);
-        let is_silent = silence.is_some_and(|silence| silence.is_silent);
-        self.is_silent.store(is_silent, Ordering::Relaxed);
-    }
-
-    /// The new value, if the state does not know yet whether the lease is silent.
-    fn changed_silence(&self, now_ms: i64) -> Option<bool> {
-        if self.is_suspect() {
-            return self.was_renewed().then_some(false);
-        }
-        let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
-        let is_silent = silence_ms > 0 && self.renewed_ms.load(Ordering::Relaxed) + silence_ms <= now_ms;
-        (is_silent != self.is_silent.load(Ordering::Relaxed)).then_some(is_silent)
-    }
-
-    /// Gives the lease its full period. A silent one stays silent until its client renews it.
-    fn restart(&self, now: Instant) {
-        if self.is_silent.load(Ordering::Relaxed) {
-            let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
-            let renewed_ms = millis(now) - silence_ms;
-            self.renewed_ms.fetch_max(renewed_ms, Ordering::Relaxed);
-        } else {
-            self.postpone(now)
-        }
-    }
-
-    pub(crate) fn period(&self) -> Duration {
-        Duration::from_millis(u64::from(self.period_ms.load(Ordering::Relaxed)))
-    }
-
-    /// Returns true once the revocation of the lease has been proposed. No new holder may attach to it.
-    pub fn is_revoking(&self) -> bool {
-        self.revoking.load(Ordering::Acquire)
-    }
-
-    /// The secret of a lease that is not part of the state yet. Its client can read, and write once there is
-    /// a majority.
-    pub fn unwritten_secret(&self) -> Option<[u8; 16]> {
-        *self.unwritten_secret.lock()
-    }
-
-    /// Makes `holder` the only holder and calls [`LeaseHolder::replaced`] on the previous holder.
-    pub fn attach(&self, holder: Weak<dyn LeaseHolder>) {
-        let previous = self.holder.lock().replace(holder);
-        if let Some(previous) = previous.and_then(|previous| previous.upgrade()) {
-            previous.replaced();
-        }
-    }
-
-    fn take_holder(&self) -> Option<Arc<dyn LeaseHolder>> {
-        self.holder.lock().take()?.upgrade()
-    }
-
-    fn is_expired(&self, now_ms: i64) -> bool {
-        self.renewed_ms.load(Ordering::Relaxed) + i64::from(self.period_ms.load(Ordering::Relaxed)) <= now_ms
-    }
-
-    fn extend(&self, pause: Duration, now_ms: i64) {
-        let moved = self.renewed_ms.load(Ordering::Relaxed) + pause.as_millis() as i64;
-        self.renewed_ms.fetch_max(moved.min(now_ms), Ordering::Relaxed);
-    }
-}
-
-/// Long before any time of this process, and far from an overflow.
-const NEVER_CONFIRMED_MS: i64 = i64::MIN / 2;
-
-/// Milliseconds since the first time that this process has asked for, rounded down.
-fn millis(now: Instant) -> i64 {
-    static EPOCH: OnceLock<Instant> = OnceLock::new();
-    let epoch = *EPOCH.get_or_init(|| now);
-    match now.checked_duration_since(epoch) {
-        Some(after) => after.as_millis() as i64,
-        None => -((epoch - now).as_nanos().div_ceil(1_000_000) as i64),
-    }
-}
-
 /// Maximum number of leases whose command is not applied yet. Without a majority, the number would grow as
 /// long as clients connect and disconnect.
 const MAX_UNWRITTEN_LEASES: usize = 100_000;
-
-/// A connection that was lost, and the time of the loss.
-type LostConnection = (Weak<dyn LeaseHolder>, Instant);
 
 /// A lease with its holder.
 pub(crate) struct HeldLease {
@@ -230,7 +57,6 @@ pub(crate) struct LeaseDeadlines {
     deadlines: Mutex<BTreeMap<LeaseId, Arc<LeaseDeadline>>>,
     /// Number of leases with an unwritten secret.
     unwritten: AtomicUsize,
-    lost_connections: Mutex<BTreeMap<LeaseId, LostConnection>>,
 }
 
 impl LeaseDeadlines {
@@ -351,7 +177,7 @@ impl LeaseDeadlines {
     /// leases that are older than the usual renewal interval, a third of the period.
     pub(crate) fn assume_renewals(&self, now: Instant) {
         for deadline in self.deadlines.lock().values() {
-            if !deadline.is_suspect() && deadline.remaining(now) <= deadline.period() * 2 / 3 {
+            if !deadline.is_under_suspicion() && deadline.remaining(now) <= deadline.period() * 2 / 3 {
                 deadline.was_renewed.store(true, Ordering::Relaxed);
             }
         }
@@ -448,19 +274,17 @@ impl LeaseDeadlines {
         (overdue, now_ms)
     }
 
-    /// The client of this holder has disconnected without ending its lease.
-    pub(crate) fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
-        if self.holder(id).is_some_and(|current| current.ptr_eq(&holder)) {
-            self.lost_connections.lock().insert(id, (holder, now));
-        }
+    /// Takes the lease from a holder whose connection has ended. Returns false if it has another one.
+    pub(crate) fn release_holder(&self, id: LeaseId, holder: &Weak<dyn LeaseHolder>) -> bool {
+        let Some(deadline) = self.get(id) else { return false };
+        let released = deadline.holder.lock().take_if(|current| current.ptr_eq(holder));
+        released.is_some()
     }
 
-    /// Returns the leases whose client has not returned within `grace`, each one once.
-    pub(crate) fn take_abandoned(&self, grace: Duration, now: Instant) -> Vec<LeaseId> {
-        let is_due = |_: &LeaseId, (_, lost_at): &mut LostConnection| now.saturating_duration_since(*lost_at) >= grace;
-        let mut due: Vec<_> = self.lost_connections.lock().extract_if(.., is_due).collect();
-        due.retain(|(id, (lost, _))| self.holder(*id).is_some_and(|holder| holder.ptr_eq(lost)));
-        due.into_iter().map(|(id, _)| id).collect()
+    /// The number of leases whose client has a connection to this member.
+    pub(crate) fn connected_count(&self) -> usize {
+        let deadlines = self.deadlines.lock();
+        deadlines.values().filter(|deadline| deadline.is_connected()).count()
     }
 
     /// The leases that have become silent or are no longer so, with the new value.
@@ -490,7 +314,7 @@ impl LeaseDeadlines {
 
 #[cfg(test)]
 mod tests {
-    use orana_state::{Command, CommandAction};
+    use orana_state::{Command, CommandAction, LeaseSilence};
 
     use super::*;
 

@@ -6,6 +6,7 @@
 
 mod backup;
 mod blocking;
+mod census;
 mod clock;
 mod cluster;
 mod compression;
@@ -13,11 +14,13 @@ mod disk_recovery;
 mod disk_reserve;
 mod diversion;
 mod error;
+mod expiry;
 mod fan_out;
 mod lease_claim;
 mod leases;
 mod local_member;
 mod lock_fence;
+mod lost_connections;
 mod maintenance;
 mod mass_expiry;
 mod member_handle;

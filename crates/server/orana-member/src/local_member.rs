@@ -22,6 +22,7 @@ use crate::disk_reserve::DiskReserve;
 use crate::error::{MemberError, StartError};
 use crate::fan_out::FanOutPool;
 use crate::leases::LeaseDeadlines;
+use crate::lost_connections::LostConnections;
 use crate::maintenance::{self, sweep_interval};
 use crate::mass_expiry::MassExpiryConfig;
 use crate::member_handle::MemberHandle;
@@ -61,7 +62,7 @@ pub struct MemberConfig {
     pub reap_interval: Duration,
     /// When the expiry of leases is held back.
     pub mass_expiry: MassExpiryConfig,
-    /// Time after which a lease ends if its connection was lost. Zero means that it lasts its whole period.
+    /// Time after which the providers of a lost connection may be hidden. Zero means that they stay listed.
     pub lost_connection_grace: Duration,
     /// Runs the searches for expired leases and nodes, which must not delay the heartbeats of a cluster.
     /// `None` is the runtime that starts the member.
@@ -83,7 +84,7 @@ impl MemberConfig {
             write_timeout: Duration::from_secs(10),
             reap_interval: Duration::from_secs(60),
             mass_expiry: MassExpiryConfig::default(),
-            lost_connection_grace: Duration::ZERO,
+            lost_connection_grace: Duration::from_secs(3),
             maintenance_runtime: None,
         }
     }
@@ -134,6 +135,7 @@ pub(crate) struct LocalMember {
     pub(crate) disk: Arc<DiskReserve>,
     pub(crate) cluster: Arc<ClusterMember>,
     pub(crate) synchronizer: Arc<Synchronizer>,
+    pub(crate) lost_connections: LostConnections,
     started: Instant,
     stopping: watch::Sender<bool>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
@@ -142,9 +144,9 @@ pub(crate) struct LocalMember {
 }
 
 /// The newest format of log entries that this version can read.
-const LOG_FORMAT: u32 = 2;
+const LOG_FORMAT: u32 = 3;
 /// The oldest format that this version can write. A member that cannot read it is refused from the start.
-pub(crate) const MIN_LOG_FORMAT: u32 = 2;
+pub(crate) const MIN_LOG_FORMAT: u32 = 3;
 
 /// Id of a member whose data directory is older than random ids.
 const FIRST_MEMBER: MemberId = MemberId(1);
@@ -255,6 +257,7 @@ impl LocalMember {
             raft,
             disk,
             cluster: cluster_member,
+            lost_connections: LostConnections::default(),
             started,
             stopping,
             tasks: Mutex::default(),

@@ -4,18 +4,16 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason, State};
+use orana_state::{Command, CommandAction};
 
 use crate::clock::unix_ms;
-use crate::error::MemberError;
+use crate::expiry::LeaseExpiry;
 use crate::local_member::{LocalMember, MemberConfig};
 use crate::lock_fence;
-use crate::mass_expiry::MassExpiryDetector;
 use crate::raft::Leadership;
 use crate::replica::{Completion, IgnoreOutcome};
 use crate::restore;
 use crate::store::MemberStore;
-use crate::wakeup::PendingWakeups;
 
 /// Maximum number of nodes removed per sweep, so that a sweep cannot fill the proposal queue.
 const MAX_REAPED_PER_SWEEP: usize = 10_000;
@@ -31,7 +29,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let (mut last, mut reaped) = (Instant::now(), Instant::now());
     let mut no_space = false;
-    let mut detector = MassExpiryDetector::new(config.mass_expiry.clone());
+    let mut expiry = LeaseExpiry::new(&config, last);
     let mut last_leader = Leadership::Unknown;
     // False after a start of all members, when no client can have renewed its lease elsewhere.
     let mut has_followed = false;
@@ -57,15 +55,13 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         last_leader = leader;
         if let Leadership::Own { term } = leader {
             if member.raft.has_majority() {
-                revoke_expired_leases(&member, &mut detector, term, now);
-                revoke_suspects(&member, config.mass_expiry.hold, term, now);
-                report_silent_leases(&member, term, now);
+                expiry.sweep(&member, term, now);
             } else {
                 // Other members cannot report renewals now.
                 member.replica.lease_deadlines.extend_all(interval, now);
             }
         }
-        revoke_abandoned_leases(&member, config.lost_connection_grace, now);
+        report_disconnections(&member, config.lost_connection_grace, now);
         fail_late_commands(&member, config.write_timeout, now);
         let next_log_format = member.cluster.next_log_format();
         if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_majority()) {
@@ -95,6 +91,7 @@ fn extend_leases_after_pause(member: &LocalMember, gap: Duration, interval: Dura
                 ms = pause.as_millis() as u64,
                 "the process was paused: all leases are extended"
             );
+            member.lost_connections.note_disturbance(now);
         }
         member.replica.lease_deadlines.extend_all(pause, now);
     }
@@ -120,79 +117,26 @@ fn measure_disk(member: &LocalMember, store: &MemberStore) {
     }
 }
 
-fn revoke_expired_leases(member: &Arc<LocalMember>, detector: &mut MassExpiryDetector, term: u64, now: Instant) {
-    let expired = member.replica.lease_deadlines.start_expired_revocations(now);
-    if expired.is_empty() {
-        return;
-    }
-    let (overdue, now_ms) = member.replica.lease_deadlines.overdue(now);
-    let held = detector.select(|| member.replica.state.read().clone(), &expired, &overdue, now_ms);
-    for lease in expired {
-        tracing::debug!(%lease, "lease expired");
-        let action = if held.contains(&lease) {
-            CommandAction::HoldBack { lease, term }
-        } else {
-            CommandAction::Expire { lease, term }
-        };
-        #[cfg(test)]
-        crate::simulation::record_expiry(lease, now);
-        #[cfg(test)]
-        let action = if crate::simulation::has_bug(crate::simulation::Bug::DeposedRevocation) {
-            CommandAction::Revoke(lease)
-        } else {
-            action
-        };
-        submit(member, action, RevocationRetry::new(member, lease));
-    }
-}
-
-/// Ends the suspects whose time is over, and those whose clients have registered everything with new leases.
-fn revoke_suspects(member: &Arc<LocalMember>, hold: Duration, term: u64, now: Instant) {
-    let state = member.replica.state.read();
-    let is_empty = |id| state.lease(id).is_none_or(|lease| lease.owned == 0);
-    let suspects: Vec<_> = state.suspects().map(|lease| (lease, is_empty(lease))).collect();
-    drop(state);
-    for (lease, is_empty) in suspects {
-        let hold = if is_empty { Duration::ZERO } else { hold };
-        if member
-            .replica
-            .lease_deadlines
-            .start_suspect_revocation(lease, hold, now)
-        {
-            submit(
-                member,
-                CommandAction::Expire { lease, term },
-                RevocationRetry::new(member, lease),
-            );
-        }
-    }
-}
-
-/// Ends the leases of clients that have lost their connection to this member, and have not returned.
-fn revoke_abandoned_leases(member: &LocalMember, grace: Duration, now: Instant) {
-    let abandoned = member.replica.lease_deadlines.take_abandoned(grace, now);
+/// Tells the leader about providers that have lost their connection to this member, and have not returned.
+fn report_disconnections(member: &LocalMember, grace: Duration, now: Instant) {
     // Without a majority, other members cannot record that a client has moved to them.
-    if abandoned.is_empty() || grace.is_zero() || !member.cluster.has_majority() {
-        return;
+    if member.raft.has_other_members() && !member.cluster.has_stable_majority() {
+        member.lost_connections.note_disturbance(now);
     }
+    let abandoned = member
+        .lost_connections
+        .take_abandoned(&member.replica.lease_deadlines, grace, now);
     for lease in abandoned {
+        if grace.is_zero() || !member.replica.state.read().has_listed_providers(lease) {
+            continue;
+        }
         tracing::debug!(%lease, "the client has not returned within `lost-connection-grace`");
         // With this issuer, the state refuses the command if the client has moved to another member.
         let command = Command {
             issuer: Some(lease),
-            ..Command::of_server(CommandAction::Revoke(lease))
+            ..Command::of_server(CommandAction::ReportDisconnection)
         };
         member.proposer.submit(command, 256, Arc::new(IgnoreOutcome), 0);
-    }
-}
-
-/// All members show the instances of a silent client as unhealthy. A failed command is repeated by the next
-/// sweep.
-fn report_silent_leases(member: &LocalMember, term: u64, now: Instant) {
-    let ignore: Arc<dyn Completion> = Arc::new(IgnoreOutcome);
-    for (lease, is_silent) in member.replica.lease_deadlines.changed_silences(now) {
-        let action = CommandAction::ReportSilence { lease, is_silent, term };
-        submit(member, action, ignore.clone());
     }
 }
 
@@ -270,32 +214,5 @@ fn space_for_snapshot(member: &LocalMember, config: &MemberConfig, bytes: u64) -
         bytes.saturating_add(config.disk_reserve / 4)
     } else {
         bytes.saturating_mul(2).saturating_add(config.disk_reserve)
-    }
-}
-
-/// Completion of a revocation. If the revocation fails, the next sweep proposes it again.
-struct RevocationRetry {
-    member: Weak<LocalMember>,
-    lease: LeaseId,
-}
-
-impl RevocationRetry {
-    fn new(member: &Arc<LocalMember>, lease: LeaseId) -> Arc<RevocationRetry> {
-        let member = Arc::downgrade(member);
-        Arc::new(RevocationRetry { member, lease })
-    }
-}
-
-impl Completion for RevocationRetry {
-    fn applied(&self, tag: u64, _state: &State, outcome: CommandOutcome, wakeups: &mut PendingWakeups) {
-        if outcome.result == Err(RefusalReason::LeaseRenewed) {
-            self.failed(tag, &MemberError::Stopping, wakeups);
-        }
-    }
-
-    fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {
-        if let Some(member) = self.member.upgrade() {
-            member.replica.lease_deadlines.cancel_revocation(self.lease);
-        }
     }
 }

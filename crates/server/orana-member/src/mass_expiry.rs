@@ -1,10 +1,11 @@
 //! Decides whether an expired lease is part of a mass expiry. If many clients fall silent within one renewal
-//! interval, the network is the likely cause, and their instances still work. Reads no clock.
+//! interval, the network is the likely cause, and their instances may still work. `census.rs` decides which of them
+//! stay. This file reads no clock.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use orana_state::{LeaseId, RegistrationRef, ServiceDirectory, State};
+use orana_state::{LeaseId, RegistrationRef, State};
 
 /// Maximum number of time windows that one sweep examines. Clients choose their intervals, and each one needs
 /// a window of its own.
@@ -15,8 +16,8 @@ const MAX_WINDOWS: usize = 32;
 pub struct MassExpiryConfig {
     /// Minimum number of silent clients.
     pub min_clients: usize,
-    /// The silent clients must be more than this percentage of the clients of a service, or of all clients.
-    pub percent: usize,
+    /// Instances leave a list on suspicion only while this percentage of the instances of their service remains.
+    pub min_remaining_percent: usize,
     /// The time within which the clients fell silent. Zero means the renewal interval of the clients.
     pub interval: Duration,
     /// How long registrations stay after the end of their lease. Zero holds back nothing.
@@ -49,9 +50,6 @@ enum ClientKey {
     Process(String),
 }
 
-/// A service, or `None` for the whole registry.
-type OutageScope = Option<ServiceDirectory>;
-
 /// The time in which clients fell silent together.
 #[derive(Clone, Copy, Debug)]
 struct OutageWindow {
@@ -62,14 +60,14 @@ struct OutageWindow {
 /// The decisions of the leader. It remembers outages, because their leases expire one after the other.
 pub(crate) struct MassExpiryDetector {
     config: MassExpiryConfig,
-    outages: BTreeMap<OutageScope, OutageWindow>,
+    outages: Vec<OutageWindow>,
 }
 
 impl Default for MassExpiryConfig {
     fn default() -> MassExpiryConfig {
         MassExpiryConfig {
             min_clients: 5,
-            percent: 15,
+            min_remaining_percent: 50,
             interval: Duration::ZERO,
             hold: Duration::from_secs(600),
             describe_client: |_| None,
@@ -90,89 +88,60 @@ impl MassExpiryDetector {
     pub(crate) fn new(config: MassExpiryConfig) -> MassExpiryDetector {
         MassExpiryDetector {
             config,
-            outages: BTreeMap::new(),
+            outages: Vec::new(),
         }
     }
 
-    /// The leases among `expired` (sorted) that must be held back. `overdue` is sorted by the last renewal.
+    /// The leases among `expired` (sorted) whose clients fell silent together with others. `overdue` is sorted by the
+    /// last renewal.
     pub(crate) fn select(
         &mut self,
-        state: impl FnOnce() -> State,
+        state: &State,
         expired: &[LeaseId],
         overdue: &[OverdueLease],
         now_ms: i64,
     ) -> BTreeSet<LeaseId> {
-        let hold_ms = i64::try_from(self.config.hold.as_millis()).unwrap_or(i64::MAX);
         // Nacos has the longest usual lease: six renewal intervals.
         self.outages
-            .retain(|_, outage| now_ms - outage.start_ms - 8 * outage.interval_ms < hold_ms);
-        let mut held = BTreeSet::new();
-        if hold_ms == 0 || (self.outages.is_empty() && overdue.len() < self.config.min_clients) {
-            return held;
-        }
-        let state = state();
+            .retain(|outage| now_ms - outage.start_ms < 8 * outage.interval_ms);
+        let mut together = BTreeSet::new();
         let mut examined = BTreeSet::new();
         for lease in overdue.iter().filter(|lease| expired.binary_search(&lease.id).is_ok()) {
-            let (scopes, window) = (scopes(&state, lease.id), self.window(&state, lease));
+            let window = self.window(state, lease);
             let similar_windows = (window.interval_ms, window.start_ms / (window.interval_ms / 10).max(1));
-            let is_new = !scopes.is_empty() && !self.is_covered(&scopes, window);
-            if is_new && examined.len() < MAX_WINDOWS && examined.insert(similar_windows) {
-                self.examine(&state, window, overdue);
+            let is_new = !self.is_covered(window) && examined.len() < MAX_WINDOWS && examined.insert(similar_windows);
+            if is_new && self.is_outage(state, window, overdue) {
+                self.outages.push(window);
             }
-            if self.is_covered(&scopes, window) {
-                held.insert(lease.id);
+            if self.is_covered(window) {
+                together.insert(lease.id);
             }
         }
-        held
+        together
     }
 
-    fn is_covered(&self, scopes: &[OutageScope], window: OutageWindow) -> bool {
-        scopes
-            .iter()
-            .filter_map(|scope| self.outages.get(scope))
-            .any(|outage| outage.covers(window))
+    /// False if [`MassExpiryDetector::select`] selects nothing.
+    pub(crate) fn may_select(&self, overdue: &[OverdueLease]) -> bool {
+        !self.config.hold.is_zero() && (!self.outages.is_empty() || overdue.len() >= self.config.min_clients)
     }
 
-    /// Records an outage for each scope in which too many clients fell silent during the window.
-    fn examine(&mut self, state: &State, window: OutageWindow, overdue: &[OverdueLease]) {
+    fn is_covered(&self, window: OutageWindow) -> bool {
+        self.outages.iter().any(|outage| outage.covers(window))
+    }
+
+    /// Whether enough clients with registrations fell silent during the window.
+    fn is_outage(&self, state: &State, window: OutageWindow, overdue: &[OverdueLease]) -> bool {
         let during = window.start_ms..=window.start_ms + window.interval_ms;
-        let mut silent: BTreeMap<OutageScope, BTreeSet<ClientKey>> = BTreeMap::new();
-        for lease in overdue.iter().filter(|lease| during.contains(&lease.renewed_ms)) {
-            let client = self.client(state, lease.id);
-            for scope in scopes(state, lease.id) {
-                silent.entry(scope).or_default().insert(client.clone());
-            }
-        }
-        silent.retain(|scope, clients| self.are_too_many(state, scope, clients.len()));
-        if let Some((scope, clients)) = silent.first_key_value() {
-            tracing::warn!(
-                clients = clients.len(),
-                service = scope.as_ref().map_or("all", |service| &service.path),
-                hold = ?self.config.hold,
-                "mass expiry held back: many clients fell silent together, and their instances stay listed as suspects; \
-                 check the network between the clients and the registry"
-            );
-        }
-        self.outages.extend(silent.into_keys().map(|scope| (scope, window)));
-    }
-
-    fn are_too_many(&self, state: &State, scope: &OutageScope, silent: usize) -> bool {
-        // Counting ends as soon as the share is small enough.
         let mut clients = BTreeSet::new();
-        let mut is_above_share = |lease| {
-            clients.insert(self.client(state, lease));
-            silent * 100 > clients.len().saturating_mul(self.config.percent)
-        };
-        let has_registrations = |lease: &LeaseId| state.registered_services(*lease).next().is_some();
-        silent >= self.config.min_clients
-            && match scope {
-                Some(service) => state.leases_of_service(service).all(&mut is_above_share),
-                None => state
-                    .leases()
-                    .map(|(id, _)| id)
-                    .filter(has_registrations)
-                    .all(&mut is_above_share),
+        for lease in overdue.iter().filter(|lease| during.contains(&lease.renewed_ms)) {
+            if state.registered_services(lease.id).next().is_some() {
+                clients.insert(self.client(state, lease.id));
             }
+            if clients.len() >= self.config.min_clients {
+                return true;
+            }
+        }
+        false
     }
 
     /// One renewal interval, from the last renewal of the lease.
@@ -196,15 +165,6 @@ impl MassExpiryDetector {
     }
 }
 
-/// The services of a lease and the whole registry; nothing if the lease owns no registration.
-fn scopes(state: &State, lease: LeaseId) -> Vec<OutageScope> {
-    let mut scopes: Vec<_> = state.registered_services(lease).map(Some).collect();
-    if !scopes.is_empty() {
-        scopes.push(None);
-    }
-    scopes
-}
-
 #[cfg(test)]
 mod tests {
     use orana_state::{
@@ -218,8 +178,8 @@ mod tests {
     /// Service, process, and the time of the last renewal if the client has fallen silent.
     type TestInstance = (usize, usize, Option<i64>);
 
-    /// Lets the silent instances expire in turn, and counts those that are held back.
-    fn count_held(instances: impl Iterator<Item = TestInstance>) -> usize {
+    /// Lets the silent instances expire in turn, and counts those of a mass expiry.
+    fn count_together(instances: impl Iterator<Item = TestInstance>) -> usize {
         let (mut state, mut silent) = (State::new(), Vec::new());
         for (service, process, renewed_ms) in instances {
             let action = CommandAction::Register(Registration {
@@ -255,9 +215,7 @@ mod tests {
         });
         let held = silent.iter().enumerate().map(|(index, lease)| {
             let now_ms = lease.renewed_ms + i64::from(PERIOD_MS);
-            detector
-                .select(|| state.clone(), &[lease.id], &silent[index..], now_ms)
-                .len()
+            detector.select(&state, &[lease.id], &silent[index..], now_ms).len()
         });
         held.sum()
     }
@@ -268,27 +226,25 @@ mod tests {
     }
 
     #[test]
-    fn five_clients_and_more_than_15_percent_are_held_back() {
-        assert_eq!(count_held(service(33, 5, 1200)), 5);
-        assert_eq!(count_held(service(34, 5, 1200)), 0);
-        assert_eq!(count_held(service(40, 6, 0)), 0, "exactly 15 %");
-        assert_eq!(count_held(service(4, 4, 0)), 0);
+    fn five_clients_are_a_mass() {
+        assert_eq!(count_together(service(100, 5, 1200)), 5);
+        assert_eq!(count_together(service(4, 4, 0)), 0);
     }
 
     #[test]
     fn clients_that_go_one_after_another_expire() {
-        assert_eq!(count_held(service(20, 20, 1300)), 0);
+        assert_eq!(count_together(service(20, 20, 1300)), 0);
     }
 
     #[test]
     fn a_process_with_many_services_counts_once() {
-        assert_eq!(count_held((0..200).map(|service| (service, service % 4, Some(0)))), 0);
-        assert_eq!(count_held((0..200).map(|service| (service, service % 5, Some(0)))), 200);
-    }
-
-    #[test]
-    fn the_outage_of_one_service_does_not_protect_another_one() {
-        let other = (100..200).map(|process| (1, process, (process == 100).then_some(0)));
-        assert_eq!(count_held(service(5, 5, 0).chain(other)), 5);
+        assert_eq!(
+            count_together((0..200).map(|service| (service, service % 4, Some(0)))),
+            0
+        );
+        assert_eq!(
+            count_together((0..200).map(|service| (service, service % 5, Some(0)))),
+            200
+        );
     }
 }

@@ -242,13 +242,13 @@ impl MemberHandle {
         lock_fence::may_serve(&self.local, id, deadline, now)
     }
 
-    /// The client of `holder` has disconnected without ending its lease. The lease ends early if the client
+    /// The client of `holder` has disconnected without ending its lease. Its providers may leave the lists if it
     /// does not return within [`MemberConfig::lost_connection_grace`].
     pub fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
-        self.local
-            .replica
-            .lease_deadlines
-            .report_lost_connection(id, holder, now);
+        let local = &self.local;
+        if local.replica.lease_deadlines.release_holder(id, &holder) {
+            local.lost_connections.report(id, now);
+        }
     }
 
     /// Renews a lease in memory; nothing is written to the log. Returns false if the lease does not

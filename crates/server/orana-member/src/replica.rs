@@ -279,7 +279,7 @@ impl Replica {
                 let period_ms = state.lease(*id).map_or(0, |lease| lease.period_ms);
                 self.lease_deadlines.insert(*id, period_ms, now).follow(state, *id, now);
             }
-            (CommandAction::ReportSilence { lease, .. }, Ok(_)) => {
+            (CommandAction::ReportSilence { lease, .. }, Ok(_)) | (_, Ok(CommandEffect::Disconnected(lease))) => {
                 if let Some(deadline) = self.lease_deadlines.get(*lease) {
                     deadline.follow(state, *lease, now);
                 }
@@ -420,9 +420,12 @@ impl EntryApplier<'_> {
 fn can_take_long(state: &State, action: &CommandAction) -> bool {
     let is_drain = |write: &RecordWrite| write.names.first().is_some_and(|area| **area == *drain::AREA);
     let nodes = match action {
-        CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } | CommandAction::HoldBack { lease, .. } => {
-            state.lease(*lease).map_or(0, |lease| lease.owned as usize)
-        }
+        CommandAction::Revoke(lease)
+        | CommandAction::Expire { lease, .. }
+        | CommandAction::HoldBack { lease, .. }
+        | CommandAction::Hide { lease, .. }
+        | CommandAction::ReportSilence { lease, .. } => state.lease(*lease).map_or(0, |lease| lease.owned as usize),
+        CommandAction::ReportDisconnection => usize::MAX,
         CommandAction::Multi(ops) => ops.len(),
         // A drain searches directories for its instances.
         CommandAction::Audited(change) if change.records.iter().any(is_drain) => usize::MAX,

@@ -29,6 +29,7 @@ mod operations;
 mod paging;
 mod search_words;
 mod self_check;
+mod suspects;
 
 pub use error::{OperationError, OperationResult, shorten};
 pub use members::describe_member_role;

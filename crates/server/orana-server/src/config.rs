@@ -96,8 +96,8 @@ pub struct ServerConfig {
     pub max_session: SessionBound,
     /// Minimum number of clients that fall silent together for a mass expiry.
     pub mass_expiry_clients: usize,
-    /// Percentage of the clients that they must exceed.
-    pub mass_expiry_percent: usize,
+    /// Percentage of the instances of a service that must remain after a removal on suspicion.
+    pub min_remaining_percent: usize,
     /// Time within which they fall silent; zero for their renewal interval.
     pub mass_expiry_interval: Duration,
     /// Time after which a service without instances, subscribers and settings is removed. Zero keeps it.
@@ -106,7 +106,7 @@ pub struct ServerConfig {
     pub list_cache_bytes: usize,
     /// How long a mass expiry is held back.
     pub mass_expiry_hold: Duration,
-    /// Time after which the lease of a lost connection ends; zero if it lasts its whole period.
+    /// Time after which the instances of a lost connection are hidden; zero if they stay until their lease ends.
     pub lost_connection_grace: Duration,
     /// Maximum length of a request frame, without the length prefix.
     pub max_request_bytes: usize,
@@ -335,12 +335,12 @@ impl Default for ServerConfig {
             min_session: SessionBound::Ticks(2),
             max_session: SessionBound::Ticks(20),
             mass_expiry_clients: mass_expiry.min_clients,
-            mass_expiry_percent: mass_expiry.percent,
+            min_remaining_percent: mass_expiry.min_remaining_percent,
             mass_expiry_interval: mass_expiry.interval,
             empty_service_timeout: Duration::from_secs(600),
             list_cache_bytes: 32 << 20,
             mass_expiry_hold: mass_expiry.hold,
-            lost_connection_grace: Duration::ZERO,
+            lost_connection_grace: Duration::from_secs(3),
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
             max_request_bytes: 1_048_575,
             // One misbehaving host is expected to open up to 10,000 idle connections. The other half stays

@@ -59,6 +59,7 @@ impl Command {
             CommandAction::UpdateRegistration { record, .. } => record.len(),
             CommandAction::WriteRecord(write) => write.data.as_ref().map_or(0, Vec::len),
             CommandAction::Audited(change) => change.data_len(),
+            CommandAction::Hide { directories, .. } => directories.iter().map(|directory| directory.path.len()).sum(),
             CommandAction::SetInstance(write) => {
                 let metadata = write.setting.metadata.iter();
                 metadata.map(|(key, value)| key.len() + value.len()).sum()
@@ -164,6 +165,16 @@ pub enum CommandAction {
     SetInstance(Box<SettingWrite>),
     /// Removes the directory of a service without instances. Since log format 2.
     RemoveDirectory(ServiceDirectory),
+    /// The client of the issuer has lost its connection, and has not returned. Since log format 3.
+    ReportDisconnection,
+    /// Takes the registrations of a lease out of some lists until its client returns. It has no effect unless the
+    /// lease is under [`Suspicion`](crate::Suspicion). Since log format 3.
+    Hide {
+        /// The lease.
+        lease: LeaseId,
+        /// The lists.
+        directories: Vec<ServiceDirectory>,
+    },
 }
 
 /// A write operation on the tree.

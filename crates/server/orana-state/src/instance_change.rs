@@ -39,6 +39,10 @@ pub enum InstanceEvent {
     Drained,
     /// Its drain has ended.
     Restored,
+    /// Its client has lost its connection, and has not returned.
+    Disconnected,
+    /// It is out of the lists until its client returns.
+    Hidden,
 }
 
 /// One change of one instance.
@@ -93,7 +97,8 @@ impl State {
         let touched: Vec<TreeChange>;
         // These commands leave the nodes of ZooKeeper clients as they are.
         let changes = match (&command.action, effect) {
-            (_, CommandEffect::HeldBack(lease)) | (CommandAction::ReportSilence { lease, .. }, _) => {
+            (_, CommandEffect::HeldBack(lease) | CommandEffect::Disconnected(lease))
+            | (CommandAction::ReportSilence { lease, .. }, _) => {
                 touched = self
                     .owned_slots(*lease)
                     .map(|slot| self.change_of(slot, ChangeKind::DataSet))
@@ -143,7 +148,10 @@ fn event_of(command: &Command, kind: ChangeKind) -> InstanceEvent {
         (_, Some(_), _) => InstanceEvent::Restored,
         (CommandAction::Expire { .. }, ..) => InstanceEvent::Expired,
         (CommandAction::Revoke(_), ..) => InstanceEvent::Closed,
+        (CommandAction::HoldBack { .. }, _, ChangeKind::Deleted) => InstanceEvent::Expired,
         (CommandAction::HoldBack { .. }, ..) => InstanceEvent::HeldBack,
+        (CommandAction::ReportDisconnection, ..) => InstanceEvent::Disconnected,
+        (CommandAction::Hide { .. }, ..) => InstanceEvent::Hidden,
         (CommandAction::ReportSilence { is_silent: true, .. }, ..) => InstanceEvent::Silent,
         (CommandAction::ReportSilence { .. }, ..) => InstanceEvent::Renewed,
         (.., ChangeKind::Created) => InstanceEvent::Registered,

@@ -62,5 +62,5 @@ pub use silence::LeaseSilence;
 pub use snapshot::SnapshotError;
 pub use stat::NodeStat;
 pub use state::State;
-pub use suspect::ServiceDirectory;
+pub use suspect::{ProviderEntry, ServiceDirectory, Suspicion, SuspicionCause};
 pub use system::RecordWrite;

@@ -75,6 +75,10 @@ pub enum CommandEffect {
     SilenceReported,
     /// This suspect owns the registrations now. If it is a new lease, the expired one has ended.
     HeldBack(LeaseId),
+    /// The state knows that this lease has lost its connection.
+    Disconnected(LeaseId),
+    /// Registrations were taken out of their lists.
+    Hidden,
 }
 
 /// The reason why a command had no effect. Infrastructure errors are not included, because such commands

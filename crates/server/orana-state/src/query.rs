@@ -89,7 +89,7 @@ impl<'s> NodeRef<'s> {
             stat.pzxid = stat.pzxid.max(registered.pzxid);
             stat.num_children += self.state.visible_registrations(directory, self.slot).count() as i32;
         }
-        if stat.num_children > 0 && self.drainable_path().is_some() {
+        if stat.num_children > 0 && (self.drainable_path().is_some() || self.state.hidden.has_directory(self.slot)) {
             stat.num_children = self.children().count() as i32;
         }
         stat
@@ -119,12 +119,17 @@ impl<'s> NodeRef<'s> {
         children(self.slot) + self.registrations().map_or(0, children)
     }
 
-    /// The direct children in the order of creation, without instances that are drained or switched off.
+    /// The direct children in the order of creation, without instances that are drained, switched off or hidden.
     pub fn children(&self) -> impl Iterator<Item = NodeRef<'s>> + use<'s> {
         let (state, tree) = (self.state, self.slot);
         let registrations = self.registrations().into_iter();
         let registrations = registrations.flat_map(move |directory| state.visible_registrations(directory, tree));
-        let children = state.tree.children(tree).map(move |slot| NodeRef::new(state, slot));
+        let may_hide = state.hidden.has_directory(tree);
+        let children = state
+            .tree
+            .children(tree)
+            .filter(move |slot| !may_hide || !state.is_entry_hidden(*slot));
+        let children = children.map(move |slot| NodeRef::new(state, slot));
         let children = children.chain(registrations.map(move |slot| NodeRef::of_registration(state, slot)));
         let directory = self.drainable_path();
         children.filter(move |child| {

@@ -7,6 +7,7 @@ use crate::change::TreeChange;
 use crate::id::LeaseId;
 use crate::outcome::{CommandEffect, RefusalReason};
 use crate::state::State;
+use crate::suspect::SuspicionCause;
 
 /// When a lease is silent. Snapshots contain the fields by position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,7 +27,7 @@ impl State {
     /// The client has registered something and promises to renew the lease in this time. `None` if it does
     /// not.
     pub(crate) fn expect_renewals(&mut self, lease: LeaseId, after_ms: Option<u32>, changes: &mut Vec<TreeChange>) {
-        if self.is_suspect(lease) || self.silence(lease).is_some_and(|silence| silence.is_silent) {
+        if self.suspicion(lease).is_some() || self.silence(lease).is_some_and(|silence| silence.is_silent) {
             // The lease exists, so this cannot fail.
             let _ = self.report_silence(lease, false, changes);
         }
@@ -43,7 +44,7 @@ impl State {
         }
     }
 
-    /// The registrations of the lease count as changed. A lease that is not silent is no suspect either.
+    /// The registrations of the lease count as changed. A lease that is not silent is under no suspicion either.
     pub(crate) fn report_silence(
         &mut self,
         lease: LeaseId,
@@ -51,7 +52,7 @@ impl State {
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RefusalReason> {
         self.lease(lease).ok_or(RefusalReason::LeaseGone)?;
-        let is_healed = !is_silent && self.forget_suspect(lease);
+        let is_healed = !is_silent && self.end_suspicion(lease, changes) == Some(SuspicionCause::Silence);
         let changed = self.silence(lease).filter(|silence| silence.is_silent != is_silent);
         if let Some(silence) = changed {
             self.silences.insert(lease, LeaseSilence { is_silent, ..silence });

@@ -25,8 +25,9 @@ mod record;
 use record::{HeaderRecord, SnapshotRecord};
 
 /// Increment this when older versions cannot read the new format. Format 1 has no members, format 2 no system
-/// part, format 3 no shared names and data.
-const FORMAT: u32 = 4;
+/// part, format 3 no shared names and data, format 4 no causes of suspicions.
+const FORMAT: u32 = 5;
+const FORMAT_WITH_SHARED_DATA: u32 = 4;
 
 /// The first bytes of a snapshot. The format version follows (4 bytes, little-endian).
 const MAGIC: [u8; 8] = *b"OranaSt\n";
@@ -75,23 +76,26 @@ impl State {
     /// original and is not affected by later writes.
     pub fn encode(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let format = match (self.system_root.some(), self.members.batches.is_empty()) {
-            _ if self.tree.templates.texts().next().is_some() => FORMAT,
+            _ if !self.suspicions.is_empty() => FORMAT,
+            _ if self.tree.templates.texts().next().is_some() => FORMAT_WITH_SHARED_DATA,
             (Some(_), _) => 3,
             (None, false) => 2,
             (None, true) => 1,
         };
         let mut recent = RecentData::default();
         let share_data = move |record| match record {
-            SnapshotRecord::Node(node) if format == FORMAT => match recent.share(&mut node.data.clone()) {
-                Some(position) => SnapshotRecord::NodeWithRecentData(
-                    TreeNode {
-                        data: None,
-                        ..node.into_owned()
-                    },
-                    position,
-                ),
-                None => SnapshotRecord::Node(node),
-            },
+            SnapshotRecord::Node(node) if format >= FORMAT_WITH_SHARED_DATA => {
+                match recent.share(&mut node.data.clone()) {
+                    Some(position) => SnapshotRecord::NodeWithRecentData(
+                        TreeNode {
+                            data: None,
+                            ..node.into_owned()
+                        },
+                        position,
+                    ),
+                    None => SnapshotRecord::Node(node),
+                }
+            }
             other => other,
         };
         encode_blocks(format, self.snapshot_records().map(share_data))
@@ -129,7 +133,15 @@ impl State {
             .chain(system_root)
             .chain(leases)
             .chain(silences)
-            .chain(self.suspects().map(SnapshotRecord::Suspect))
+            .chain(
+                self.suspicions()
+                    .map(|(lease, suspicion)| SnapshotRecord::Suspicion(lease, suspicion)),
+            )
+            .chain(
+                self.hidden
+                    .iter()
+                    .map(|(lease, directory)| SnapshotRecord::Hidden(lease, directory)),
+            )
             .chain(members)
             .chain(lists)
             .chain(self.tree.templates.texts().cloned().map(SnapshotRecord::NameTemplate))

@@ -1,6 +1,6 @@
 //! The state and its mutation by log entries.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::acl::{AclEntry, AclTable, AclVerdicts, Permission};
@@ -16,6 +16,7 @@ use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RefusalReason}
 use crate::owner_list::OwnerList;
 use crate::query::{NodeRef, StateStats};
 use crate::silence::LeaseSilence;
+use crate::suspect::{HiddenEntries, Suspicion};
 use crate::system::SYSTEM_PREFIX;
 use crate::tree::{NodeTree, PathBuilder};
 
@@ -29,8 +30,9 @@ pub struct State {
     pub(crate) leases: LeaseTable<Lease>,
     /// Of those leases whose clients promise to renew them early.
     pub(crate) silences: LeaseTable<LeaseSilence>,
-    /// The leases whose expiry is held back.
-    pub(crate) suspects: Arc<BTreeSet<LeaseId>>,
+    /// The leases whose clients may have ended.
+    pub(crate) suspicions: Arc<BTreeMap<LeaseId, Suspicion>>,
+    pub(crate) hidden: Arc<HiddenEntries>,
     pub(crate) members: Members,
     pub(crate) zxid: Zxid,
     pub(crate) index: u64,
@@ -88,7 +90,8 @@ impl State {
             verdicts: AclVerdicts::default(),
             leases: LeaseTable::default(),
             silences: LeaseTable::default(),
-            suspects: Arc::default(),
+            suspicions: Arc::default(),
+            hidden: Arc::default(),
             members: Members::default(),
             zxid: Zxid::ORIGIN,
             index: 0,
@@ -164,6 +167,7 @@ impl State {
             self.hide_drained(command, changes, start);
             self.follow_departures(departures, changes);
         }
+        self.drop_hidden_changes(command, changes, start);
         CommandOutcome {
             zxid: self.zxid,
             result,
@@ -209,6 +213,8 @@ impl State {
             CommandAction::ReportSilence { lease, is_silent, .. } => self.report_silence(*lease, *is_silent, changes),
             CommandAction::HoldBack { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
             CommandAction::HoldBack { lease, .. } => self.hold_back(*lease, changes),
+            CommandAction::ReportDisconnection => self.report_disconnection(command.issuer),
+            CommandAction::Hide { lease, directories } => self.hide(*lease, directories, changes),
             CommandAction::UpdateRegistration { key, record, expected } => {
                 self.update_registration(key, record, *expected, changes)
             }
@@ -251,7 +257,7 @@ impl State {
         self.leases.remove(&id);
         self.forget_attachment(id);
         self.forget_silence(id);
-        self.forget_suspect(id);
+        self.end_suspicion(id, changes);
         Ok(CommandEffect::Revoked)
     }
 

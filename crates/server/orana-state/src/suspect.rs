@@ -1,9 +1,18 @@
-//! Suspects: leases whose expiry is held back, because many clients fell silent together. Their registrations
-//! stay listed. The leader decides which leases are suspects, and for how long.
+//! Leases whose clients may have ended. The leader decides which ones they are, and from which lists their
+//! registrations go.
+//!
+//! ```text
+//!  HoldBack ────────────▶ Silence        ─┐  Hide ─▶ out of some lists; the nodes stay
+//!  ReportDisconnection ─▶ LostConnection ─┴─ ReportSilence (not silent) ─▶ listed again
+//! ```
+
+mod hidden;
+mod providers;
 
 use std::sync::Arc;
 
 use orana_core::registry::tree;
+use serde::{Deserialize, Serialize};
 
 use crate::acl::AclTable;
 use crate::change::{ChangeKind, TreeChange};
@@ -14,8 +23,29 @@ use crate::registration::{self, ClientProtocol, PUBLIC_NAMESPACE, RegistrationKe
 use crate::state::State;
 use crate::tree::PathBuilder;
 
+pub(crate) use hidden::HiddenEntries;
+pub use providers::ProviderEntry;
+
+/// Why the client of a lease may have ended. Snapshots contain the fields by position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Suspicion {
+    /// What the server has seen.
+    pub cause: SuspicionCause,
+    /// The time of the command that has reported it, in milliseconds since 1970.
+    pub since: i64,
+}
+
+/// What the server has seen of a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SuspicionCause {
+    /// Nothing for the whole period of its lease. The expiry is held back: the lease is a *suspect*.
+    Silence,
+    /// The end of its connection. The lease expires on time.
+    LostConnection,
+}
+
 /// The directory of a service.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ServiceDirectory {
     /// [`PUBLIC_NAMESPACE`], or the id of another namespace.
     pub namespace: Arc<str>,
@@ -36,12 +66,23 @@ impl ServiceDirectory {
 impl State {
     /// Whether the expiry of the lease is held back.
     pub fn is_suspect(&self, lease: LeaseId) -> bool {
-        self.suspects.contains(&lease)
+        self.suspicion(lease)
+            .is_some_and(|suspicion| suspicion.cause == SuspicionCause::Silence)
     }
 
     /// The leases whose expiry is held back.
-    pub fn suspects(&self) -> impl ExactSizeIterator<Item = LeaseId> + '_ {
-        self.suspects.iter().copied()
+    pub fn suspects(&self) -> impl Iterator<Item = LeaseId> + '_ {
+        self.suspicions.keys().copied().filter(|lease| self.is_suspect(*lease))
+    }
+
+    /// `None` if the client of the lease counts as alive.
+    pub fn suspicion(&self, lease: LeaseId) -> Option<Suspicion> {
+        self.suspicions.get(&lease).copied()
+    }
+
+    /// The leases whose clients may have ended.
+    pub fn suspicions(&self) -> impl ExactSizeIterator<Item = (LeaseId, Suspicion)> + '_ {
+        self.suspicions.iter().map(|(lease, suspicion)| (*lease, *suspicion))
     }
 
     /// The service of each registration that a lease owns. Locks and imported copies are no registrations.
@@ -83,22 +124,6 @@ impl State {
         self.namespace_of(slot).and_then(|_| self.registration_ref(slot))
     }
 
-    /// The lease of each registration of a service.
-    pub fn leases_of_service(&self, service: &ServiceDirectory) -> impl Iterator<Item = LeaseId> + '_ {
-        let in_tree = self
-            .tree
-            .find(&service.path)
-            .filter(|_| *service.namespace == *PUBLIC_NAMESPACE);
-        let directories = in_tree
-            .into_iter()
-            .chain(self.registration_directory(&service.namespace, &service.path));
-        let slots = directories.flat_map(|directory| self.tree.children(directory));
-        slots.filter_map(|slot| match self.tree.node(slot).owner {
-            NodeOwner::Lease(lease) => Some(lease),
-            _ => None,
-        })
-    }
-
     /// Keeps the registrations of an expired lease.
     ///
     /// A session with other nodes must end, so that its client learns that it has lost its locks. A new lease
@@ -109,6 +134,12 @@ impl State {
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RefusalReason> {
         let lease = *self.lease(id).ok_or(RefusalReason::LeaseGone)?;
+        if self
+            .suspicion(id)
+            .is_some_and(|known| known.cause == SuspicionCause::LostConnection)
+        {
+            return self.revoke(id, changes);
+        }
         let registrations: Vec<_> = self
             .owned_slots(id)
             .filter(|slot| self.service_of(*slot).is_some())
@@ -122,20 +153,48 @@ impl State {
             }
             self.revoke(id, changes)?;
         }
-        Arc::make_mut(&mut self.suspects).insert(suspect);
+        self.suspect(suspect, SuspicionCause::Silence);
         self.touch_registrations(suspect, changes);
         Ok(CommandEffect::HeldBack(suspect))
     }
 
-    /// Returns whether the lease was a suspect.
-    pub(crate) fn forget_suspect(&mut self, lease: LeaseId) -> bool {
-        self.is_suspect(lease) && Arc::make_mut(&mut self.suspects).remove(&lease)
+    pub(crate) fn report_disconnection(&mut self, issuer: Option<LeaseId>) -> Result<CommandEffect, RefusalReason> {
+        let lease = issuer.ok_or(RefusalReason::LeaseGone)?;
+        self.suspect(lease, SuspicionCause::LostConnection);
+        Ok(CommandEffect::Disconnected(lease))
     }
 
-    /// Whether a suspect owns the node at `path`.
-    pub(crate) fn is_suspect_node(&self, path: &str) -> bool {
-        let is_suspect = |slot| matches!(self.tree.node(slot).owner, NodeOwner::Lease(lease) if self.is_suspect(lease));
-        !self.suspects.is_empty() && self.tree.find(path).is_some_and(is_suspect)
+    /// An earlier suspicion stays.
+    fn suspect(&mut self, lease: LeaseId, cause: SuspicionCause) {
+        let suspicion = Suspicion { cause, since: self.at };
+        Arc::make_mut(&mut self.suspicions).entry(lease).or_insert(suspicion);
+    }
+
+    /// Lists the registrations of the lease again. Returns the cause, if there was a suspicion.
+    pub(crate) fn end_suspicion(&mut self, lease: LeaseId, changes: &mut Vec<TreeChange>) -> Option<SuspicionCause> {
+        let suspicion = self.suspicion(lease)?;
+        Arc::make_mut(&mut self.suspicions).remove(&lease);
+        self.show(lease, changes);
+        Some(suspicion.cause)
+    }
+
+    /// Whether the node at `path` is a registration that a new session of its client may replace.
+    pub(crate) fn is_replaceable(&self, path: &str, by: Option<LeaseId>) -> bool {
+        if self.suspicions.is_empty() {
+            return false;
+        }
+        let Some(slot) = self.tree.find(path) else {
+            return false;
+        };
+        let NodeOwner::Lease(owner) = self.tree.node(slot).owner else {
+            return false;
+        };
+        match self.suspicion(owner).map(|suspicion| suspicion.cause) {
+            Some(SuspicionCause::Silence) => true,
+            // The session still has its locks.
+            Some(SuspicionCause::LostConnection) => by != Some(owner) && self.service_of(slot).is_some(),
+            None => false,
+        }
     }
 
     /// Clients read the services of a lease again, because the health of its registrations has changed.

@@ -53,7 +53,7 @@ impl State {
             ..
         }
         | WriteOp::CreateWithParents { path, .. } = write
-            && self.is_suspect_node(path)
+            && self.is_replaceable(path, by.issuer)
         {
             let delete = WriteOp::Delete {
                 path: path.clone(),

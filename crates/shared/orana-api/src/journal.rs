@@ -29,6 +29,10 @@ pub enum JournalEvent {
     Drained,
     /// Its drain has ended.
     Restored,
+    /// Its client has lost its connection, and has not returned.
+    Disconnected,
+    /// It is out of the lists until its client returns.
+    Hidden,
 }
 display_as_name!(JournalEvent);
 

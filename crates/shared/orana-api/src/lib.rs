@@ -32,6 +32,7 @@ mod problem;
 pub mod processes;
 pub mod services;
 pub mod status;
+pub mod suspects;
 pub mod test_calls;
 
 pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues, RequestInput, encode_segment};

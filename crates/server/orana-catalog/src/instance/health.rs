@@ -15,6 +15,10 @@ pub enum Health {
     Starting(StartPhase),
     /// Its lease is overdue. It stays listed, because many clients fell silent together.
     Suspect,
+    /// Its client has lost its connection. It stays listed, because too few other instances remain.
+    Disconnected,
+    /// Its client may have ended. It is out of the lists until the client returns.
+    Hidden,
     /// It does not work.
     Unhealthy(UnhealthyCause),
     /// It shall get no calls.
@@ -63,6 +67,9 @@ pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Hea
     if instance.is_drained {
         return Health::Drained;
     }
+    if registration.is_hidden {
+        return Health::Hidden;
+    }
     if let Some(switch) = switch(instance, registration).filter(|switch| switch.status != ServingStatus::Up) {
         return Health::SwitchedOff(SwitchCause::Operator {
             by: switch.by.clone(),
@@ -84,6 +91,9 @@ pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Hea
     }
     if registration.is_suspect {
         return Health::Suspect;
+    }
+    if registration.is_disconnected {
+        return Health::Disconnected;
     }
     if registration.is_silent {
         return Health::Unhealthy(UnhealthyCause::MissedBeats);
@@ -122,17 +132,22 @@ impl Health {
 
     /// Whether consumers other than Nacos clients have the instance in their lists.
     pub fn is_listed(&self) -> bool {
-        self.takes_calls() || matches!(self, Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedBeats))
+        self.takes_calls()
+            || matches!(
+                self,
+                Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedBeats)
+            )
     }
 
     /// Lower for a better health.
     pub(super) fn rank(&self) -> u8 {
         match self {
             Health::Up | Health::Starting(StartPhase::WarmingUp) => 0,
-            Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedBeats) => 1,
+            Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedBeats) => 1,
             Health::Starting(StartPhase::NotReady) => 2,
             Health::Unhealthy(_) => 3,
             Health::SwitchedOff(_) | Health::Drained => 4,
+            Health::Hidden => 5,
         }
     }
 }
@@ -144,6 +159,12 @@ impl fmt::Display for Health {
             Health::Starting(StartPhase::NotReady) => f.write_str("its client reports that it is starting"),
             Health::Starting(StartPhase::WarmingUp) => f.write_str("it is warming up and gets fewer calls"),
             Health::Suspect => f.write_str("its lease is overdue, but many clients fell silent together"),
+            Health::Disconnected => {
+                f.write_str("its client has lost its connection, but too few other instances remain")
+            }
+            Health::Hidden => {
+                f.write_str("its client may have ended, so it is out of the lists until the client returns")
+            }
             Health::Unhealthy(UnhealthyCause::Reported) => f.write_str("its client reports that it is down"),
             Health::Unhealthy(UnhealthyCause::MissedBeats) => f.write_str("its client has missed its beats"),
             Health::Unhealthy(UnhealthyCause::FailedCheck(check)) => write!(f, "its health check has failed: {check}"),
@@ -197,7 +218,7 @@ mod tests {
             at: 5,
         };
         type Change = fn(&mut Instance);
-        let cases: [(Change, Health); 11] = [
+        let cases: [(Change, Health); 13] = [
             (|_| {}, Health::Up),
             (
                 |one| one.registrations[0].is_silent = true,
@@ -220,6 +241,8 @@ mod tests {
                 |one| switch_to(one, ServingStatus::OutOfService),
                 Health::SwitchedOff(by_ann),
             ),
+            (|one| one.registrations[0].is_disconnected = true, Health::Disconnected),
+            (|one| one.registrations[0].is_hidden = true, Health::Hidden),
             (|one| one.is_drained = true, Health::Drained),
             (
                 |one| {

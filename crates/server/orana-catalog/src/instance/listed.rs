@@ -41,7 +41,12 @@ pub struct ListedEntry<'i> {
 /// that protocol appear.
 pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader: ListReader) -> Vec<ListedEntry<'i>> {
     let instances = instances.filter(|instance| !instance.is_drained);
-    let readable = |instance: &'i Instance| instance.registrations.iter().filter(|one| !one.is_protected);
+    let readable = |instance: &'i Instance| {
+        instance
+            .registrations
+            .iter()
+            .filter(|one| !one.is_protected && !one.is_hidden)
+    };
     let kinds = |are_own: bool| -> KindSet {
         let registrations = instances.clone().flat_map(readable);
         let wanted = registrations.filter(|registration| reader.owns(registration) == are_own);

@@ -46,11 +46,12 @@ impl Instance {
     pub(crate) fn new(address: InstanceAddress<'static>, mut registrations: SmallVec<[Registration; 1]>) -> Instance {
         let lives = registrations
             .iter()
-            .any(|registration| registration.is_heard() && registration.is_healthy);
+            .any(|registration| registration.is_heard() && !registration.is_disconnected && registration.is_healthy);
         if lives {
             for registration in &mut registrations {
                 registration.is_silent = false;
                 registration.is_suspect = false;
+                registration.is_disconnected = false;
             }
         }
         Instance {

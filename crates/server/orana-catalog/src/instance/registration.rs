@@ -8,7 +8,7 @@ use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceUrl, percent};
 use orana_state::{
     ClientProtocol, EntryVersion, InstanceAddress, InstanceKind, InstanceRecord, InstanceRef, LeaseId, RegistrationKey,
-    ServiceDirectory, State, StoredEntry,
+    ServiceDirectory, State, StoredEntry, SuspicionCause,
 };
 use orana_wire::discovery::ServiceInstance;
 use serde::Deserialize;
@@ -46,6 +46,10 @@ pub struct Registration {
     pub(crate) is_silent: bool,
     /// Whether the expiry of its lease is held back.
     pub(crate) is_suspect: bool,
+    /// Whether its client has lost its connection, and has not returned.
+    pub(crate) is_disconnected: bool,
+    /// Whether lists leave it out, because its client may have ended.
+    pub(crate) is_hidden: bool,
     /// Whether an access list hides it from clients of other protocols.
     pub(crate) is_protected: bool,
     /// 0 if it is unknown.
@@ -151,6 +155,8 @@ impl Registration {
             is_disabled_in_url: false,
             is_silent: false,
             is_suspect: false,
+            is_disconnected: false,
+            is_hidden: false,
             is_protected: false,
             process_id: 0,
             facts: Arc::new(facts),
@@ -161,7 +167,11 @@ impl Registration {
     /// Reads what can change while name and data stay the same.
     pub(crate) fn follow_state(&mut self, state: &State, entry: &InstanceRef<'_>, is_directory_protected: bool) {
         self.lease = entry.lease;
-        self.is_suspect = entry.lease.is_some_and(|lease| state.is_suspect(lease));
+        let suspicion = entry.lease.and_then(|lease| state.suspicion(lease));
+        let cause = suspicion.map(|suspicion| suspicion.cause);
+        self.is_suspect = cause == Some(SuspicionCause::Silence);
+        self.is_disconnected = cause == Some(SuspicionCause::LostConnection);
+        self.is_hidden = entry.is_hidden();
         let silence = entry.protocol.and(entry.lease).and_then(|lease| state.silence(lease));
         self.is_silent = silence.is_some_and(|silence| silence.is_silent);
         // A URL is a name, which the list of the directory shows.

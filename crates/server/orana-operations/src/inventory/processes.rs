@@ -34,7 +34,7 @@ fn describe_health(health: &Health) -> InstanceState {
     match health {
         Health::Up => InstanceState::Up,
         Health::Starting(_) => InstanceState::Starting,
-        Health::Suspect => InstanceState::Suspect,
+        Health::Suspect | Health::Disconnected | Health::Hidden => InstanceState::Suspect,
         Health::Unhealthy(_) => InstanceState::Unhealthy,
         Health::SwitchedOff(_) => InstanceState::SwitchedOff,
         Health::Drained => InstanceState::Drained,

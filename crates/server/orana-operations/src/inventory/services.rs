@@ -223,6 +223,7 @@ impl Operations {
                 InstanceEvent::Closed,
                 InstanceEvent::Expired,
                 InstanceEvent::Drained,
+                InstanceEvent::Hidden,
             ],
             limit: MAX_DEPARTURES,
             ..JournalQuery::default()

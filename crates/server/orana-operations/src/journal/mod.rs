@@ -29,6 +29,8 @@ fn describe_event(event: InstanceEvent) -> JournalEvent {
         InstanceEvent::Renewed => JournalEvent::Renewed,
         InstanceEvent::Drained => JournalEvent::Drained,
         InstanceEvent::Restored => JournalEvent::Restored,
+        InstanceEvent::Disconnected => JournalEvent::Disconnected,
+        InstanceEvent::Hidden => JournalEvent::Hidden,
     }
 }
 

@@ -108,7 +108,7 @@ pub(super) fn member_config(config: &ServerConfig) -> MemberConfig {
         reap_interval: config.reap_interval,
         mass_expiry: MassExpiryConfig {
             min_clients: config.mass_expiry_clients,
-            percent: config.mass_expiry_percent,
+            min_remaining_percent: config.min_remaining_percent,
             interval: config.mass_expiry_interval,
             hold: config.mass_expiry_hold,
             describe_client,

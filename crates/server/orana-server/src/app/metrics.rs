@@ -47,7 +47,7 @@ pub(super) fn render(server: &ConnectedFrontends) -> String {
     page.about("Leases, including ZooKeeper sessions")
         .gauge("leases", census.leases as u64);
     page.about("Leases whose expiry is held back, because many clients fell silent together")
-        .gauge("suspect_leases", member.read(|state| state.suspects().len()) as u64);
+        .gauge("suspect_leases", member.read(|state| state.suspects().count()) as u64);
     page.about("Watches of all clients")
         .gauge("watches", watches.watches as u64);
     page.about("Paths with at least one watch")

@@ -30,7 +30,7 @@ pub(super) fn read(frontends: &ConnectedFrontends) -> ServerStatus {
             snapshot: status.last_snapshot,
         },
         leases: census.leases,
-        suspects: member.read(|state| state.suspects().len()),
+        suspects: member.read(|state| state.suspects().count()),
         nodes: census.nodes,
         ephemerals: census.ephemerals,
         watches: WatchStatus {

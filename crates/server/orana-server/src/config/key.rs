@@ -341,9 +341,9 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::Count(|c| &mut c.mass_expiry_clients, 1),
     },
     SettingKey {
-        name: "mass-expiry-percent",
-        doc: "Percentage of the clients of a service, or of all clients, that a mass expiry exceeds",
-        field: SettingField::Count(|c| &mut c.mass_expiry_percent, 0),
+        name: "min-remaining-percent",
+        doc: "Instances leave a list on suspicion only while this percentage of their service's instances remains",
+        field: SettingField::Count(|c| &mut c.min_remaining_percent, 0),
     },
     SettingKey {
         name: "mass-expiry-interval",
@@ -357,7 +357,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "lost-connection-grace",
-        doc: "Time after which a client whose connection was closed or reset expires early; 0 disables this",
+        doc: "Time after which the instances of a client whose connection was closed or reset are hidden; 0 disables this",
         field: SettingField::Duration(|c| &mut c.lost_connection_grace, ANY_DURATION),
     },
     SettingKey {

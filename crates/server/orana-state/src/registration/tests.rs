@@ -476,7 +476,80 @@ fn a_suspect_keeps_its_registrations_and_loses_its_locks() {
     registry.create(returned, "a1", CURATOR);
     assert!(registry.apply(None, CommandAction::Revoke(suspect)).1.is_empty());
     assert_eq!(registry.names(), ["a1", "other"]);
-    assert_eq!(registry.state.suspects().len(), 0);
+    assert_eq!(registry.state.suspects().count(), 0);
+}
+
+fn hide(lease: LeaseId) -> CommandAction {
+    CommandAction::Hide {
+        lease,
+        directories: vec![crate::ServiceDirectory::new(PUBLIC_NAMESPACE, "/services/shop")],
+    }
+}
+
+fn heal(lease: LeaseId) -> CommandAction {
+    CommandAction::ReportSilence {
+        lease,
+        is_silent: false,
+        term: 0,
+    }
+}
+
+#[test]
+fn registrations_of_a_lost_connection_are_hidden_until_the_client_returns() {
+    let mut registry = Registry::new();
+    let (stream, _) = registry.register(ClientProtocol::Http, InstanceKind::Plain, "b1");
+    let session = registry.session();
+    registry.create(session, "a1", CURATOR);
+    registry.create(session, "lock-1", b"h");
+    for (lease, name) in [(session, "a1"), (stream, "b1")] {
+        let path = format!("/services/shop/{name}");
+        assert_eq!(registry.apply(None, hide(lease)).0, Err(RefusalReason::LeaseRenewed));
+        assert!(
+            registry
+                .apply(Some(lease), CommandAction::ReportDisconnection)
+                .1
+                .is_empty()
+        );
+        assert_eq!(
+            registry.apply(None, hide(lease)).1,
+            [(ChangeKind::Deleted, path.clone())]
+        );
+        assert!(registry.apply(None, hide(lease)).1.is_empty());
+        let names = registry.names();
+        assert!(
+            names.len() == 2 && names.iter().all(|listed| listed != name),
+            "{names:?}"
+        );
+        assert_eq!(registry.state.node(&path).is_some(), lease == session);
+        assert_eq!(registry.apply(None, heal(lease)).1, [(ChangeKind::Created, path)]);
+        assert_eq!(registry.names(), ["a1", "lock-1", "b1"]);
+    }
+}
+
+#[test]
+fn a_new_session_replaces_the_registrations_of_a_lost_connection_but_not_its_locks() {
+    let mut registry = Registry::new();
+    registry.register(ClientProtocol::Http, InstanceKind::Plain, "other");
+    let lost = registry.session();
+    registry.create(lost, "a1", CURATOR);
+    registry.create(lost, "lock-1", b"h");
+    registry
+        .apply(Some(lost), CommandAction::ReportDisconnection)
+        .0
+        .expect("a session");
+    registry.apply(None, hide(lost)).0.expect("a suspicion");
+
+    let new = registry.session();
+    let (locked, _) = registry.apply(Some(new), create("/services/shop/lock-1", b"h"));
+    assert_eq!(locked, Err(RefusalReason::NodeExists));
+    assert!(
+        registry
+            .create(new, "a1", CURATOR)
+            .contains(&"Created /services/shop/a1".to_owned())
+    );
+    let (ended, _) = registry.apply(None, CommandAction::HoldBack { lease: lost, term: 0 });
+    assert_eq!(ended, Ok(CommandEffect::Revoked));
+    assert_eq!(registry.names(), ["a1", "other"]);
 }
 
 #[test]

@@ -38,6 +38,11 @@ impl State {
 
     /// A node cannot say that its instance is disabled or unhealthy, so ZooKeeper clients do not see it.
     pub(super) fn takes_calls(&self, registration: NodeSlot) -> bool {
+        self.is_in_service(registration) && !self.is_entry_hidden(registration)
+    }
+
+    /// Whether a registration is enabled and healthy.
+    pub(crate) fn is_in_service(&self, registration: NodeSlot) -> bool {
         let node = self.tree.node(registration);
         let Some(reported) = InstanceRecord::decode_status(node.data().unwrap_or_default()) else {
             // A record in an unknown format stays listed.

@@ -57,10 +57,16 @@ impl State {
             .silences
             .iter()
             .map(|(lease, _)| lease)
-            .chain(&*self.suspects)
+            .chain(self.suspicions.keys())
             .any(|lease| !self.leases.contains_key(lease))
         {
             return Err(Inconsistency("a lease that does not exist is silent", NodeSlot::NONE));
+        }
+        if self.hidden.iter().any(|(lease, _)| self.suspicion(lease).is_none()) {
+            return Err(Inconsistency(
+                "a lease without a suspicion has hidden entries",
+                NodeSlot::NONE,
+            ));
         }
         if ephemerals != self.ephemerals {
             return Err(Inconsistency("the number of ephemeral nodes is wrong", NodeSlot::NONE));

@@ -1,5 +1,6 @@
 //! Decodes the blocks of a snapshot one by one. `audit.rs` checks the consistency of the result.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
@@ -14,6 +15,7 @@ use crate::silence::LeaseSilence;
 use crate::snapshot::record::{HeaderRecord, SnapshotRecord};
 use crate::snapshot::{FORMAT, MAGIC, SnapshotError};
 use crate::state::{FIRST_LOG_FORMAT, State};
+use crate::suspect::{HiddenEntries, Suspicion, SuspicionCause};
 use crate::tree::{RecentData, SlabEntry, TreeBuilder};
 
 /// The highest id of an access control list may exceed the number of slab entries by this value, because
@@ -26,7 +28,8 @@ pub(super) struct SnapshotDecoder {
     header: Option<HeaderRecord>,
     leases: Vec<(LeaseId, Lease)>,
     silences: LeaseTable<LeaseSilence>,
-    suspects: Vec<LeaseId>,
+    suspicions: BTreeMap<LeaseId, Suspicion>,
+    hidden: HiddenEntries,
     members: Members,
     log_format: Option<u32>,
     system_root: Option<NodeSlot>,
@@ -86,7 +89,15 @@ impl SnapshotDecoder {
                 Arc::make_mut(&mut self.members.attachments).insert(lease, attachment);
             }
             SnapshotRecord::Silence(lease, silence) => self.silences.insert(lease, silence),
-            SnapshotRecord::Suspect(lease) => self.suspects.push(lease),
+            SnapshotRecord::Suspect(lease) => {
+                let suspicion = Suspicion {
+                    cause: SuspicionCause::Silence,
+                    since: self.header.as_ref().map_or(0, |header| header.at),
+                };
+                self.suspicions.insert(lease, suspicion);
+            }
+            SnapshotRecord::Suspicion(lease, suspicion) => _ = self.suspicions.insert(lease, suspicion),
+            SnapshotRecord::Hidden(lease, directory) => self.hidden.insert(lease, directory),
             SnapshotRecord::LogFormat(format) => self.log_format = Some(format),
             SnapshotRecord::SystemRoot(slot) => self.system_root = Some(slot),
             SnapshotRecord::Acl(id, list) => self.lists.push((id, list)),
@@ -138,7 +149,8 @@ impl SnapshotDecoder {
             acls,
             leases: self.leases.into_iter().collect(),
             silences: self.silences,
-            suspects: Arc::new(self.suspects.into_iter().collect()),
+            suspicions: Arc::new(self.suspicions),
+            hidden: Arc::new(self.hidden),
             members: self.members,
             zxid: header.zxid,
             index: header.index,

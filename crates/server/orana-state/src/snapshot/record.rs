@@ -12,6 +12,7 @@ use crate::members::{LeaseAttachment, MemberBatch};
 use crate::node::{ArcBytes, NodeSlot, TreeNode};
 use crate::owner_list::OwnerList;
 use crate::silence::LeaseSilence;
+use crate::suspect::Suspicion;
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum SnapshotRecord<'a> {
@@ -32,10 +33,14 @@ pub(super) enum SnapshotRecord<'a> {
     /// Missing if the system part is empty.
     SystemRoot(NodeSlot),
     Silence(LeaseId, LeaseSilence),
+    /// Before format 5.
     Suspect(LeaseId),
     NameTemplate(ArcBytes),
     /// A node without its data, and their position in `RecentData` after the nodes before it.
     NodeWithRecentData(TreeNode, u8),
+    Suspicion(LeaseId, Suspicion),
+    /// The directory in which the entries of the lease are hidden.
+    Hidden(LeaseId, NodeSlot),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -57,6 +62,7 @@ impl SnapshotRecord<'_> {
             SnapshotRecord::Lease(..) | SnapshotRecord::Batch(..) | SnapshotRecord::Attachment(..) => 1,
             SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) => 1,
             SnapshotRecord::Silence(..) | SnapshotRecord::Suspect(_) => 1,
+            SnapshotRecord::Suspicion(..) | SnapshotRecord::Hidden(..) => 1,
             SnapshotRecord::Acl(..) | SnapshotRecord::NameTemplate(_) => 2,
             SnapshotRecord::Vacant(_) | SnapshotRecord::Node(_) | SnapshotRecord::NodeWithRecentData(..) => 3,
             SnapshotRecord::End { .. } => 4,

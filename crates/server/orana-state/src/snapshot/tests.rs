@@ -196,6 +196,7 @@ fn corrupt(record: &mut SnapshotRecord<'_>, field: usize, number: u32) {
             _ => list.acl = list.acl.iter().take(number as usize % 2).cloned().collect(),
         },
         SnapshotRecord::Vacant(next) => *next = slot,
+        SnapshotRecord::Suspicion(lease, _) | SnapshotRecord::Hidden(lease, _) => *lease = LeaseId(wide),
         SnapshotRecord::NodeWithRecentData(_, position) => *position ^= 1,
         SnapshotRecord::Node(node) => {
             let node = node.to_mut();

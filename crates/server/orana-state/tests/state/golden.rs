@@ -301,6 +301,8 @@ fn is_covered(command: &Command) {
         CommandAction::UseLogFormat(_) | CommandAction::Deregister { .. } | CommandAction::WriteRecord(_) => {}
         CommandAction::ReportSilence { .. }
         | CommandAction::HoldBack { .. }
+        | CommandAction::ReportDisconnection
+        | CommandAction::Hide { .. }
         | CommandAction::Audited(_)
         | CommandAction::SetInstance(_)
         | CommandAction::RemoveDirectory(_)
@@ -407,6 +409,17 @@ fn the_encoding_of_the_commands_of_format_2_is_stable() {
     let golden_bytes = golden("commands-2.bin", &bytes);
     let read: Vec<Command> = postcard::from_bytes(&golden_bytes).expect(COMMANDS_CHANGED);
     assert!(read == commands && bytes == golden_bytes, "{COMMANDS_CHANGED}");
+}
+
+#[test]
+fn the_encoding_of_commands_of_format_3_is_stable() {
+    let hide = CommandAction::Hide {
+        lease: LEASE,
+        directories: vec![orana_state::ServiceDirectory::new("dev", "/services/shop")],
+    };
+    let commands = [CommandAction::ReportDisconnection, hide].map(Command::of_server);
+    let bytes = postcard::to_stdvec(&commands[..]).expect("commands can be written");
+    assert!(bytes == golden("commands-3.bin", &bytes), "{COMMANDS_CHANGED}");
 }
 
 #[test]

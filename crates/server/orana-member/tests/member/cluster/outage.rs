@@ -305,8 +305,8 @@ fn a_learner_without_data_cannot_vote() {
     let learner = MemberId(7);
     let hello = PeerHello {
         protocol: PROTOCOL_VERSION,
-        log_format: 2,
-        used_log_format: 2,
+        log_format: 3,
+        used_log_format: 3,
         cluster: None,
         member: learner,
         incarnation: 1,

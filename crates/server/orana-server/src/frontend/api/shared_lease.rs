@@ -96,6 +96,7 @@ impl LeaseBinding {
         let holder = Arc::<StreamHolder>::default();
         if let Some(deadline) = server.member().lease_deadline(lease) {
             deadline.attach(Arc::downgrade(&holder) as _);
+            deadline.touch(Instant::now());
             server.member().claim_lease(lease);
         }
         Ok(LeaseBinding {

@@ -126,6 +126,8 @@ impl Model {
             | CommandAction::WriteRecord(_)
             | CommandAction::ReportSilence { .. }
             | CommandAction::HoldBack { .. }
+            | CommandAction::ReportDisconnection
+            | CommandAction::Hide { .. }
             | CommandAction::Audited(_)
             | CommandAction::SetInstance(_)
             | CommandAction::RemoveDirectory(_)

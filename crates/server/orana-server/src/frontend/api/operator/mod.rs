@@ -69,6 +69,8 @@ fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Operator, Operations::start_drain).creates())
         .add(on, route(Viewer, Operations::get_drain))
         .add(on, route(Operator, Operations::end_drain))
+        .add(on, route(Viewer, Operations::list_suspects).rows(|list| list.suspects))
+        .add(on, route(Operator, Operations::release_suspects))
 }
 
 fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {

@@ -1,0 +1,290 @@
+//! The rule for removals on suspicion: instances leave a list only while enough instances of their service remain.
+//! This file reads no clock.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use orana_state::{LeaseId, ProviderEntry, ServiceDirectory, State, SuspicionCause};
+
+use crate::mass_expiry::OverdueLease;
+
+/// An episode ends when no instance of its service has been in doubt for this time, in milliseconds.
+const EPISODE_GAP_MS: i64 = 60_000;
+
+/// The services that have instances in doubt, or had some lately.
+pub(crate) struct ServiceEpisodes {
+    min_remaining_percent: usize,
+    lost_connection_grace: Duration,
+    episodes: BTreeMap<(ServiceDirectory, String), Episode>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Episode {
+    /// The number of instances before it. The state forgets those that were removed.
+    instances: usize,
+    /// Milliseconds since 1970.
+    seen_at: i64,
+}
+
+/// Counts the instances of one state, each directory at most once.
+pub(crate) struct Census<'c> {
+    episodes: &'c mut ServiceEpisodes,
+    state: &'c State,
+    /// When the client of each lease in doubt has probably ended, in milliseconds since 1970.
+    doubts: BTreeMap<LeaseId, i64>,
+    /// For each counted directory, the leases whose entries must stay in it.
+    needed: BTreeMap<ServiceDirectory, BTreeSet<LeaseId>>,
+    now: i64,
+}
+
+/// The lists that contain the providers of one lease.
+pub(crate) struct RemovalVerdict {
+    /// Those with enough other instances.
+    pub(crate) removable: Vec<ServiceDirectory>,
+    /// Whether there is any other.
+    pub(crate) is_needed: bool,
+}
+
+/// The instances of one service.
+#[derive(Debug, PartialEq)]
+struct InstanceCount {
+    /// Before the first one came into doubt.
+    before: usize,
+    remaining: usize,
+}
+
+/// `None` if no instance is in doubt.
+fn count_instances(entries: &[ProviderEntry], doubts: &BTreeMap<LeaseId, i64>) -> Option<InstanceCount> {
+    let doubt = |entry: &ProviderEntry| doubts.get(&entry.lease?).copied();
+    let start = entries.iter().filter_map(doubt).min()?;
+    let mut before = BTreeSet::new();
+    let mut remaining = BTreeSet::new();
+    for entry in entries {
+        let is_in_doubt = doubt(entry).is_some();
+        if is_in_doubt || entry.registered_at <= start {
+            before.insert(&entry.instance);
+        }
+        if !is_in_doubt {
+            remaining.insert(&entry.instance);
+        }
+    }
+    Some(InstanceCount {
+        before: before.len(),
+        remaining: remaining.len(),
+    })
+}
+
+/// The time from the first missed renewal to the end of a lease.
+fn silence_ms(period_ms: u32) -> i64 {
+    i64::from(period_ms) * 2 / 3
+}
+
+impl ServiceEpisodes {
+    pub(crate) fn new(min_remaining_percent: usize, lost_connection_grace: Duration) -> ServiceEpisodes {
+        ServiceEpisodes {
+            min_remaining_percent,
+            lost_connection_grace,
+            episodes: BTreeMap::new(),
+        }
+    }
+
+    /// `clock_ms` is the present time by the clock of `overdue`, and `now` in milliseconds since 1970.
+    pub(crate) fn census<'c>(
+        &'c mut self,
+        state: &'c State,
+        overdue: &[OverdueLease],
+        clock_ms: i64,
+        now: i64,
+    ) -> Census<'c> {
+        self.episodes
+            .retain(|_, episode| now - episode.seen_at < EPISODE_GAP_MS);
+        let mut doubts = BTreeMap::new();
+        for lease in overdue {
+            let end = now + (lease.renewed_ms - clock_ms) + i64::from(lease.period_ms);
+            doubts.insert(lease.id, end - silence_ms(lease.period_ms));
+        }
+        for (id, suspicion) in state.suspicions() {
+            let delay_ms = match suspicion.cause {
+                SuspicionCause::Silence => state.lease(id).map_or(0, |lease| silence_ms(lease.period_ms)),
+                SuspicionCause::LostConnection => self.lost_connection_grace.as_millis() as i64,
+            };
+            doubts.insert(id, suspicion.since - delay_ms);
+        }
+        Census {
+            episodes: self,
+            state,
+            doubts,
+            needed: BTreeMap::new(),
+            now,
+        }
+    }
+}
+
+impl Census<'_> {
+    pub(crate) fn judge(&mut self, lease: LeaseId) -> RemovalVerdict {
+        let mut verdict = RemovalVerdict {
+            removable: Vec::new(),
+            is_needed: false,
+        };
+        for directory in self.state.listed_directories(lease) {
+            if !self.needed.contains_key(&directory) {
+                let needed = self.count(&directory);
+                self.needed.insert(directory.clone(), needed);
+            }
+            if self.needed[&directory].contains(&lease) {
+                verdict.is_needed = true;
+            } else {
+                verdict.removable.push(directory);
+            }
+        }
+        verdict
+    }
+
+    /// Returns the leases of the services with too few instances. Nothing says which of them work, so all stay.
+    fn count(&mut self, directory: &ServiceDirectory) -> BTreeSet<LeaseId> {
+        let mut services: BTreeMap<_, Vec<ProviderEntry>> = BTreeMap::new();
+        for entry in self.state.provider_entries(directory) {
+            services.entry(entry.service.clone()).or_default().push(entry);
+        }
+        let mut needed = BTreeSet::new();
+        for (service, entries) in services {
+            let Some(count) = count_instances(&entries, &self.doubts) else {
+                continue;
+            };
+            let episode = self.episodes.episodes.entry((directory.clone(), service)).or_default();
+            episode.instances = episode.instances.max(count.before);
+            episode.seen_at = self.now;
+            if count.remaining * 100 < episode.instances.saturating_mul(self.episodes.min_remaining_percent) {
+                needed.extend(entries.iter().filter_map(|entry| entry.lease));
+            }
+        }
+        needed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::{
+        ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, Registration, RegistrationKey,
+        RegistrationOwner,
+    };
+
+    use super::*;
+
+    struct Registry {
+        state: State,
+        episodes: ServiceEpisodes,
+        now: i64,
+    }
+
+    impl Registry {
+        fn new() -> Registry {
+            Registry {
+                state: State::new(),
+                episodes: ServiceEpisodes::new(50, Duration::from_secs(3)),
+                now: 0,
+            }
+        }
+
+        /// Each command takes a second.
+        fn apply(&mut self, issuer: Option<LeaseId>, action: CommandAction) -> LeaseId {
+            self.now += 1000;
+            self.state.start_entry(0, self.now);
+            let command = Command {
+                issuer,
+                ..Command::of_server(action)
+            };
+            LeaseId(self.state.apply_command(&command, &mut Vec::new()).zxid.0)
+        }
+
+        /// One process for each port, with an instance of each service.
+        fn register(&mut self, services: &[&str], ports: std::ops::Range<u16>) -> Vec<LeaseId> {
+            let mut leases = Vec::new();
+            for port in ports {
+                let grant = CommandAction::Grant {
+                    period_ms: 30_000,
+                    secret: [0; 16],
+                };
+                let lease = self.apply(None, grant);
+                for service in services {
+                    let registration = Registration {
+                        key: RegistrationKey {
+                            namespace: "public".into(),
+                            directory: format!("/services/{service}").into(),
+                            name: lease.to_string().into(),
+                            protocol: ClientProtocol::Http,
+                            client: None,
+                        },
+                        kind: InstanceKind::Plain,
+                        record: InstanceRecord::new("h", port, BTreeMap::new()).encode(),
+                        owner: RegistrationOwner::Lease(lease),
+                    };
+                    self.apply(None, CommandAction::Register(registration));
+                }
+                leases.push(lease);
+            }
+            self.now += 5000;
+            leases
+        }
+
+        fn disconnect(&mut self, leases: &[LeaseId]) {
+            for lease in leases {
+                self.apply(Some(*lease), CommandAction::ReportDisconnection);
+            }
+        }
+
+        fn judge(&mut self, lease: LeaseId) -> RemovalVerdict {
+            self.episodes.census(&self.state, &[], 0, self.now).judge(lease)
+        }
+    }
+
+    #[test]
+    fn instances_go_while_half_of_the_earlier_ones_remain() {
+        for (instances, lost, new, is_needed) in [
+            (20, 6, 0, false),
+            (20, 10, 0, false),
+            (20, 11, 0, true),
+            (20, 12, 2, false),
+            (20, 20, 9, true),
+            (20, 20, 10, false),
+            (1, 1, 0, true),
+            (1, 1, 1, false),
+        ] {
+            let mut registry = Registry::new();
+            let leases = registry.register(&["shop"], 0..instances);
+            registry.disconnect(&leases[..lost]);
+            registry.register(&["shop"], 100..100 + new);
+            assert_eq!(
+                registry.judge(leases[0]).is_needed,
+                is_needed,
+                "{lost} of {instances}, {new} new"
+            );
+        }
+    }
+
+    #[test]
+    fn each_service_of_a_process_has_its_own_count() {
+        let mut registry = Registry::new();
+        registry.register(&["shop"], 0..3);
+        let lost = registry.register(&["shop", "cart"], 3..4);
+        registry.disconnect(&lost);
+        let verdict = registry.judge(lost[0]);
+        assert!(verdict.is_needed);
+        assert_eq!(verdict.removable, [ServiceDirectory::new("public", "/services/shop")]);
+    }
+
+    #[test]
+    fn removed_instances_count_until_the_episode_ends() {
+        let mut registry = Registry::new();
+        let leases = registry.register(&["shop"], 0..8);
+        registry.disconnect(&leases[..4]);
+        assert!(!registry.judge(leases[0]).is_needed);
+        for lease in &leases[..4] {
+            registry.apply(None, CommandAction::Revoke(*lease));
+        }
+        registry.disconnect(&leases[4..5]);
+        assert!(registry.judge(leases[4]).is_needed);
+        registry.now += EPISODE_GAP_MS;
+        assert!(!registry.judge(leases[4]).is_needed);
+    }
+}

@@ -1,0 +1,116 @@
+//! Lists the instances whose clients may have ended, and ends their hold.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::suspects::{ListSuspects, ReleaseSuspects, ReleasedSuspects, Suspect, SuspectList, SuspicionCause};
+use orana_catalog::{Health, Service, health};
+use orana_state::audit::AuditedChange;
+use orana_state::{CommandAction, LeaseId, ServiceDirectory, State};
+
+use crate::inventory::{ServiceRef, find_service, visible_services};
+use crate::operations::audit_note;
+use crate::search_words::SearchWords;
+use crate::{OperationResult, Operations};
+
+struct SuspectRegistration {
+    lease: LeaseId,
+    directory: ServiceDirectory,
+    row: Suspect,
+}
+
+fn find_suspects(state: &State, services: &[Arc<Service>]) -> Vec<SuspectRegistration> {
+    let mut suspects = Vec::new();
+    for service in services {
+        for instance in service.instances.iter() {
+            for registration in &instance.registrations {
+                let Some(lease) = registration.lease else { continue };
+                let Some(suspicion) = state.suspicion(lease) else {
+                    continue;
+                };
+                let row = Suspect {
+                    service: service.id.to_string(),
+                    namespace: service.id.namespace.to_string(),
+                    address: instance.address.to_string(),
+                    cause: match suspicion.cause {
+                        orana_state::SuspicionCause::Silence => SuspicionCause::Silence,
+                        orana_state::SuspicionCause::LostConnection => SuspicionCause::LostConnection,
+                    },
+                    since: suspicion.since,
+                    listed: !matches!(
+                        health(instance, registration, i64::MAX),
+                        Health::Hidden | Health::Drained
+                    ),
+                };
+                let directory = service.id.directory().clone();
+                suspects.push(SuspectRegistration { lease, directory, row });
+            }
+        }
+    }
+    suspects
+}
+
+impl Operations {
+    /// Lists the instances whose clients may have ended.
+    pub async fn list_suspects(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListSuspects,
+    ) -> OperationResult<SuspectList> {
+        let snapshot = self.catalog.snapshot().await?;
+        let services = visible_services(&snapshot, caller, request.namespace.as_deref());
+        self.blocking(move |operations| {
+            let words = SearchWords::new(request.q.as_deref());
+            let mut suspects = find_suspects(&snapshot.state, &services);
+            suspects.retain(|suspect| words.occur_in(&suspect.row.service) || words.occur_in(&suspect.row.address));
+            let selected = operations
+                .pages(&request)
+                .describing(&suspects, |suspect| suspect.row.clone())?;
+            Ok(SuspectList {
+                page: selected.page,
+                suspects: selected.rows,
+            })
+        })
+        .await
+    }
+
+    /// Takes suspects out of the lists. The leader then ends the leases that no list needs any more.
+    pub async fn release_suspects(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ReleaseSuspects,
+    ) -> OperationResult<ReleasedSuspects> {
+        let snapshot = self.catalog.snapshot().await?;
+        let services = match &request.service {
+            Some(id) => vec![find_service(
+                &snapshot,
+                caller,
+                ServiceRef::new(id, &request.namespace, &None).for_change(),
+            )?],
+            None => visible_services(&snapshot, caller, request.namespace.as_deref()),
+        };
+        let suspects = self
+            .blocking(move |_| Ok(find_suspects(&snapshot.state, &services)))
+            .await?;
+        let mut by_lease: BTreeMap<LeaseId, BTreeSet<ServiceDirectory>> = BTreeMap::new();
+        let mut released = 0;
+        for suspect in suspects.into_iter().filter(|suspect| suspect.row.listed) {
+            by_lease.entry(suspect.lease).or_default().insert(suspect.directory);
+            released += 1;
+        }
+        if released > 0 {
+            let subject = request.service.as_deref().unwrap_or("all services");
+            let note = audit_note("release suspects", subject, request.reason.as_deref());
+            self.commit(caller, note, AuditedChange::default()).await??;
+        }
+        let hiding = by_lease.into_iter().map(|(lease, directories)| {
+            let directories = Vec::from_iter(directories);
+            self.member
+                .propose(caller.command(CommandAction::Hide { lease, directories }))
+        });
+        // The state refuses a command if its client has returned since. That instance shall stay.
+        futures_util::future::try_join_all(hiding).await?;
+        Ok(ReleasedSuspects { released })
+    }
+}
