@@ -8,7 +8,11 @@ use crate::cargo_command::run;
 use crate::{install, paths};
 
 /// Crates with fuzz targets. The names of the targets are unique over all of them.
-const CRATES: [&str; 2] = ["crates/shared/orana-wire/fuzz", "crates/sdk/orana-discovery/fuzz"];
+const CRATES: [&str; 3] = [
+    "crates/server/orana-state/fuzz",
+    "crates/shared/orana-wire/fuzz",
+    "crates/sdk/orana-discovery/fuzz",
+];
 const DEFAULT_SECONDS: u64 = 300;
 
 /// Runs the targets with `topic` in their names, or all.

@@ -12,6 +12,7 @@ mod http_hostile;
 mod io_errors;
 mod leases;
 mod lifecycle;
+mod memory_limits;
 mod nacos_requests;
 mod rig;
 mod simple_registry_clients;

@@ -1,6 +1,7 @@
 //! `orana cluster`: lists the members of a cluster from the admin API of any of them, and changes them.
 
 mod recover;
+mod skip;
 
 use clap::{Args, Subcommand};
 use orana_api::Endpoint;
@@ -60,17 +61,21 @@ enum ClusterChange {
     },
     /// Start a new cluster from the data of one member, after the majority was lost for good
     Recover(recover::RecoverCommand),
+    /// Find the command of the log that stops the members, and make a stopped member skip it
+    Skip(skip::SkipCommand),
 }
 
 impl ClusterCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        // The only one that needs no running server.
-        if let Some(ClusterChange::Recover(command)) = &self.change {
-            return command.run();
+        // These need no running server.
+        match &self.change {
+            Some(ClusterChange::Recover(command)) => return command.run(),
+            Some(ClusterChange::Skip(command)) => return command.run(),
+            _ => {}
         }
         let cluster = self.server.send(&GetCluster {}, QUESTION_TIMEOUT)?;
         match &self.change {
-            None | Some(ClusterChange::Recover(_)) => self.print_members(&cluster),
+            None | Some(ClusterChange::Recover(_) | ClusterChange::Skip(_)) => self.print_members(&cluster),
             Some(ClusterChange::Add { address }) => self.add(address),
             Some(ClusterChange::Remove { member }) => {
                 let member = find(&cluster, member)?;

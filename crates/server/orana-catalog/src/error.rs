@@ -1,7 +1,7 @@
 //! Why the catalog refuses a request. Each front-end has one map from these errors to its codes.
 
 use orana_access::AccessDenied;
-use orana_member::MemberError;
+use orana_member::{MemberError, ShareExceeded};
 use orana_state::RefusalReason;
 
 /// A refusal or a failure.
@@ -41,10 +41,23 @@ pub enum CatalogError {
     Refused(RefusalReason),
     /// This member cannot write now.
     #[error(transparent)]
-    Unavailable(#[from] MemberError),
+    Unavailable(MemberError),
+    /// The client has too many subscriptions.
+    #[error(transparent)]
+    OverShare(#[from] ShareExceeded),
     /// This member has reached a limit, or it stops.
     #[error("{0}")]
     Overloaded(&'static str),
+}
+
+impl From<MemberError> for CatalogError {
+    fn from(error: MemberError) -> CatalogError {
+        match error {
+            // Another attempt would fail again.
+            MemberError::TooLarge(_) => CatalogError::Invalid(error.to_string()),
+            other => CatalogError::Unavailable(other),
+        }
+    }
 }
 
 /// A record of the state that cannot be decoded. It is never taken as empty, because a write would replace it.

@@ -20,6 +20,7 @@ use crate::{Catalog, ConfigId, Instance, ListReader, ServiceId};
 /// Of the questions between members.
 pub(crate) const TOPIC: &str = "catalog";
 
+/// For the clients that poll. The reads of streams end with their subscriptions.
 const MAX_READS: usize = 500_000;
 const MAX_LABEL_BYTES: usize = 100;
 /// Eureka clients poll every 30 s and Nacos clients every 10 s. A client that misses a round has left.
@@ -181,6 +182,8 @@ pub struct ListReads {
 struct ReadTable {
     by_client: HashMap<(Frontend, SocketAddr), ClientReads, RandomState>,
     reads: usize,
+    /// The part of `reads` of each address.
+    by_address: HashMap<IpAddr, usize, RandomState>,
 }
 
 struct ClientReads {
@@ -223,7 +226,9 @@ impl ListReads {
         let origin = read.caller.origin();
         let hash = self.hasher.hash_one((read.directory, read.service));
         let mut table = self.clients.lock();
-        let has_room = table.reads < MAX_READS;
+        // An address gets half of what the others leave.
+        let of_address = table.by_address.get(&origin.address).copied().unwrap_or(0);
+        let has_room = !read.polls || table.reads + of_address < MAX_READS;
         let key = (origin.frontend, (origin.address, read.port).into());
         if !has_room && !table.by_client.contains_key(&key) {
             return;
@@ -244,20 +249,18 @@ impl ListReads {
                 at: now,
             };
             client.lists.insert(hash, last);
-            table.reads += usize::from(is_new);
+            if is_new && read.polls {
+                table.reads += 1;
+                *table.by_address.entry(origin.address).or_default() += 1;
+            }
         }
     }
 
     /// The stream of a client has ended.
     pub fn forget(&self, caller: &Caller, port: u16) {
         let origin = caller.origin();
-        let mut table = self.clients.lock();
-        if let Some(client) = table
-            .by_client
-            .remove(&(origin.frontend, (origin.address, port).into()))
-        {
-            table.reads -= client.lists.len();
-        }
+        let key = (origin.frontend, (origin.address, port).into());
+        self.clients.lock().by_client.remove(&key);
     }
 
     pub(crate) fn prune(&self, now: Instant) {
@@ -268,7 +271,12 @@ impl ListReads {
             }
             !client.lists.is_empty()
         });
-        table.reads = table.by_client.values().map(|client| client.lists.len()).sum();
+        let mut by_address: HashMap<IpAddr, usize, RandomState> = HashMap::default();
+        for ((_, address), client) in table.by_client.iter().filter(|(_, client)| client.polls) {
+            *by_address.entry(address.ip()).or_default() += client.lists.len();
+        }
+        table.reads = by_address.values().sum();
+        table.by_address = by_address;
     }
 
     /// `applications` are the positions of the directories that are in the list of all applications.

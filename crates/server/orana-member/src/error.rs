@@ -26,6 +26,31 @@ pub enum MemberError {
     /// effect.
     #[error("write refused: the disk of this member does not work, so it only answers reads: {0}")]
     DiskFailure(String),
+    /// The state has reached its limit. The command had no effect.
+    #[error(
+        "write refused: the registry holds {used} bytes, and `max-state-bytes` is {limit}; delete data, or raise the setting"
+    )]
+    StateFull {
+        /// The size of the state, in bytes.
+        used: u64,
+        /// In bytes.
+        limit: u64,
+    },
+    /// A namespace has reached its quota. The command had no effect.
+    #[error(
+        "write refused: the namespace `{namespace}` holds {used} bytes, and its quota is {quota}; delete data, or raise `namespace-quotas`"
+    )]
+    QuotaExceeded {
+        /// Its id.
+        namespace: String,
+        /// Its size, in bytes.
+        used: u64,
+        /// In bytes.
+        quota: u64,
+    },
+    /// No member would accept the command, for this reason. It had no effect.
+    #[error("write refused: {0}")]
+    TooLarge(String),
     /// The member is shutting down. The command had no effect.
     #[error("the member is shutting down")]
     Stopping,
@@ -56,6 +81,9 @@ impl MemberError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
+    /// The list of the commands to skip cannot be read.
+    #[error(transparent)]
+    Skip(#[from] crate::SkipError),
     /// The data directory cannot be used.
     #[error(transparent)]
     Store(#[from] crate::store::StoreError),

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_state::Command;
+use orana_state::growth::MAX_CREATED_DEPTH;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -30,11 +31,14 @@ use crate::membership::MemberAddresses;
 use crate::peer::{
     self, ClusterId, HandshakeRefusal, MemberId, PROTOCOL_VERSION, PeerHello, PeerLinks, PeerTransport, TcpTransport,
 };
-use crate::proposer::{Proposer, lease_in_use};
+use crate::proposer::{MAX_COMMAND_BYTES, Proposer, encoded_bytes, lease_in_use};
 use crate::raft::RaftEngine;
 use crate::replica::Replica;
 use crate::restore::{self, StartProgress};
+use crate::skipped_commands;
+use crate::state_limit::{StateGuard, StateLimits};
 use crate::store::{DiskUsage, MemberIdentity, MemberStore, StoreOptions};
+use crate::subscription_budget::SubscriptionBudget;
 use crate::synchronizer::Synchronizer;
 use crate::watches::{EventWindows, WatchRegistry};
 
@@ -60,6 +64,10 @@ pub struct MemberConfig {
     pub write_timeout: Duration,
     /// Interval between two searches for containers and expired TTL nodes.
     pub reap_interval: Duration,
+    /// The sizes from which growth is refused.
+    pub state_limits: StateLimits,
+    /// The memory for the watches and subscriptions of all clients, in bytes.
+    pub max_subscription_bytes: usize,
     /// When the expiry of leases is held back.
     pub mass_expiry: MassExpiryConfig,
     /// Time after which the providers of a lost connection may be hidden. Zero means that they stay listed.
@@ -83,6 +91,8 @@ impl MemberConfig {
             snapshot_log_entries: 1 << 30,
             write_timeout: Duration::from_secs(10),
             reap_interval: Duration::from_secs(60),
+            state_limits: StateLimits::default(),
+            max_subscription_bytes: usize::MAX,
             mass_expiry: MassExpiryConfig::default(),
             lost_connection_grace: Duration::from_secs(3),
             maintenance_runtime: None,
@@ -136,6 +146,8 @@ pub(crate) struct LocalMember {
     pub(crate) cluster: Arc<ClusterMember>,
     pub(crate) synchronizer: Arc<Synchronizer>,
     pub(crate) lost_connections: LostConnections,
+    pub(crate) state_guard: StateGuard,
+    pub(crate) subscriptions: Arc<SubscriptionBudget>,
     started: Instant,
     stopping: watch::Sender<bool>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
@@ -258,6 +270,8 @@ impl LocalMember {
             disk,
             cluster: cluster_member,
             lost_connections: LostConnections::default(),
+            state_guard: StateGuard::new(config.state_limits.clone(), started),
+            subscriptions: SubscriptionBudget::new(config.max_subscription_bytes),
             started,
             stopping,
             tasks: Mutex::default(),
@@ -302,12 +316,32 @@ impl LocalMember {
         }
     }
 
-    /// Refuses a command that must not be proposed.
-    pub(crate) fn admit(&self, command: &Command) -> Result<(), MemberError> {
+    /// Refuses a command that must not be proposed. Otherwise it returns the size of the command in the log.
+    pub(crate) fn admit(&self, command: &Command) -> Result<usize, MemberError> {
         if self.cluster.has_lost_majority() && lease_in_use(&command.action).is_none() {
             return Err(self.explain_missing_majority());
         }
-        Ok(())
+        let bytes = encoded_bytes(command);
+        if bytes > MAX_COMMAND_BYTES {
+            let reason = format!("it has {bytes} bytes, and the limit is {MAX_COMMAND_BYTES}; split it");
+            return Err(MemberError::TooLarge(reason));
+        }
+        if command.is_too_deep() {
+            let reason = format!("its path has more than {MAX_CREATED_DEPTH} directories; create them first");
+            return Err(MemberError::TooLarge(reason));
+        }
+        let used = self.replica.memory_bytes() + self.proposer.outstanding_bytes() as u64;
+        if self.state_guard.has_room(used + bytes as u64) {
+            return Ok(bytes);
+        }
+        let stored_bytes = |path: &str| {
+            let state = self.replica.state.read_recursive();
+            state.node(path).and_then(|node| node.data()).map_or(0, <[u8]>::len)
+        };
+        if let Some(growth) = command.growth(stored_bytes) {
+            self.state_guard.admit(growth, used, bytes as u64)?;
+        }
+        Ok(bytes)
     }
 
     pub(crate) fn explain_missing_majority(&self) -> MemberError {
@@ -323,6 +357,11 @@ impl LocalMember {
     pub(crate) fn check_writable(&self) -> Result<(), MemberError> {
         if !self.cluster.has_majority() {
             return Err(self.explain_missing_majority());
+        }
+        let used = self.replica.memory_bytes();
+        let limit = self.state_guard.max_bytes();
+        if used >= limit {
+            return Err(MemberError::StateFull { used, limit });
         }
         self.disk.admit(false, 0)
     }
@@ -392,7 +431,8 @@ fn open_state(
     let watches = Arc::new(WatchRegistry::new(config.event_windows));
     let lease_deadlines = LeaseDeadlines::default();
     let fan_out = FanOutPool::start().map_err(StartError::Threads)?;
-    let replica = Replica::new(state, watches, lease_deadlines, fan_out, identity.member, random()?);
+    let mut replica = Replica::new(state, watches, lease_deadlines, fan_out, identity.member, random()?);
+    replica.skipped = skipped_commands::read(&config.dir)?;
     Ok((Arc::new(store), Arc::new(replica), identity))
 }
 

@@ -63,6 +63,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         }
         report_disconnections(&member, config.lost_connection_grace, now);
         fail_late_commands(&member, config.write_timeout, now);
+        member.state_guard.review(&member, Instant::now());
         let next_log_format = member.cluster.next_log_format();
         if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_majority()) {
             tracing::info!(format, "all members can read this log format: it is used from now on");

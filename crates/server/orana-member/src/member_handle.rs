@@ -19,6 +19,8 @@ use crate::membership::{ChangeRequest, MemberAddresses, MemberReport};
 use crate::peer::PeerService;
 use crate::replica::Completion;
 use crate::restore::StartProgress;
+use crate::state_limit::StateUsage;
+use crate::subscription_budget::SubscriptionBudget;
 use crate::wakeup::PendingWakeups;
 use crate::watches::{WatchHandle, WatchObserver, WatchStats};
 
@@ -75,7 +77,7 @@ impl MemberHandle {
     /// the command.
     pub fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
         match self.local.admit(&command) {
-            Ok(()) => self.local.proposer.submit(command, bytes, completion, tag),
+            Ok(encoded) => self.local.proposer.submit(command, bytes.max(encoded), completion, tag),
             Err(error) => {
                 let mut wakeups = PendingWakeups::default();
                 completion.failed(tag, &error, &mut wakeups);
@@ -128,6 +130,19 @@ impl MemberHandle {
     /// Registers an observer. Dropping the returned handle removes all its watches.
     pub fn register_observer(&self, observer: Arc<dyn WatchObserver>) -> WatchHandle {
         self.local.replica.watches.register(observer)
+    }
+
+    /// The memory for the watches and subscriptions of clients.
+    pub fn subscription_budget(&self) -> &Arc<SubscriptionBudget> {
+        &self.local.subscriptions
+    }
+
+    /// The estimated size of the state, and the size from which new data are refused.
+    pub fn state_usage(&self) -> StateUsage {
+        StateUsage {
+            bytes: self.local.replica.memory_bytes(),
+            max_bytes: self.local.state_guard.max_bytes(),
+        }
     }
 
     /// Counts watches, watched paths and observers.

@@ -34,6 +34,9 @@ use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
 const MAX_BATCH_COMMANDS: usize = 2048;
 /// A batch exceeds this size only if it holds a single command.
 const MAX_BATCH_BYTES: usize = 1 << 20;
+/// The limit of one command, and of the batches of other members in one entry. So an entry fits into a frame between
+/// members.
+pub(crate) const MAX_COMMAND_BYTES: usize = 32 << 20;
 /// One batch is being written, one is being applied, and one is between the two.
 pub(crate) const MAX_UNAPPLIED_BATCHES: usize = 3;
 /// In a cluster each entry costs messages and a flush at every member, so fewer and larger ones are faster.
@@ -72,6 +75,7 @@ struct PendingCommand {
 /// A batch of another member.
 struct ForwardedBatch {
     batch: CommandBatch,
+    bytes: usize,
     /// The term of the leader to which the member has sent it.
     term: Option<u64>,
     reply: oneshot::Sender<Result<(), String>>,
@@ -123,6 +127,8 @@ impl Proposer {
                 CommandAction::Grant { .. }
                     | CommandAction::Revoke(_)
                     | CommandAction::Expire { .. }
+                    | CommandAction::HoldBack { .. }
+                    | CommandAction::ReportSilence { .. }
                     | CommandAction::Reap(_)
             );
         if let Err(error) = self.disk.admit(is_essential, bytes) {
@@ -205,12 +211,18 @@ impl Proposer {
     /// written. It may be written anyway if the receiver gets nothing.
     pub(crate) fn forward(&self, batch: CommandBatch, term: Option<u64>) -> oneshot::Receiver<Result<(), String>> {
         let (reply, outcome) = oneshot::channel();
+        let bytes = encoded_bytes(&batch);
         let mut queue = self.queue.lock();
         if queue.closed || queue.forwarded.len() >= MAX_FORWARDED_BATCHES {
             let _ = reply.send(Err("the leader is busy or stops".to_owned()));
             return outcome;
         }
-        queue.forwarded.push(ForwardedBatch { batch, term, reply });
+        queue.forwarded.push(ForwardedBatch {
+            batch,
+            bytes,
+            term,
+            reply,
+        });
         drop(queue);
         self.filled.notify_one();
         outcome
@@ -355,7 +367,7 @@ impl Proposer {
             let outcome = raft.forward(leader, term, batch).await;
             return Box::pin(async move { (number, outcome.await) });
         }
-        let mut forwarded = std::mem::take(&mut self.queue.lock().forwarded);
+        let mut forwarded = drain_forwarded(&mut self.queue.lock().forwarded);
         refuse_outdated(&mut forwarded, leader);
         let (batches, replies): (Vec<_>, Vec<_>) = forwarded.into_iter().map(|one| (one.batch, one.reply)).unzip();
         let mut batches = own.into_iter().chain(batches);
@@ -444,6 +456,23 @@ async fn wait_until(time: Option<Instant>) {
     }
 }
 
+/// The size of a value in the log.
+pub(crate) fn encoded_bytes(value: &impl serde::Serialize) -> usize {
+    postcard::experimental::serialized_size(value).unwrap_or(usize::MAX)
+}
+
+/// Takes at least one batch, if there is any.
+fn drain_forwarded(forwarded: &mut Vec<ForwardedBatch>) -> Vec<ForwardedBatch> {
+    let mut bytes = 0;
+    let fitting = forwarded.iter().take_while(|one| {
+        let has_room = bytes < MAX_COMMAND_BYTES;
+        bytes += one.bytes;
+        has_room
+    });
+    let count = fitting.count();
+    forwarded.drain(..count).collect()
+}
+
 fn drain_batch(pending: &mut Vec<PendingCommand>) -> (Vec<Command>, Vec<PendingCompletion>, usize) {
     let (mut bytes, mut count) = (0, 0);
     for one in pending.iter().take(MAX_BATCH_COMMANDS) {
@@ -476,7 +505,15 @@ mod tests {
                 commands: Arc::default(),
             };
             let (reply, outcome) = oneshot::channel();
-            (ForwardedBatch { batch, term, reply }, outcome)
+            (
+                ForwardedBatch {
+                    batch,
+                    bytes: 0,
+                    term,
+                    reply,
+                },
+                outcome,
+            )
         };
         let (mut batches, mut outcomes): (Vec<_>, Vec<_>) =
             [Some(4), Some(5), None, Some(6)].map(forward).into_iter().unzip();

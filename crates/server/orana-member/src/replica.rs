@@ -9,13 +9,15 @@
 //! An entry is a unit of writing, not of isolation: readers may see the state between two of its commands.
 //! Therefore a long entry is applied in slices.
 
+use std::collections::BTreeSet;
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use orana_state::{
     Command, CommandAction, CommandEffect, CommandOutcome, EnsembleMember, LeaseId, MemberBatch, RecordWrite,
-    Registration, RegistrationOwner, State, drain,
+    RefusalReason, Registration, RegistrationOwner, State, drain,
 };
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
@@ -25,6 +27,7 @@ use crate::error::MemberError;
 use crate::fan_out::FanOutPool;
 use crate::leases::LeaseDeadlines;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry};
+use crate::skipped_commands::CommandPosition;
 use crate::wakeup::PendingWakeups;
 use crate::watches::WatchRegistry;
 
@@ -65,6 +68,12 @@ impl Completion for IgnoreOutcome {
 }
 
 pub(crate) struct Replica {
+    /// [`State::memory_bytes`], for readers that must not wait for the state.
+    memory_bytes: AtomicU64,
+    /// The commands that an operator has declared to have no effect.
+    pub(crate) skipped: BTreeSet<CommandPosition>,
+    /// Set only while a stopped member is examined: the command that is being applied.
+    pub(crate) applying: Option<Mutex<Option<CommandPosition>>>,
     pub(crate) state: RwLock<State>,
     pub(crate) watches: Arc<WatchRegistry>,
     pub(crate) lease_deadlines: LeaseDeadlines,
@@ -102,6 +111,9 @@ impl Replica {
         incarnation: u64,
     ) -> Replica {
         Replica {
+            memory_bytes: AtomicU64::new(state.memory_bytes()),
+            skipped: BTreeSet::new(),
+            applying: None,
             state: RwLock::new(state),
             instance_observers: Default::default(),
             watches,
@@ -117,6 +129,10 @@ impl Replica {
     /// The random number of this run of the member.
     pub(crate) fn incarnation(&self) -> u64 {
         self.incarnation
+    }
+
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.memory_bytes.load(Ordering::Relaxed)
     }
 
     /// Locks the state for a task that shares its thread with the engine.
@@ -193,6 +209,7 @@ impl Replica {
         let previous = {
             let mut current = self.state.write();
             let previous = std::mem::replace(&mut *current, state);
+            self.memory_bytes.store(current.memory_bytes(), Ordering::Relaxed);
             // The missing log entries may have granted a lease and ended it again.
             for lease in applied.iter().filter_map(|waiter| waiter.lease) {
                 if current.lease(lease).is_none() {
@@ -221,6 +238,10 @@ impl Replica {
             replica: self,
             leader,
             unopened: Some((index, entry.at)),
+            position: CommandPosition {
+                entry: index,
+                command: 0,
+            },
             batches: Some(&entry.first).into_iter().chain(&entry.others),
             own_batch: None,
             commands: [].iter(),
@@ -237,6 +258,20 @@ impl Replica {
             self.watches.dispatch(&changes, now, &mut wakeups);
         }
         wakeups.wake_all();
+    }
+
+    /// A skipped command still takes its zxid.
+    fn unless_skipped<'c>(&self, position: CommandPosition, command: &'c Command) -> &'c Command {
+        static REFUSAL: LazyLock<Command> =
+            LazyLock::new(|| Command::of_server(CommandAction::Refuse(RefusalReason::BadArguments)));
+        if let Some(applying) = &self.applying {
+            *applying.lock() = Some(position);
+        }
+        if !self.skipped.contains(&position) {
+            return command;
+        }
+        tracing::warn!(%position, "a command of the log is skipped, as `orana cluster skip` has ordered");
+        &REFUSAL
     }
 
     /// Creates the deadline of a new lease before its id is returned to a client, and follows its changes.
@@ -302,6 +337,8 @@ pub(crate) struct EntryApplier<'r> {
     leader: EntryLeader,
     /// Index and timestamp of the entry, until they have been passed to the state.
     unopened: Option<(u64, i64)>,
+    /// Of the last command. Those of batches without an effect count, too.
+    position: CommandPosition,
     batches: std::iter::Chain<std::option::IntoIter<&'r CommandBatch>, std::slice::Iter<'r, CommandBatch>>,
     /// Number of the current batch, if this member has sent it.
     own_batch: Option<u64>,
@@ -328,6 +365,8 @@ impl EntryApplier<'_> {
                 is_complete = true;
                 break;
             };
+            self.position.command += 1;
+            let command = replica.unless_skipped(self.position, command);
             let is_long = can_take_long(&state, &command.action);
             let mut apply = || {
                 let outcome = state.apply_observed(command, &mut changes, &replica.instance_observers.read());
@@ -373,6 +412,7 @@ impl EntryApplier<'_> {
                 break;
             }
         }
+        replica.memory_bytes.store(state.memory_bytes(), Ordering::Relaxed);
         RwLockWriteGuard::unlock_fair(state);
         wakeups.wake_all();
         is_complete
@@ -396,6 +436,7 @@ impl EntryApplier<'_> {
                 if is_own && state.is_batch_missing(origin.member_id, order) {
                     applied.send_modify(|applied| applied.skipped += 1);
                 }
+                self.position.command += batch.commands.len();
                 continue;
             }
             if is_own {

@@ -75,6 +75,9 @@ pub enum RecoveryError {
     /// The data directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The list of the commands to skip cannot be read.
+    #[error(transparent)]
+    Skip(#[from] crate::SkipError),
     /// The operating system refused to start a thread.
     #[error("cannot start a thread: {0}; raise the process limit (`ulimit -u`)")]
     Threads(#[from] std::io::Error),
@@ -93,7 +96,8 @@ impl SurvivingMember {
         let (store, _) = MemberStore::open(directory, StoreOptions::default())?;
         let state = restore_state(&store, &watch::Sender::default())?;
         let watches = Arc::new(WatchRegistry::new(crate::EventWindows::default()));
-        let replica = Replica::new(state, watches, LeaseDeadlines::default(), FanOutPool::start()?, 0, 0);
+        let mut replica = Replica::new(state, watches, LeaseDeadlines::default(), FanOutPool::start()?, 0, 0);
+        replica.skipped = crate::skipped_commands::read(directory)?;
         let log = LogEnd::replay(&store, &replica)?;
         let members = log.members();
         if members.is_empty() {

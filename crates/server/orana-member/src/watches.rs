@@ -17,6 +17,7 @@ use self::coalescer::EventCoalescer;
 pub use self::coalescer::EventWindows;
 use self::table::{KINDS, WatchTable};
 use crate::panic_policy::Mutex;
+use crate::subscription_budget::{ClientShare, ShareExceeded};
 use crate::wakeup::PendingWakeups;
 
 /// What a watch reports, and whether it fires once.
@@ -157,6 +158,17 @@ impl WatchHandle {
     /// Adds a watch. Adding the same watch twice has no further effect.
     pub fn add(&self, path: &str, kind: WatchKind) {
         self.watches.table.lock().add(self.observer_id, path, kind);
+    }
+
+    /// As [`WatchHandle::add`], within the share of a client. All calls must pass the same share.
+    ///
+    /// # Errors
+    /// If the client has reached its share.
+    pub fn add_within(&self, share: &ClientShare, path: &str, kind: WatchKind) -> Result<(), ShareExceeded> {
+        let mut table = self.watches.table.lock();
+        table.reserve(self.observer_id, share, path)?;
+        table.add(self.observer_id, path, kind);
+        Ok(())
     }
 
     /// Removes the watch of this kind, or the watches of all kinds. Returns false if there was none.

@@ -89,7 +89,9 @@ impl From<CatalogError> for OperationError {
             CatalogError::Conflict(_) | CatalogError::Contested(_) => ProblemCode::Conflict,
             CatalogError::Replaced(_) => ProblemCode::PreconditionFailed,
             CatalogError::Damaged(_) => ProblemCode::Internal,
-            CatalogError::Unavailable(_) | CatalogError::Overloaded(_) => ProblemCode::Unavailable,
+            CatalogError::Unavailable(_) | CatalogError::OverShare(_) | CatalogError::Overloaded(_) => {
+                ProblemCode::Unavailable
+            }
         };
         OperationError::new(code, error.to_string())
     }
@@ -103,7 +105,11 @@ impl From<DamagedRecord> for OperationError {
 
 impl From<MemberError> for OperationError {
     fn from(error: MemberError) -> OperationError {
-        OperationError::new(ProblemCode::Unavailable, error.to_string())
+        let code = match error {
+            MemberError::TooLarge(_) => ProblemCode::PayloadTooLarge,
+            _ => ProblemCode::Unavailable,
+        };
+        OperationError::new(code, error.to_string())
     }
 }
 

@@ -134,6 +134,18 @@ impl Operations {
                 "Run `orana users setup NAME`.",
             ));
         }
+        let usage = self.member.state_usage();
+        if usage.is_nearly_full() {
+            let text = format!(
+                "The state holds {} of {} bytes. Beyond that, new data are refused.",
+                usage.bytes, usage.max_bytes
+            );
+            findings.push(warning(
+                "memory",
+                &text,
+                "Delete data, or raise `max-state-bytes` and the memory.",
+            ));
+        }
         if self.member.members().len() < 3 {
             findings.push(warning(
                 "cluster",

@@ -5,12 +5,14 @@
 
 mod error;
 mod key;
+mod memory;
 mod print;
 mod source;
 #[cfg(test)]
 mod tests;
 mod value;
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -108,6 +110,12 @@ pub struct ServerConfig {
     pub mass_expiry_hold: Duration,
     /// Time after which the instances of a lost connection are hidden; zero if they stay until their lease ends.
     pub lost_connection_grace: Duration,
+    /// Size of the state from which new data are refused; zero for a quarter of the memory.
+    pub max_state_bytes: usize,
+    /// The same for single namespaces, by their ids. `*` stands for each other one.
+    pub namespace_quotas: BTreeMap<String, usize>,
+    /// Memory for the watches and subscriptions of all clients; zero for a quarter of the memory.
+    pub max_subscription_bytes: usize,
     /// Maximum length of a request frame, without the length prefix.
     pub max_request_bytes: usize,
     /// Maximum number of connections.
@@ -169,6 +177,20 @@ pub struct LoadedConfig {
 }
 
 impl ServerConfig {
+    pub(crate) fn state_limits(&self) -> orana_member::StateLimits {
+        let quotas = self.namespace_quotas.iter();
+        orana_member::StateLimits {
+            max_bytes: memory::or_quarter(self.max_state_bytes) as u64,
+            namespace_quotas: quotas
+                .map(|(namespace, bytes)| (namespace.clone(), *bytes as u64))
+                .collect(),
+        }
+    }
+
+    pub(crate) fn subscription_limit(&self) -> usize {
+        memory::or_quarter(self.max_subscription_bytes)
+    }
+
     /// The settings of the catalog.
     pub(crate) fn catalog(&self) -> orana_catalog::CatalogConfig {
         orana_catalog::CatalogConfig {
@@ -341,6 +363,9 @@ impl Default for ServerConfig {
             list_cache_bytes: 32 << 20,
             mass_expiry_hold: mass_expiry.hold,
             lost_connection_grace: Duration::from_secs(3),
+            max_state_bytes: 0,
+            namespace_quotas: BTreeMap::new(),
+            max_subscription_bytes: 0,
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
             max_request_bytes: 1_048_575,
             // One misbehaving host is expected to open up to 10,000 idle connections. The other half stays

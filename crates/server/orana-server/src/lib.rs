@@ -18,5 +18,6 @@ pub use orana_access::SetupSecret;
 pub use orana_member::panic_policy::end_process_on_panic;
 // For the commands that work with the data of a server that does not run.
 pub use orana_member::{
-    BackupChecker, BackupError, BackupHeader, RecoveryError, SurvivingMember, SurvivorReport, restore_backup,
+    BackupChecker, BackupError, BackupHeader, CommandPosition, RecoveryError, SkipError, StoppedMember,
+    SurvivingMember, SurvivorReport, restore_backup,
 };

@@ -1,6 +1,7 @@
 //! The audit log: which client has changed rules, configurations, drains and users, and which requests were
 //! refused. The command that makes a change also writes its entry, so no change can lack one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -154,8 +155,11 @@ impl State {
 
     /// Writes the entry of a command that has succeeded, if it needs one.
     pub(crate) fn audit_command(&mut self, command: &Command, changes: &[TreeChange]) {
+        // A multi can write one large text many times. Only its last content becomes a version.
+        let mut paths = BTreeSet::new();
         let texts: Vec<_> = changes
             .iter()
+            .filter(|change| changes.len() == 1 || paths.insert(&change.path))
             .filter_map(|change| self.record_version(change))
             .collect();
         let note = match (&command.action, texts.first()) {

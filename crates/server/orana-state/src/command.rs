@@ -175,6 +175,8 @@ pub enum CommandAction {
         /// The lists.
         directories: Vec<ServiceDirectory>,
     },
+    /// Removes the versions of the deleted text with this path, to free memory. Since log format 3.
+    ForgetDeletedText(Arc<str>),
 }
 
 /// A write operation on the tree.

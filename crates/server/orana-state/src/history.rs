@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::change::{ChangeKind, TreeChange};
 use crate::id::Zxid;
 use crate::node::{NodeOwner, NodeSlot};
+use crate::outcome::{CommandEffect, RefusalReason};
 use crate::state::State;
 use crate::system::RecordWrite;
 
@@ -52,7 +53,7 @@ pub fn attribute_write(path: &str, version: u64, attributes: Vec<u8>) -> RecordW
 }
 
 /// Whether the path is `/dubbo/config/…`, or a configuration of another namespace.
-fn is_text(path: &str) -> bool {
+pub(crate) fn is_text(path: &str) -> bool {
     path.starts_with("/dubbo/config/")
         || path
             .strip_prefix(CONFIG_AREA_PATH)
@@ -82,6 +83,29 @@ impl State {
     pub fn has_protected_versions(&self, path: &str) -> bool {
         self.system_node(&[AREA, path])
             .is_some_and(|versions| self.tree.node(versions).aversion != 0)
+    }
+
+    /// The paths of the deleted texts that still have versions, with the size of those in bytes.
+    pub fn deleted_texts(&self) -> impl Iterator<Item = (&str, u64)> {
+        let deleted = self.histories().filter(|(path, _)| self.stored_text(path).is_empty());
+        deleted.map(|(path, versions)| (path, self.bytes_below(versions)))
+    }
+
+    /// The path of each text with versions, and the node above those.
+    pub(crate) fn histories(&self) -> impl Iterator<Item = (&str, NodeSlot)> {
+        let slots = self
+            .system_node(&[AREA])
+            .into_iter()
+            .flat_map(|area| self.tree.children(area));
+        slots.map(|slot| (self.tree.node(slot).system_name(), slot))
+    }
+
+    pub(crate) fn forget_deleted_text(&mut self, path: &str) -> Result<CommandEffect, RefusalReason> {
+        if !self.stored_text(path).is_empty() {
+            return Err(RefusalReason::NodeExists);
+        }
+        self.forget_versions(path, self.zxid);
+        Ok(CommandEffect::Deleted)
     }
 
     pub(crate) fn stored_text(&self, path: &str) -> &[u8] {

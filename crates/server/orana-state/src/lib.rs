@@ -16,6 +16,7 @@ pub mod change;
 pub mod command;
 pub mod drain;
 pub mod ensemble;
+pub mod growth;
 pub mod history;
 pub mod id;
 mod instance;

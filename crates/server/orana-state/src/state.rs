@@ -213,6 +213,7 @@ impl State {
             CommandAction::ReportSilence { lease, is_silent, .. } => self.report_silence(*lease, *is_silent, changes),
             CommandAction::HoldBack { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
             CommandAction::HoldBack { lease, .. } => self.hold_back(*lease, changes),
+            CommandAction::ForgetDeletedText(path) => self.forget_deleted_text(path),
             CommandAction::ReportDisconnection => self.report_disconnection(command.issuer),
             CommandAction::Hide { lease, directories } => self.hide(*lease, directories, changes),
             CommandAction::UpdateRegistration { key, record, expected } => {

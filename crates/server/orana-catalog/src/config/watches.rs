@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use ahash::RandomState;
 use orana_access::Caller;
-use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
+use orana_member::{ClientShare, MemberHandle, Reservation};
 use orana_state::path;
 use orana_wire::nacos::content_md5;
 use tokio::sync::Notify;
@@ -68,6 +68,7 @@ pub struct ConfigSubscription {
     catalog: Arc<Catalog>,
     config: Arc<WatchedConfig>,
     number: u64,
+    _reservation: Reservation,
 }
 
 impl ConfigWatches {
@@ -112,15 +113,17 @@ impl Catalog {
     /// It must not block. Operators see `listener` for that time.
     ///
     /// # Errors
-    /// If the configuration is outside the patterns of the caller.
+    /// If the configuration is outside the patterns of the caller, or the client has reached its share.
     pub fn listen(
         self: &Arc<Self>,
         caller: &Caller,
+        share: &ClientShare,
         id: &ConfigId,
         listener: Option<Arc<ConfigListener>>,
         on_change: impl Fn() + Send + Sync + 'static,
     ) -> Result<ConfigSubscription, CatalogError> {
         caller.check_reading(&id.namespace, &id.path())?;
+        let reservation = share.reserve_subscription(id.namespace.len() + id.group.len() + id.key.len())?;
         let watches = &self.feed.configs;
         let number = watches.next_number.fetch_add(1, Ordering::Relaxed);
         let mut table = watches.table.lock();
@@ -137,6 +140,7 @@ impl Catalog {
             catalog: self.clone(),
             config,
             number,
+            _reservation: reservation,
         })
     }
 

@@ -14,8 +14,8 @@ use ahash::RandomState;
 use orana_access::Caller;
 use orana_core::Category;
 use orana_core::registry::tree;
-use orana_member::MemberHandle;
 use orana_member::panic_policy::{Mutex, MutexGuard};
+use orana_member::{ClientShare, MemberHandle, Reservation};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ServiceDirectory, State, path};
 use tokio::sync::watch;
@@ -30,8 +30,6 @@ pub use listing::{IgnoredEntry, InstanceGroup, Listing};
 
 /// A larger directory is read from a copy of the state, so that writes do not wait.
 const MAX_LOCKED_ENTRIES: usize = 500;
-/// Maximum number of directories that are in the index only because clients follow them.
-const MAX_FOLLOWED_DIRECTORIES: usize = 100_000;
 
 pub(crate) struct DirectoryIndex {
     member: MemberHandle,
@@ -58,8 +56,6 @@ struct IndexTable {
     replacements: u64,
     /// The value of `replacements` at the last search of the state.
     searched: Option<u64>,
-    /// The number of entries with [`IndexEntry::is_only_followed`].
-    only_followed: usize,
 }
 
 struct IndexEntry {
@@ -80,6 +76,7 @@ pub struct ListingSubscription {
     catalog: Arc<Catalog>,
     entry: Arc<IndexEntry>,
     changes: watch::Receiver<()>,
+    _reservation: Reservation,
 }
 
 impl Catalog {
@@ -95,23 +92,21 @@ impl Catalog {
     /// Follows the instances in a directory.
     ///
     /// # Errors
-    /// If the directory is outside the patterns of the caller, or clients follow too many unknown directories.
+    /// If the directory is outside the patterns of the caller, or the client has reached its share.
     pub fn subscribe(
         self: &Arc<Self>,
         caller: &Caller,
+        share: &ClientShare,
         directory: &ServiceDirectory,
     ) -> Result<ListingSubscription, CatalogError> {
         caller.check_reading(&directory.namespace, &directory.path)?;
+        let reservation = share.reserve_subscription(directory.namespace.len() + directory.path.len())?;
         let mut table = self.index.synchronized();
         let entry = match table.get(&directory.namespace, &directory.path) {
             Some(entry) => entry,
-            None if table.only_followed >= MAX_FOLLOWED_DIRECTORIES => {
-                return Err(CatalogError::Overloaded("this server watches too many services"));
-            }
             None => {
-                let entry = table.insert(directory.clone());
+                let entry = table.add(directory.clone());
                 entry.is_only_followed.store(true, Ordering::Relaxed);
-                table.only_followed += 1;
                 entry
             }
         };
@@ -119,6 +114,7 @@ impl Catalog {
             catalog: self.clone(),
             changes: entry.changes.get_or_init(|| watch::Sender::new(())).subscribe(),
             entry,
+            _reservation: reservation,
         })
     }
 
@@ -160,6 +156,26 @@ impl ListingSubscription {
     pub async fn changed(&mut self) {
         // The sender exists as long as `entry`.
         let _ = self.changes.changed().await;
+    }
+}
+
+impl Drop for ListingSubscription {
+    /// A name that a client has invented leaves the index with its last subscriber.
+    fn drop(&mut self) {
+        let is_only_followed = || self.entry.is_only_followed.load(Ordering::Relaxed);
+        if !is_only_followed() {
+            return;
+        }
+        let mut table = self.catalog.index.synchronized();
+        if is_only_followed()
+            && self
+                .entry
+                .changes
+                .get()
+                .is_some_and(|changes| changes.receiver_count() == 1)
+        {
+            table.remove(&self.entry);
+        }
     }
 }
 
@@ -248,7 +264,7 @@ impl DirectoryIndex {
                 None => continue,
             };
             if mark.is_service {
-                table.forget_only_followed(&entry);
+                entry.is_only_followed.store(false, Ordering::Relaxed);
             }
             table.make_stale(&entry);
         }
@@ -272,8 +288,9 @@ impl DirectoryIndex {
         let directories = service_directories(&self.member.clone_state());
         let mut table = self.synchronized();
         for directory in directories {
-            if table.get(&directory.namespace, &directory.path).is_none() {
-                table.insert(directory);
+            match table.get(&directory.namespace, &directory.path) {
+                Some(entry) => entry.is_only_followed.store(false, Ordering::Relaxed),
+                None => _ = table.insert(directory),
             }
         }
         table.searched = Some(replacements);
@@ -290,7 +307,14 @@ impl IndexTable {
         self.entries.values().flat_map(HashMap::values).cloned().collect()
     }
 
+    /// Adds an entry that the background task reads.
     fn insert(&mut self, directory: ServiceDirectory) -> Arc<IndexEntry> {
+        let entry = self.add(directory);
+        self.make_due(&entry);
+        entry
+    }
+
+    fn add(&mut self, directory: ServiceDirectory) -> Arc<IndexEntry> {
         if let Some(name) = name_in_capitals(&directory) {
             self.by_capitals.entry(name).or_default().insert(directory.path.clone());
         }
@@ -304,18 +328,26 @@ impl IndexTable {
         });
         let of_namespace = self.entries.entry(directory.namespace).or_default();
         of_namespace.insert(directory.path, entry.clone());
-        self.make_due(&entry);
         entry
     }
 
     /// Removes the entry of a directory without a service, unless it is followed or has changed again.
     fn remove_unused(&mut self, entry: &Arc<IndexEntry>) {
         let is_followed = entry.changes.get().is_some_and(|changes| changes.receiver_count() > 0);
-        if is_followed || entry.is_due.load(Ordering::Acquire) {
+        if !is_followed && !entry.is_due.load(Ordering::Acquire) {
+            self.remove(entry);
+        }
+    }
+
+    fn remove(&mut self, entry: &Arc<IndexEntry>) {
+        let directory = &entry.directory;
+        // The directory may have a newer entry.
+        if self
+            .get(&directory.namespace, &directory.path)
+            .is_none_or(|present| !Arc::ptr_eq(&present, entry))
+        {
             return;
         }
-        let directory = &entry.directory;
-        self.forget_only_followed(entry);
         if let Some(of_namespace) = self.entries.get_mut(&directory.namespace) {
             of_namespace.remove(&directory.path);
             if of_namespace.is_empty() {
@@ -329,12 +361,6 @@ impl IndexTable {
             if paths.is_empty() {
                 self.by_capitals.remove(&name);
             }
-        }
-    }
-
-    fn forget_only_followed(&mut self, entry: &IndexEntry) {
-        if entry.is_only_followed.swap(false, Ordering::Relaxed) {
-            self.only_followed -= 1;
         }
     }
 

@@ -1,5 +1,6 @@
 //! Registers, renews and removes the registrations of all protocols but ZooKeeper's.
 
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 use orana_access::{Caller, Role};
@@ -13,6 +14,11 @@ use orana_state::{
 use super::listed::tls_from_metadata;
 use super::tree_node::omit_url_metadata;
 use crate::{Author, Catalog, CatalogError};
+
+/// Four times the largest URL that `dubbo://` clients can register.
+const MAX_METADATA_BYTES: usize = 256 << 10;
+/// The quotes and separators of an entry in JSON.
+const METADATA_ENTRY_BYTES: usize = 6;
 
 /// What a client registers.
 #[derive(Clone, Debug)]
@@ -45,6 +51,9 @@ impl Catalog {
         if kind == InstanceKind::DubboProvider {
             omit_url_metadata(&key.name, &mut record);
         }
+        let texts = [Some(&record.host), record.zone.as_ref(), record.details.as_ref()];
+        let other_bytes = key.name.len() + texts.into_iter().flatten().map(String::len).sum::<usize>();
+        check_metadata_size(&key.directory, &record.metadata, other_bytes)?;
         let directory = key.directory.clone();
         let action = CommandAction::Register(orana_state::Registration {
             key,
@@ -104,6 +113,23 @@ impl Catalog {
             None => Ok(false),
         }
     }
+}
+
+/// Every subscriber of a service gets the metadata of all its instances.
+pub(super) fn check_metadata_size(
+    directory: &str,
+    metadata: &BTreeMap<String, String>,
+    other_bytes: usize,
+) -> Result<(), CatalogError> {
+    let entry_bytes = |(key, value): (&String, &String)| METADATA_ENTRY_BYTES + key.len() + value.len();
+    let bytes = other_bytes + metadata.iter().map(entry_bytes).sum::<usize>();
+    if bytes > MAX_METADATA_BYTES {
+        return Err(CatalogError::Invalid(format!(
+            "an instance of `{directory}` has {bytes} bytes of metadata, and the limit is {MAX_METADATA_BYTES}; keep large \
+             texts in a configuration"
+        )));
+    }
+    Ok(())
 }
 
 fn check_rights(caller: &Caller, key: &RegistrationKey) -> Result<(), CatalogError> {

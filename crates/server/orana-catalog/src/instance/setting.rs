@@ -156,6 +156,7 @@ impl Catalog {
             if after == before {
                 return Ok(self.revision());
             }
+            super::register::check_metadata_size(&directory.path, &after.metadata, 0)?;
             let note = AuditNote {
                 action: action(&before, &after).to_owned(),
                 subject: subject.clone(),

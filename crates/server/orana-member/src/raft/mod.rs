@@ -13,7 +13,7 @@ pub(crate) use batch::{BatchOrigin, CommandBatch, CommandEntry};
 pub(crate) use chunks::JoinedBlocks;
 pub(crate) use engine::{EngineEnd, Leadership, RaftEngine};
 pub(crate) use network::method;
-pub(crate) use new_cluster::LogEnd;
+pub(crate) use new_cluster::{LogEnd, read_commands};
 pub(crate) use state_machine::read_meta;
 
 openraft::declare_raft_types!(

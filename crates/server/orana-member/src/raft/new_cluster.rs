@@ -10,7 +10,7 @@ use orana_state::State;
 
 use super::log::read_from_store;
 use super::state_machine::{RaftSnapshotMeta, current_snapshot, ensemble};
-use super::{LogId, Membership, chunks};
+use super::{CommandEntry, LogId, Membership, chunks};
 use crate::membership::MemberAddresses;
 use crate::peer::MemberId;
 use crate::replica::Replica;
@@ -119,6 +119,18 @@ impl LogEnd {
         store.purge_through(last.index, &encode(&last))?;
         store.reclaim()
     }
+}
+
+/// The commands of the log entry with this index; `None` if it has none, or if the log does not have it.
+pub(crate) fn read_commands(store: &MemberStore, index: u64) -> Result<Option<CommandEntry>, StoreError> {
+    if !store.indexes().contains(&index) {
+        return Ok(None);
+    }
+    let entry = read_from_store(store, index..index + 1, MAX_READ_BYTES)?.pop();
+    Ok(entry.and_then(|entry| match entry.payload {
+        EntryPayload::Normal(commands) => Some(commands),
+        _ => None,
+    }))
 }
 
 /// Comes before the first election.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ahash::RandomState;
 
 use super::{WatchEvent, WatchKind, WatchObserver, WatchStats};
+use crate::subscription_budget::{ClientShare, Reservation, ShareExceeded};
 use crate::wakeup::PendingWakeups;
 
 pub(super) const KINDS: [WatchKind; 4] = [
@@ -18,6 +19,11 @@ pub(super) const KINDS: [WatchKind; 4] = [
 
 /// Thousands of clients can leave together, and all requests wait for this table.
 const MAX_REMOVED_AT_ONCE: usize = 20_000;
+
+/// The memory of a watch besides its path.
+const WATCH_BYTES: usize = 128;
+/// A reservation changes in such steps, so that most watches need no lock of the budget.
+const RESERVATION_STEP_BYTES: usize = 4096;
 
 type RemainingWatches = std::collections::hash_map::IntoIter<Arc<str>, [bool; 4]>;
 
@@ -40,6 +46,9 @@ pub(super) struct WatchTable {
 struct ObserverEntry {
     observer: Arc<dyn WatchObserver>,
     watches: HashMap<Arc<str>, [bool; 4], RandomState>,
+    /// The size of the paths in `watches`.
+    path_bytes: usize,
+    reservation: Option<Reservation>,
 }
 
 /// Observers of one path by [`WatchKind`], each list sorted.
@@ -52,6 +61,8 @@ impl WatchTable {
         let entry = Some(ObserverEntry {
             observer,
             watches: HashMap::default(),
+            path_bytes: 0,
+            reservation: None,
         });
         match self.free_ids.pop() {
             Some(number) => {
@@ -138,6 +149,20 @@ impl WatchTable {
         (!path_watches.0[kind as usize].is_empty()).then_some(shared)
     }
 
+    /// Reserves memory for the watches of an observer and for one more path.
+    pub(super) fn reserve(&mut self, number: u32, share: &ClientShare, path: &str) -> Result<(), ShareExceeded> {
+        let Some(entry) = &mut self.observers[number as usize] else {
+            return Ok(());
+        };
+        let needed = entry.path_bytes + path.len() + (entry.watches.len() + 1) * WATCH_BYTES;
+        let reservation = entry.reservation.get_or_insert_with(|| share.empty_reservation());
+        let is_suitable = (needed..needed + 2 * RESERVATION_STEP_BYTES).contains(&reservation.bytes());
+        if is_suitable || entry.watches.contains_key(path) {
+            return Ok(());
+        }
+        reservation.resize(needed.next_multiple_of(RESERVATION_STEP_BYTES))
+    }
+
     pub(super) fn add(&mut self, number: u32, path: &str, kind: WatchKind) {
         // So clients that come and go cannot be faster than the sweeps.
         self.remove_departed(2);
@@ -156,6 +181,7 @@ impl WatchTable {
             let mut kinds = [false; 4];
             kinds[kind as usize] = true;
             entry.watches.insert(shared.clone(), kinds);
+            entry.path_bytes += path.len();
             self.paths.entry(shared).or_default();
             self.max_path_bytes = self.max_path_bytes.max(path.len());
         }
@@ -183,6 +209,7 @@ impl WatchTable {
         }
         if !kinds.contains(&true) {
             entry.watches.remove(path);
+            entry.path_bytes -= path.len();
         }
         self.remove_from_path(number, path, kind);
         true
@@ -229,6 +256,7 @@ impl WatchTable {
                 kinds[kind as usize] = false;
                 if !kinds.contains(&true) {
                     entry.watches.remove(path);
+                    entry.path_bytes -= path.len();
                 }
             }
         }

@@ -106,6 +106,8 @@ pub(super) fn member_config(config: &ServerConfig) -> MemberConfig {
         snapshot_log_entries: config.snapshot_log_entries as u64,
         write_timeout: config.write_timeout,
         reap_interval: config.reap_interval,
+        state_limits: config.state_limits(),
+        max_subscription_bytes: config.subscription_limit(),
         mass_expiry: MassExpiryConfig {
             min_clients: config.mass_expiry_clients,
             min_remaining_percent: config.min_remaining_percent,

@@ -44,6 +44,13 @@ pub(super) fn render(server: &ConnectedFrontends) -> String {
         .gauge("tree_ephemerals", census.ephemerals as u64);
     page.about("Bytes of paths and data in the tree")
         .gauge("tree_bytes", census.bytes);
+    let usage = member.state_usage();
+    page.about("Estimated memory of all nodes, instances, configurations and sessions")
+        .gauge("state_bytes", usage.bytes);
+    page.about("Size of the state from which new data are refused")
+        .gauge("state_limit_bytes", usage.max_bytes);
+    page.about("Estimated memory of the watches and subscriptions of all clients")
+        .gauge("subscription_bytes", member.subscription_budget().used_bytes() as u64);
     page.about("Leases, including ZooKeeper sessions")
         .gauge("leases", census.leases as u64);
     page.about("Leases whose expiry is held back, because many clients fell silent together")

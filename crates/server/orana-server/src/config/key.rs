@@ -46,6 +46,7 @@ pub(super) enum SettingField {
     ClientAuthentication(Field<ClientAuthentication>),
     FourLetterWords(Field<FourLetterWords>),
     /// A secret, which is never printed.
+    Quotas(Field<std::collections::BTreeMap<String, usize>>),
     SuperDigest(Field<Option<String>>),
 }
 
@@ -85,6 +86,7 @@ impl SettingKey {
             SettingField::Duration(..) => "TIME",
             SettingField::SessionBound(_) => "TIME|N ticks",
             SettingField::Size(..) => "BYTES",
+            SettingField::Quotas(_) => "NAMESPACE=BYTES,…",
             SettingField::Count(..) => "N",
             SettingField::LogLevel(_) | SettingField::LogFormat(_) => "WORD",
             SettingField::HostNames(_) | SettingField::FourLetterWords(_) => "WORDS",
@@ -102,6 +104,7 @@ impl SettingKey {
             SettingField::Duration(field, limits) => *field(config) = parse_duration(text, limits)?,
             SettingField::SessionBound(field) => *field(config) = parse_session_bound(text)?,
             SettingField::Size(field, limits) => *field(config) = parse_size(text, limits)?,
+            SettingField::Quotas(field) => *field(config) = parse_quotas(text)?,
             SettingField::Count(field, least) => *field(config) = parse_count(text, *least)?,
             SettingField::LogLevel(field) => *field(config) = parse_word(text, LOG_LEVELS)?,
             SettingField::LogFormat(field) => *field(config) = parse_word(text, LOG_FORMATS)?,
@@ -135,6 +138,7 @@ impl SettingKey {
             SettingField::Duration(field, _) => format_duration(*field(config)),
             SettingField::SessionBound(field) => field(config).to_string(),
             SettingField::Size(field, _) => format_size(*field(config)),
+            SettingField::Quotas(field) => format_quotas(field(config)),
             SettingField::Count(field, _) => field(config).to_string(),
             SettingField::LogLevel(field) => format_word(field(config), LOG_LEVELS),
             SettingField::LogFormat(field) => format_word(field(config), LOG_FORMATS),
@@ -359,6 +363,21 @@ pub const KEYS: &[SettingKey] = &[
         name: "lost-connection-grace",
         doc: "Time after which the instances of a client whose connection was closed or reset are hidden; 0 disables this",
         field: SettingField::Duration(|c| &mut c.lost_connection_grace, ANY_DURATION),
+    },
+    SettingKey {
+        name: "max-state-bytes",
+        doc: "Size of all nodes, instances and configurations from which new data are refused; 0 means a quarter of the memory",
+        field: SettingField::Size(|c| &mut c.max_state_bytes, 0..=usize::MAX),
+    },
+    SettingKey {
+        name: "namespace-quotas",
+        doc: "Sizes of namespaces from which their new data are refused, such as dev=100MiB; * stands for each other one",
+        field: SettingField::Quotas(|c| &mut c.namespace_quotas),
+    },
+    SettingKey {
+        name: "max-subscription-bytes",
+        doc: "Memory for the watches and subscriptions of all clients; 0 means a quarter of the memory",
+        field: SettingField::Size(|c| &mut c.max_subscription_bytes, 0..=usize::MAX),
     },
     SettingKey {
         name: "max-request-bytes",

@@ -2,6 +2,7 @@
 //!
 //! A `parse_…` function that rejects the text returns a description of the accepted values.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -160,6 +161,26 @@ pub(super) fn parse_size(text: &str, limits: &RangeInclusive<usize>) -> Result<u
             Err("a number of bytes with or without a unit, such as `1048575`, `512KiB`, `64MiB` or `1GiB`".to_owned())
         }
     }
+}
+
+pub(super) fn parse_quotas(text: &str) -> Result<BTreeMap<String, usize>, String> {
+    let parse = |quota: &str| {
+        let (namespace, size) = quota.split_once('=').filter(|(namespace, _)| !namespace.is_empty())?;
+        Some((
+            namespace.trim().to_owned(),
+            parse_size(size.trim(), &(1..=usize::MAX)).ok()?,
+        ))
+    };
+    let quotas = text.split(',').map(str::trim).filter(|quota| !quota.is_empty());
+    let quotas: Option<_> = quotas.map(parse).collect();
+    quotas.ok_or_else(|| "a comma-separated list of namespaces with sizes, such as `dev=100MiB,*=1GiB`".to_owned())
+}
+
+pub(super) fn format_quotas(quotas: &BTreeMap<String, usize>) -> String {
+    let quotas = quotas
+        .iter()
+        .map(|(namespace, bytes)| format!("{namespace}={}", format_size(*bytes)));
+    quotas.collect::<Vec<_>>().join(",")
 }
 
 /// Formats a size with the largest unit that leaves a whole number.

@@ -26,6 +26,8 @@ pub(crate) struct AclTable {
     // Selects the map of `by_content`. The seed is random, but has no visible effect, because the maps
     // are never iterated.
     hasher: ahash::RandomState,
+    /// An estimate of the memory of all lists.
+    bytes: u64,
 }
 
 /// A list with the number of nodes that use it. Snapshots contain the fields by position.
@@ -33,6 +35,12 @@ pub(crate) struct AclTable {
 pub(crate) struct InternedAcl {
     pub(crate) uses: u64,
     pub(crate) acl: SharedAcl,
+}
+
+fn list_bytes(list: &[AclEntry]) -> u64 {
+    // Each text has an allocation of its own.
+    let entry_bytes = |entry: &AclEntry| 2 * size_of::<AclEntry>() + entry.scheme.len() + entry.id.len();
+    list.iter().map(entry_bytes).sum::<usize>() as u64
 }
 
 impl AclTable {
@@ -46,6 +54,7 @@ impl AclTable {
             chunks_with_space: BTreeSet::new(),
             by_content: vec![Arc::default(); CONTENT_SHARDS],
             hasher: ahash::RandomState::new(),
+            bytes: 0,
         };
         table.place(
             Self::OPEN,
@@ -55,6 +64,10 @@ impl AclTable {
             },
         );
         table
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
     }
 
     fn interned(&self, id: AclId) -> Option<&InternedAcl> {
@@ -114,6 +127,7 @@ impl AclTable {
             _ => row.take(),
         };
         if let Some(InternedAcl { acl, .. }) = forgotten {
+            self.bytes -= list_bytes(&acl);
             let shard = self.shard(&acl);
             Arc::make_mut(&mut self.by_content[shard]).remove(&acl);
             self.chunks_with_space.insert(id.0 / CHUNK_LISTS as u32);
@@ -144,6 +158,7 @@ impl AclTable {
             self.rows.push(Arc::new([const { None }; CHUNK_LISTS]));
             self.chunks_with_space.insert(chunk as u32);
         }
+        self.bytes += list_bytes(&interned.acl);
         let shard = self.shard(&interned.acl);
         Arc::make_mut(&mut self.by_content[shard]).insert(interned.acl.clone(), id);
         let rows = Arc::make_mut(&mut self.rows[chunk]);

@@ -1,6 +1,8 @@
 //! Decides which registrations of other protocols ZooKeeper clients see, and turns their changes into changes
 //! of the tree.
 
+use std::collections::BTreeSet;
+
 use super::{DirectorySummary, InstanceKind, KindSet, PUBLIC_NAMESPACE, RegistrationName};
 use crate::acl::AclTable;
 use crate::change::{ChangeKind, TreeChange};
@@ -67,20 +69,27 @@ impl State {
     /// Called after each command, if there are registrations. Replaces each of its changes by those that
     /// ZooKeeper clients see.
     pub(crate) fn publish_registrations(&mut self, changes: &mut Vec<TreeChange>, start: usize) {
+        let mut summarized = BTreeSet::new();
         // Most commands make one change, which needs no second list.
         if changes.len() == start + 1
             && let Some(change) = changes.pop()
         {
-            return self.publish_change(change, changes);
+            return self.publish_change(change, &mut summarized, changes);
         }
         for change in changes.split_off(start) {
-            self.publish_change(change, changes);
+            self.publish_change(change, &mut summarized, changes);
         }
     }
 
-    fn publish_change(&mut self, change: TreeChange, changes: &mut Vec<TreeChange>) {
+    /// `summarized` has the directories whose kinds this command has read. The tree does not change any more.
+    fn publish_change(
+        &mut self,
+        change: TreeChange,
+        summarized: &mut BTreeSet<NodeSlot>,
+        changes: &mut Vec<TreeChange>,
+    ) {
         if !change.path.starts_with(SYSTEM_PREFIX) {
-            return self.publish_tree_change(change, changes);
+            return self.publish_tree_change(change, summarized, changes);
         }
         let (path, kind) = (change.path.clone(), change.kind);
         changes.push(change);
@@ -131,7 +140,12 @@ impl State {
     }
 
     /// A ZooKeeper client has changed a node, which may have registrations of other protocols.
-    fn publish_tree_change(&mut self, change: TreeChange, changes: &mut Vec<TreeChange>) {
+    fn publish_tree_change(
+        &mut self,
+        change: TreeChange,
+        summarized: &mut BTreeSet<NodeSlot>,
+        changes: &mut Vec<TreeChange>,
+    ) {
         if !self.has_public_registrations() {
             return changes.push(change);
         }
@@ -151,8 +165,10 @@ impl State {
         };
         let mut summary = DirectorySummary::decode(self.tree.node(slot).data());
         let before = summary.visible();
-        summary.tree_kinds = self.tree_kinds(directory);
-        self.set_summary(slot, summary);
+        if summarized.insert(slot) {
+            summary.tree_kinds = self.tree_kinds(directory);
+            self.set_summary(slot, summary);
+        }
         let after = summary.visible();
         // One instance that is registered twice does not appear or disappear.
         let is_registered = match change.kind {

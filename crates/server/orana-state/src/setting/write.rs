@@ -18,6 +18,7 @@ use crate::suspect::ServiceDirectory;
 use crate::system::{RecordWrite, SYSTEM_PREFIX};
 
 /// An instance with a setting that may have lost a registration.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Departure {
     directory: ServiceDirectory,
     instance: InstanceKey,
@@ -80,6 +81,9 @@ impl State {
                 self.store_setting(&directory, &instance, &setting);
             }
         }
+        // Each one searches its directory.
+        departures.sort_unstable();
+        departures.dedup();
         departures
     }
 

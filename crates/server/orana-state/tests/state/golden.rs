@@ -303,6 +303,7 @@ fn is_covered(command: &Command) {
         | CommandAction::HoldBack { .. }
         | CommandAction::ReportDisconnection
         | CommandAction::Hide { .. }
+        | CommandAction::ForgetDeletedText(_)
         | CommandAction::Audited(_)
         | CommandAction::SetInstance(_)
         | CommandAction::RemoveDirectory(_)
@@ -417,7 +418,8 @@ fn the_encoding_of_commands_of_format_3_is_stable() {
         lease: LEASE,
         directories: vec![orana_state::ServiceDirectory::new("dev", "/services/shop")],
     };
-    let commands = [CommandAction::ReportDisconnection, hide].map(Command::of_server);
+    let forget = CommandAction::ForgetDeletedText("/dubbo/config/dubbo/a".into());
+    let commands = [CommandAction::ReportDisconnection, hide, forget].map(Command::of_server);
     let bytes = postcard::to_stdvec(&commands[..]).expect("commands can be written");
     assert!(bytes == golden("commands-3.bin", &bytes), "{COMMANDS_CHANGED}");
 }

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use orana_access::Frontend;
-use orana_catalog::{ConfigListener, ConfigSubscription, ListReader, Listing, ListingSubscription};
-use orana_member::{MemberHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
+use orana_catalog::{CatalogError, ConfigListener, ConfigSubscription, ListReader, Listing, ListingSubscription};
+use orana_member::{
+    ClientShare, MemberHandle, PendingWakeups, Reservation, WatchEvent, WatchHandle, WatchKind, WatchObserver,
+};
 use orana_state::ServiceDirectory;
 use tokio::sync::Notify;
 
@@ -22,6 +24,7 @@ pub(super) struct Topic {
     /// The revision that the client has.
     pub(super) sent: Option<i64>,
     source: TopicSource,
+    _reservation: Reservation,
 }
 
 enum TopicSource {
@@ -42,12 +45,16 @@ struct FollowedList {
     listing: Arc<Listing>,
     /// The list that the client has, if it gets deltas.
     base: Option<Arc<Listing>>,
+    /// The revision of a list that was too large to send.
+    skipped: Option<i64>,
 }
 
 /// Reports changes of the nodes behind all topics of one stream.
 pub(super) struct NodeWatches {
     changes: Arc<NodeChanges>,
     handle: WatchHandle,
+    /// Of the whole stream.
+    share: ClientShare,
 }
 
 #[derive(Default)]
@@ -60,11 +67,12 @@ impl WatchObserver for NodeChanges {
 }
 
 impl NodeWatches {
-    pub(super) fn new(member: &MemberHandle) -> NodeWatches {
+    pub(super) fn new(member: &MemberHandle, share: ClientShare) -> NodeWatches {
         let changes = Arc::<NodeChanges>::default();
         NodeWatches {
             handle: member.register_observer(changes.clone()),
             changes,
+            share,
         }
     }
 
@@ -77,10 +85,14 @@ impl NodeWatches {
 impl Topic {
     /// Starts to follow the topic with this name.
     pub(super) fn follow(server: &InstanceServer, nodes: &NodeWatches, name: &str) -> Result<Topic, ApiError> {
+        let share = &nodes.share;
+        let reservation = share.reserve_subscription(name.len()).map_err(CatalogError::from)?;
         let source = match name.split_once(':') {
-            Some(("service", service)) => FollowedList::follow(server, service, ListReader::Http)?,
+            Some(("service", service)) => FollowedList::follow(server, share, service, ListReader::Http)?,
             // The instances of a Dubbo application, even if plain instances have the same name.
-            Some(("application", service)) => FollowedList::follow(server, service, ListReader::DubboApplications)?,
+            Some(("application", service)) => {
+                FollowedList::follow(server, share, service, ListReader::DubboApplications)?
+            }
             Some(("interfaces", root)) => {
                 interfaces::check_root(&server.caller, "topics", root)?;
                 nodes.handle.add(root, WatchKind::Persistent);
@@ -90,7 +102,7 @@ impl Topic {
                 let path = documents::document_path(&server.caller, "topics", path)?;
                 nodes.handle.add(&path, WatchKind::Persistent);
                 TopicSource::Document {
-                    _listener: show_as_listener(server, &path)?,
+                    _listener: show_as_listener(server, share, &path)?,
                     path,
                 }
             }
@@ -105,6 +117,7 @@ impl Topic {
             name: name.into(),
             sent: None,
             source,
+            _reservation: reservation,
         })
     }
 
@@ -140,9 +153,19 @@ impl Topic {
         }
     }
 
+    /// The client has not received the latest reading. Its next event has the whole list.
+    pub(super) fn forget_base(&mut self) {
+        if let TopicSource::List(list) = &mut self.source {
+            list.base = None;
+            list.skipped = Some(list.listing.revision);
+        }
+    }
+
     /// The next delta starts from the latest reading.
     pub(super) fn keep_as_base(&mut self) {
-        if let TopicSource::List(list) = &mut self.source {
+        if let TopicSource::List(list) = &mut self.source
+            && list.skipped != Some(list.listing.revision)
+        {
             list.base = Some(list.listing.clone());
         }
     }
@@ -157,19 +180,29 @@ impl Topic {
 }
 
 impl FollowedList {
-    fn follow(server: &InstanceServer, service: &str, reader: ListReader) -> Result<TopicSource, ApiError> {
+    fn follow(
+        server: &InstanceServer,
+        share: &ClientShare,
+        service: &str,
+        reader: ListReader,
+    ) -> Result<TopicSource, ApiError> {
         let directory = service_directory("topics", service)?;
-        let mut subscription = server.catalog().subscribe(&server.caller, &directory)?;
+        let mut subscription = server.catalog().subscribe(&server.caller, share, &directory)?;
         Ok(TopicSource::List(FollowedList {
             reader,
             listing: subscription.listing(),
             subscription,
             base: None,
+            skipped: None,
         }))
     }
 }
 
-fn show_as_listener(server: &InstanceServer, path: &str) -> Result<Option<ConfigSubscription>, ApiError> {
+fn show_as_listener(
+    server: &InstanceServer,
+    share: &ClientShare,
+    path: &str,
+) -> Result<Option<ConfigSubscription>, ApiError> {
     let Some(config) = server.member().read(|state| documents::config_at(state, path)) else {
         return Ok(None);
     };
@@ -181,6 +214,7 @@ fn show_as_listener(server: &InstanceServer, path: &str) -> Result<Option<Config
     });
     Ok(Some(server.catalog().listen(
         &server.caller,
+        share,
         &config,
         Some(listener),
         || {},

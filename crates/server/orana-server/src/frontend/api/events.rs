@@ -26,6 +26,10 @@ use crate::http::{ApiError, read_body};
 
 /// Maximum number of topics of one request.
 const MAX_TOPICS: usize = 10_000;
+/// Further events are made when the client has received this much.
+const MAX_BATCH_BYTES: usize = 1 << 20;
+/// The SDK ends a stream at a larger event, and with it all other subscriptions.
+const MAX_EVENT_BYTES: usize = 60 << 20;
 /// Interval of the comments that show clients and proxies that the connection works.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// A client with a lease learns that from its renewals. Many proxies end a stream after a silent minute.
@@ -157,7 +161,8 @@ impl EventStream {
         if names.len() > MAX_TOPICS {
             return Err(ApiError::field("topics", format_args!("expected at most {MAX_TOPICS}")));
         }
-        let nodes = NodeWatches::new(server.member());
+        let share = server.member().subscription_budget().share(server.client.ip());
+        let nodes = NodeWatches::new(server.member(), share);
         let topics = names.into_iter().map(|name| Topic::follow(&server, &nodes, name));
         let topics = topics.collect::<Result<_, _>>()?;
         let lease = match &query.lease {
@@ -226,42 +231,62 @@ impl EventStream {
         // The lists below contain at least the changes up to this one. Later changes wait, because an earlier
         // one of another service could be missing.
         let complete = server.catalog().revision();
-        let mut due = Vec::new();
+        let record_read = |topic: &Topic| {
+            if let Some(directory) = topic.directory() {
+                server.record_read(server.client.port(), directory, complete, lease);
+            }
+        };
+        let mut changed = Vec::new();
         let mut has_later = false;
         for topic in &mut self.topics {
             let revision = topic.read(server.member());
             if revision > complete {
                 has_later = true;
-                continue;
-            }
-            let has_changed = topic.sent.replace(revision) != Some(revision);
-            if (has_changed || !self.has_started)
-                && let Some(directory) = topic.directory()
-            {
-                server.record_read(server.client.port(), directory, complete, lease);
-            }
-            if has_changed {
-                let mut event = Event::default();
-                if self.has_deltas {
-                    event = event.event(&topic.name);
+            } else if topic.sent != Some(revision) {
+                changed.push((revision, topic));
+            } else {
+                if !self.has_started {
+                    record_read(topic);
                 }
-                let data = topic.encode(server, self.has_deltas);
-                due.push((
-                    revision,
-                    event.id(revision.to_string()).data(String::from_utf8_lossy(&data)),
-                ));
-            }
-            if self.has_deltas {
-                topic.keep_as_base();
+                if self.has_deltas {
+                    topic.keep_as_base();
+                }
             }
         }
         self.has_started = true;
-        due.sort_by_key(|(revision, _)| *revision);
-        DueEvents {
-            events: due.into_iter().map(|(_, event)| event).collect(),
-            has_later,
+        changed.sort_by_key(|(revision, _)| *revision);
+        let mut events = Vec::new();
+        let mut bytes = 0;
+        for (revision, topic) in changed {
+            if bytes >= MAX_BATCH_BYTES {
+                has_later = true;
+                break;
+            }
+            topic.sent = Some(revision);
+            let data = topic.encode(server, self.has_deltas);
+            bytes += data.len();
+            if data.len() > MAX_EVENT_BYTES {
+                topic.forget_base();
+                events.push(skip_event(&topic.name, data.len()));
+                continue;
+            }
+            record_read(topic);
+            let mut event = Event::default();
+            if self.has_deltas {
+                event = event.event(&topic.name);
+                topic.keep_as_base();
+            }
+            events.push(event.id(revision.to_string()).data(String::from_utf8_lossy(&data)));
         }
+        DueEvents { events, has_later }
     }
+}
+
+/// A comment in place of an event that is too large. The client keeps its list.
+fn skip_event(topic: &str, bytes: usize) -> Event {
+    let reason = format!("the list of {topic:?} has {bytes} bytes, and an event at most {MAX_EVENT_BYTES}");
+    tracing::error!("{reason}: its subscribers keep their previous list; reduce the metadata of its instances");
+    Event::default().comment(reason)
 }
 
 impl Drop for EventStream {

@@ -87,7 +87,8 @@ pub(super) async fn list(
     if wait.is_zero() {
         return Ok(unchanged);
     }
-    let mut subscription = catalog.subscribe(&server.caller, &directory)?;
+    let share = server.member().subscription_budget().share(server.client.ip());
+    let mut subscription = catalog.subscribe(&server.caller, &share, &directory)?;
     let changed = async {
         loop {
             server.record_read(0, &directory, catalog.revision(), None);

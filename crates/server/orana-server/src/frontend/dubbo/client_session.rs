@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 
 use orana_core::{RpcError, ServiceUrl};
 use orana_member::panic_policy::Mutex;
-use orana_member::{ClientStay, LeaseDeadline, LeaseHolder, PendingWakeups};
+use orana_member::{ClientShare, ClientStay, LeaseDeadline, LeaseHolder, PendingWakeups};
 use orana_state::{LeaseId, NodeLifetime};
 use tokio::sync::{Notify, RwLock, Semaphore};
 
@@ -60,6 +60,7 @@ pub(super) struct ClientSession {
     /// The application must continue at another member.
     must_move: AtomicBool,
     stay: ClientStay,
+    share: ClientShare,
     wakeup: Notify,
 }
 
@@ -94,6 +95,7 @@ impl ClientSession {
             id: number,
             peer,
             stay: begin_stay(&frontend, peer, me.clone()),
+            share: frontend.member.subscription_budget().share(peer.ip()),
             registrar: RegistrationWriter::new(frontend.member.clone(), peer.ip()),
             frontend,
             state: Mutex::default(),
@@ -156,6 +158,10 @@ impl ClientSession {
     ) -> Result<(), RpcError> {
         let query = SubscriptionQuery::from_url(url)?;
         let key = (url.full_text(), id);
+        let reservation = self
+            .share
+            .reserve_subscription(key.0.len())
+            .map_err(exception::over_share)?;
         let limit = self.frontend.config.dubbo_max_callbacks;
         let (subscription, before) = {
             let mut state = self.state.lock();
@@ -166,7 +172,8 @@ impl ClientSession {
                 return Err(exception::limit_reached("subscriptions", "dubbo-max-callbacks", limit));
             }
             let number = self.frontend.next_id();
-            let subscription = ClientSubscription::new(number, query.clone(), listener, self.deliveries.clone());
+            let subscription =
+                ClientSubscription::new(number, query.clone(), listener, self.deliveries.clone(), reservation);
             let before = state.subscriptions.insert(key, subscription.clone());
             (subscription, before)
         };

@@ -40,6 +40,10 @@ pub(super) fn limit_reached(what: &str, setting: &str, limit: usize) -> RpcError
     RpcError::java_exception(FAILED, message)
 }
 
+pub(super) fn over_share(error: orana_member::ShareExceeded) -> RpcError {
+    RpcError::java_exception(FAILED, error.to_string())
+}
+
 /// The member was removed from its cluster.
 pub(super) fn serves_no_clients(removal: &str) -> RpcError {
     RpcError::java_exception(FAILED, format!("this server accepts no clients: {removal}"))

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use orana_core::{BoxFuture, RpcError};
+use orana_member::Reservation;
 use orana_member::panic_policy::Mutex;
 use tokio::sync::{Notify, watch};
 
@@ -32,6 +33,7 @@ pub(super) struct ClientSubscription {
     /// True after the first delivery.
     notified_tx: watch::Sender<bool>,
     deliveries: Arc<DeliveryQueue>,
+    _reservation: Reservation,
 }
 
 #[derive(Default)]
@@ -61,6 +63,7 @@ impl ClientSubscription {
         query: SubscriptionQuery,
         listener: Box<dyn NotifyListener>,
         deliveries: Arc<DeliveryQueue>,
+        reservation: Reservation,
     ) -> Arc<ClientSubscription> {
         Arc::new(ClientSubscription {
             id: number,
@@ -70,6 +73,7 @@ impl ClientSubscription {
             ended: AtomicBool::new(false),
             notified_tx: watch::Sender::new(false),
             deliveries,
+            _reservation: reservation,
         })
     }
 
@@ -177,10 +181,12 @@ mod tests {
     }
 
     fn subscription(text: &str) -> (Arc<ClientSubscription>, Arc<DeliveryQueue>) {
+        let share = orana_member::SubscriptionBudget::new(usize::MAX).share([127, 0, 0, 1].into());
+        let reservation = share.reserve_subscription(0).expect("no limit");
         let query = SubscriptionQuery::from_url(&ServiceUrl::parse(text).unwrap()).unwrap();
         let deliveries = Arc::new(DeliveryQueue::default());
         (
-            ClientSubscription::new(1, query, Box::new(SilentListener), deliveries.clone()),
+            ClientSubscription::new(1, query, Box::new(SilentListener), deliveries.clone(), reservation),
             deliveries,
         )
     }

@@ -182,9 +182,11 @@ async fn the_root_is_watched_while_a_wildcard_subscription_exists() {
     let member = member(dir.path()).await;
     let publisher = ListPublisher::new(member.clone());
     let query = SubscriptionQuery::from_url(&url("admin://h?interface=*")).expect("a question");
+    let share = member.subscription_budget().share([127, 0, 0, 1].into());
     let subscription = |number| {
         let listener = Box::new(Subscriber::default());
-        ClientSubscription::new(number, query.clone(), listener, Arc::default())
+        let reservation = share.reserve_subscription(0).expect("no limit");
+        ClientSubscription::new(number, query.clone(), listener, Arc::default(), reservation)
     };
     publisher.subscribe(&query, &subscription(0));
     let both = Barrier::new(2);

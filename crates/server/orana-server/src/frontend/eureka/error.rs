@@ -58,6 +58,7 @@ impl From<CatalogError> for EurekaError {
             CatalogError::Replaced(_)
             | CatalogError::Contested(_)
             | CatalogError::Unavailable(_)
+            | CatalogError::OverShare(_)
             | CatalogError::Overloaded(_) => EurekaError::Unavailable(reason),
             CatalogError::Damaged(_) | CatalogError::Refused(_) => EurekaError::Failed(reason),
         }

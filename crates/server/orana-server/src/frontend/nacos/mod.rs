@@ -60,7 +60,7 @@ impl NacosFrontend {
         stopping: watch::Receiver<bool>,
     ) -> (Arc<NacosFrontend>, impl Future<Output = ()>) {
         let naming = NamingService::new(catalog.clone());
-        let (udp_pushes, push_task) = UdpPushes::new(naming.clone());
+        let (udp_pushes, push_task) = UdpPushes::new(naming.clone(), catalog.member().subscription_budget().clone());
         let frontend = Arc::new(NacosFrontend {
             grpc: NacosGrpcFrontend::new(catalog.clone(), config, access.clone(), naming.clone()),
             catalog,

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use orana_member::panic_policy::{Mutex, isolate};
 use orana_member::{
-    ClientStay, Completion, LeaseHolder, MemberError, PendingWakeups, TaskNotify, WakeTarget, WatchEvent, WatchHandle,
-    WatchObserver,
+    ClientShare, ClientStay, Completion, LeaseHolder, MemberError, PendingWakeups, TaskNotify, WakeTarget, WatchEvent,
+    WatchHandle, WatchObserver,
 };
 use orana_state::acl::permits;
 use orana_state::ensemble::CONFIG_PATH;
@@ -39,6 +39,8 @@ pub(super) struct ClientConnection {
     pub(super) writer: Mutex<SocketWriter>,
     pub(super) wakeup: TaskNotify,
     pub(super) session: OnceLock<SessionLease>,
+    /// For its watches.
+    pub(super) share: ClientShare,
     /// Set together with `session`.
     stay: OnceLock<ClientStay>,
     /// A resumed session, until a majority has committed its claim.
@@ -103,6 +105,7 @@ impl ClientConnection {
             writer: Mutex::new(writer),
             wakeup: TaskNotify::default(),
             session: OnceLock::new(),
+            share: frontend.member.subscription_budget().share(peer.ip()),
             stay: OnceLock::new(),
             unclaimed: Mutex::new(None),
             catches_up: AtomicBool::new(false),
@@ -368,6 +371,7 @@ impl ClientConnection {
             watcher,
             lease: session.lease,
             identities,
+            share: &self.share,
             max_watches: self.frontend.config.max_watches_per_connection,
             max_data_bytes: self.frontend.config.max_request_bytes,
         };
@@ -470,6 +474,10 @@ impl Completion for ClientConnection {
     fn failed(&self, tag: u64, error: &MemberError, _: &mut PendingWakeups) {
         if let (MemberError::NoMajority, Some(stay)) = (error, self.stay.get()) {
             stay.note_refused_write();
+        }
+        // ZooKeeper's protocol has no place for the reason.
+        if matches!(error, MemberError::TooLarge(_) | MemberError::QuotaExceeded { .. }) {
+            self.log_client_error(format_args!("{error}"));
         }
         let mut queue = self.queue.lock();
         let code = failure_code(error);

@@ -32,9 +32,12 @@ pub(super) fn failure_code(error: &MemberError) -> Option<ErrorCode> {
     match error {
         // All client versions know this code, and clients that retry do so for it. The write was not
         // executed.
-        MemberError::DiskReserve { .. } | MemberError::DiskFailure(_) | MemberError::NoMajority => {
-            Some(ErrorCode::OperationTimeout)
-        }
+        MemberError::DiskReserve { .. }
+        | MemberError::DiskFailure(_)
+        | MemberError::NoMajority
+        | MemberError::StateFull { .. }
+        | MemberError::QuotaExceeded { .. } => Some(ErrorCode::OperationTimeout),
+        MemberError::TooLarge(_) => Some(ErrorCode::BadArguments),
         _ => None,
     }
 }

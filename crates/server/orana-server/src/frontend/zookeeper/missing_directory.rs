@@ -52,7 +52,8 @@ impl ClientConnection {
                 self.frontend.member.register_observer(std::sync::Arc::new(observer))
             });
             if missing.len() < self.frontend.config.max_watches_per_connection {
-                missing.add(path, WatchKind::Data);
+                // Beyond its share, the client gets what ZooKeeper would give: no event.
+                let _ = missing.add_within(&self.share, path, WatchKind::Data);
             }
         }
     }

@@ -4,7 +4,7 @@
 
 use bytes::BytesMut;
 use orana_catalog::tree_data;
-use orana_member::{WatchHandle, WatchKind};
+use orana_member::{ClientShare, WatchHandle, WatchKind};
 use orana_state::acl::AclVerdicts;
 use orana_state::system::SYSTEM_PREFIX;
 use orana_state::{ClientIdentity, LeaseId, NodeRef, Permission, State};
@@ -33,6 +33,7 @@ pub(super) struct ReadContext<'a> {
     pub(super) watcher: &'a WatchHandle,
     pub(super) lease: LeaseId,
     pub(super) identities: &'a [ClientIdentity],
+    pub(super) share: &'a ClientShare,
     pub(super) max_watches: usize,
     /// Clients close their connection if a reply has more data.
     pub(super) max_data_bytes: usize,
@@ -106,8 +107,9 @@ impl ReadContext<'_> {
         if self.watcher.len() >= self.max_watches && !self.watcher.contains(path, None) {
             return Err(ErrorCode::OperationTimeout);
         }
-        self.watcher.add(path, kind);
-        Ok(())
+        self.watcher
+            .add_within(self.share, path, kind)
+            .map_err(|_| ErrorCode::OperationTimeout)
     }
 
     fn exists(&self, xid: i32, request: &PathAndWatch<'_>, queue: &mut ResponseQueue) {

@@ -122,6 +122,7 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::SetInstance(_), result) => count("SetInstance", result.map(drop)),
         (CommandAction::RemoveDirectory(_), result) => count("RemoveDirectory", result.map(drop)),
         (CommandAction::ReportDisconnection, result) => count("ReportDisconnection", result.map(drop)),
+        (CommandAction::ForgetDeletedText(_), result) => count("ForgetDeletedText", result.map(drop)),
         (CommandAction::Hide { .. }, result) => count("Hide", result.map(drop)),
         (CommandAction::HoldBack { .. }, result) => count("HoldBack", result.map(drop)),
         (CommandAction::ReportSilence { .. }, result) => count("ReportSilence", result.map(drop)),

@@ -128,6 +128,7 @@ impl Model {
             | CommandAction::HoldBack { .. }
             | CommandAction::ReportDisconnection
             | CommandAction::Hide { .. }
+            | CommandAction::ForgetDeletedText(_)
             | CommandAction::Audited(_)
             | CommandAction::SetInstance(_)
             | CommandAction::RemoveDirectory(_)

@@ -6,12 +6,32 @@ use orana_access::Caller;
 use orana_catalog::{Catalog, CatalogError, Config, ConfigId, StoredVersion};
 use orana_state::State;
 use orana_state::registration::PUBLIC_NAMESPACE;
+use tokio::sync::Semaphore;
 
 use super::ConfigError;
 use super::publication::{config_id, namespace};
 
 /// Maximum number of configurations on a page. Each one has its text.
 const MAX_PAGE_SIZE: usize = 500;
+/// Maximum size of the texts of a page. One text always fits.
+const MAX_PAGE_BYTES: usize = 16 << 20;
+
+/// A search reads every text of a namespace.
+static RUNNING_SEARCHES: Semaphore = Semaphore::const_new(2);
+
+/// Runs a search when it is its turn.
+async fn search_blocking<T: Send + 'static>(
+    catalog: &Arc<Catalog>,
+    search: impl FnOnce(&State) -> Result<T, CatalogError> + Send + 'static,
+) -> Result<T, ConfigError> {
+    // The semaphore is never closed. The work keeps the permit, because it goes on if the client leaves.
+    let permit = RUNNING_SEARCHES.acquire().await;
+    let found = catalog.blocking(move |catalog| {
+        let _permit = permit;
+        search(&catalog.member().clone_state())
+    });
+    Ok(found.await??)
+}
 
 /// What a client looks for. Empty texts match everything.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -69,26 +89,24 @@ pub(super) async fn list(
 ) -> Result<Vec<(ConfigId, StoredVersion)>, ConfigError> {
     let caller = caller.clone();
     let tenant = tenant.map(str::to_owned);
-    let found = catalog.blocking(move |catalog| {
-        let state = catalog.member().clone_state();
+    let found = search_blocking(catalog, move |state| {
         let mut found = Vec::new();
-        for id in config_ids(&state, tenant.as_deref()) {
-            if let Some(mut stored) = visible_version(&state, &caller, &id)? {
+        for id in config_ids(state, tenant.as_deref()) {
+            if let Some(mut stored) = visible_version(state, &caller, &id)? {
                 stored.version.text = String::new();
                 found.push((id, stored));
             }
         }
-        Ok::<_, CatalogError>(found)
+        Ok(found)
     });
-    Ok(found.await??)
+    found.await
 }
 
 impl ConfigSearch {
     /// Finds configurations. Works on an immutable copy of the state, because a search can take long.
     pub(super) async fn run(self, catalog: &Arc<Catalog>, caller: &Caller) -> Result<ConfigPage, ConfigError> {
         let caller = caller.clone();
-        let page = catalog.blocking(move |catalog| self.page(&catalog.member().clone_state(), &caller));
-        Ok(page.await??)
+        search_blocking(catalog, move |state| self.page(state, &caller)).await
     }
 
     fn page(&self, state: &State, caller: &Caller) -> Result<ConfigPage, CatalogError> {
@@ -96,16 +114,27 @@ impl ConfigSearch {
         for id in self.candidates(state).into_iter().filter(|id| self.matches_name(id)) {
             let stored = visible_version(state, caller, &id)?;
             if let Some(stored) = stored.filter(|stored| self.matches_attributes(stored)) {
-                found.push((stored.created, id));
+                found.push((stored.created, id, stored.version.text.len()));
             }
         }
         found.sort();
         let size = self.size.clamp(1, MAX_PAGE_SIZE);
         let page = self.page.max(1);
         let total = found.len();
+        let on_page: Vec<_> = found
+            .into_iter()
+            .skip((page - 1).saturating_mul(size))
+            .take(size)
+            .collect();
+        let bytes: usize = on_page.iter().map(|(.., bytes)| bytes).sum();
+        if bytes > MAX_PAGE_BYTES {
+            return Err(CatalogError::Invalid(format!(
+                "the texts of this page have {bytes} bytes, and the limit is {MAX_PAGE_BYTES}; choose a smaller `pageSize`"
+            )));
+        }
         // Only the texts of the page are kept in memory.
         let mut items = Vec::new();
-        for (_, id) in found.into_iter().skip((page - 1).saturating_mul(size)).take(size) {
+        for (_, id, _) in on_page {
             items.extend(visible_version(state, caller, &id)?.map(|stored| (id, stored)));
         }
         Ok(ConfigPage {

@@ -247,12 +247,17 @@ async fn listeners_hear_of_changes_of_all_protocols() {
     let service = service(dir.path()).await;
     let (public, other) = (id("", "g", "d"), id("other", "g", "d"));
     let heard: [Arc<AtomicUsize>; 2] = Default::default();
+    let share = service
+        .catalog
+        .member()
+        .subscription_budget()
+        .share([127, 0, 0, 1].into());
     let listen = |id: &ConfigId, heard: &Arc<AtomicUsize>| {
         let heard = heard.clone();
         let on_change = move || _ = heard.fetch_add(1, Ordering::Relaxed);
         service
             .catalog
-            .listen(&service.caller, id, None, on_change)
+            .listen(&service.caller, &share, id, None, on_change)
             .expect("a subscription")
     };
     let subscriptions = [listen(&public, &heard[0]), listen(&other, &heard[1])];

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use ahash::RandomState;
 use orana_catalog::{ClientLabel, ConfigId, ConfigSubscription};
 use orana_member::panic_policy::Mutex;
-use orana_member::{ClientStay, LeaseHolder, MemberHandle, PendingWakeups};
+use orana_member::{ClientShare, ClientStay, LeaseHolder, MemberHandle, PendingWakeups};
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
 
 use super::connection_lease::{ConnectionLease, LeaseError};
@@ -39,6 +39,8 @@ pub(super) struct ClientConnection {
     /// The sender of the latest request with a token.
     pub(super) caller: Mutex<Option<orana_access::Caller>>,
     pub(super) stay: ClientStay,
+    /// For its subscriptions, listeners and patterns.
+    pub(super) share: ClientShare,
     pub(super) connected_at: Instant,
     /// When the client was asked to move to another member.
     asked_to_move: Mutex<Option<Instant>>,
@@ -77,6 +79,7 @@ impl ClientConnection {
         let client = ("nacos-grpc", peer.ip(), label("module"), label("AppName"));
         Arc::new_cyclic(|connection| ClientConnection {
             stay: begin_stay(&member, client, connection.clone()),
+            share: member.subscription_budget().share(peer.ip()),
             connected_at: Instant::now(),
             asked_to_move: Mutex::default(),
             peer,

@@ -117,7 +117,11 @@ fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> P
                     pushes.push(Push::Config(pushed.clone()));
                 }
             };
-            match context.frontend.catalog.listen(&context.caller, &id, None, on_change) {
+            match context
+                .frontend
+                .catalog
+                .listen(&context.caller, &context.connection.share, &id, None, on_change)
+            {
                 Ok(subscription) => configs.insert(id.clone(), subscription),
                 Err(error) => return failure(LISTENED, &error.into()),
             };

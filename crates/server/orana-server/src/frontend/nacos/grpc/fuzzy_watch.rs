@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::Caller;
+use orana_member::Reservation;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{FuzzyNotice, FuzzyPattern, FuzzyTarget, FuzzyWatchRequest, MAX_FUZZY_MATCHES, Payload};
@@ -26,6 +27,8 @@ use crate::frontend::nacos::naming::NamingError;
 
 /// Maximum number of patterns of one connection.
 const MAX_PATTERNS: usize = 20;
+/// For the memory of the names that match a pattern.
+const TYPICAL_NAME_BYTES: usize = 40;
 /// After these codes, the client calls a listener for limits, and asks again.
 const TOO_MANY_PATTERNS: i64 = 50310;
 const TOO_MANY_MATCHES: i64 = 50311;
@@ -41,6 +44,7 @@ static RUNNING_LISTS: Semaphore = Semaphore::const_new(2);
 pub(super) struct FuzzyWatch {
     pattern: FuzzyPattern,
     keys: Mutex<WatchedKeys>,
+    _reservation: Reservation,
 }
 
 #[derive(Default)]
@@ -179,10 +183,18 @@ pub(super) async fn answer(context: &RequestContext<'_>, request: FuzzyWatchRequ
             let message = format!("one connection can watch {MAX_PATTERNS} patterns");
             return encode_failure(kind, FAILURE, TOO_MANY_PATTERNS, &message);
         }
+        let reservation = match connection
+            .share
+            .reserve_subscription(MAX_FUZZY_MATCHES * TYPICAL_NAME_BYTES)
+        {
+            Ok(reservation) => reservation,
+            Err(error) => return encode_failure(kind, FAILURE, TOO_MANY_PATTERNS, &error.to_string()),
+        };
         let new = || {
             Arc::new(FuzzyWatch {
                 pattern: pattern.clone(),
                 keys: Mutex::default(),
+                _reservation: reservation,
             })
         };
         watches.entry(pattern.clone()).or_insert_with(new).clone()

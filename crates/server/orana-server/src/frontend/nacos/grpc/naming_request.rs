@@ -2,13 +2,13 @@
 
 use orana_catalog::ServiceId;
 use orana_wire::nacos::naming::{NacosServiceKey, RegisterOp};
-use orana_wire::nacos::server_response::{EncodedService, NoFields, encode_failure, encode_success};
+use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, Instance, Payload};
 use serde::Serialize;
 
 use super::connection_lease::LeaseError;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
-use super::service_topics::TopicId;
+use super::service_topics::{TopicId, encode_list};
 use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingError, service_id};
 
 /// Maximum number of services that one connection subscribes to.
@@ -162,16 +162,12 @@ fn query(
     filter: &InstanceFilter,
     kind: &str,
 ) -> Result<Payload, RequestFailure> {
-    let list = context.frontend.naming.query(
-        &context.caller,
-        &permitted_service(context, service)?,
-        filter,
-        NameStyle::Plain,
-    )?;
-    let fields = EncodedService::new(&list).map_err(|error| RequestFailure {
-        code: FAILURE,
-        message: error.to_string(),
-    })?;
+    let service = permitted_service(context, service)?;
+    let list = context
+        .frontend
+        .naming
+        .query(&context.caller, &service, filter, NameStyle::Plain)?;
+    let fields = encode_list(&service, &list).map_err(|message| RequestFailure { code: FAILURE, message })?;
     Ok(encode_success(kind, fields))
 }
 
@@ -198,7 +194,11 @@ fn change_subscription(
             });
         }
         let pushes = context.connection.pushes.clone();
-        let subscription = context.frontend.topics.subscribe(&context.caller, &id, pushes)?;
+        let subscription =
+            context
+                .frontend
+                .topics
+                .subscribe(&context.caller, &context.connection.share, &id, pushes)?;
         services.insert(id, subscription);
     }
     drop(services);

@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use ahash::RandomState;
 use orana_access::Caller;
-use orana_catalog::ServiceId;
+use orana_catalog::{CatalogError, ServiceId};
 use orana_member::panic_policy::Mutex;
+use orana_member::{ClientShare, Reservation};
 use orana_wire::nacos::server_response::EncodedService;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep_until};
@@ -21,6 +22,10 @@ use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingError, Nam
 /// Minimum time between two messages about a service. Further changes are merged. The first one is sent at
 /// once.
 const MERGE_INTERVAL: Duration = Duration::from_millis(200);
+
+/// At a message above 10 MiB, the Java client ends its stream, and so its own registrations. The rest is for the other
+/// fields.
+const MAX_LIST_BYTES: usize = (10 << 20) - (16 << 10);
 
 /// A service and the clusters that a client wants.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -54,6 +59,7 @@ pub(super) struct TopicSubscription {
     topics: Arc<ServiceTopics>,
     id: TopicId,
     number: u64,
+    _reservation: Reservation,
 }
 
 impl TopicId {
@@ -98,15 +104,18 @@ impl ServiceTopics {
     pub(super) fn subscribe(
         self: &Arc<Self>,
         caller: &Caller,
+        share: &ClientShare,
         id: &TopicId,
         queue: Arc<PushQueue>,
     ) -> Result<TopicSubscription, NamingError> {
+        let name_bytes = id.service.directory().path.len() + id.clusters.len();
+        let reservation = share.reserve_subscription(name_bytes).map_err(CatalogError::from)?;
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let mut topics = self.topics.lock();
         if let Some(topic) = topics.get_mut(id) {
             topic.subscribers.insert(number, queue);
         } else {
-            let changes = self.naming.subscribe(caller, &id.service)?;
+            let changes = self.naming.subscribe(caller, share, &id.service)?;
             let task = tokio::spawn(follow(Arc::downgrade(self), id.clone(), changes));
             let entry = TopicEntry {
                 subscribers: [(number, queue)].into_iter().collect(),
@@ -118,6 +127,7 @@ impl ServiceTopics {
             topics: self.clone(),
             id: id.clone(),
             number,
+            _reservation: reservation,
         })
     }
 
@@ -130,6 +140,18 @@ impl ServiceTopics {
     }
 }
 
+/// The list as a field of a message, or the reason why clients cannot get it.
+pub(super) fn encode_list<'l>(service: &ServiceId, list: &'l [u8]) -> Result<EncodedService<'l>, String> {
+    if list.len() > MAX_LIST_BYTES {
+        return Err(format!(
+            "the list of `{service}` has {} bytes, and Nacos clients accept {MAX_LIST_BYTES}; reduce the metadata of its \
+             instances",
+            list.len()
+        ));
+    }
+    EncodedService::new(list).map_err(|error| format!("the list of `{service}` is not valid JSON: {error}"))
+}
+
 /// Sends the list of a service after its changes.
 async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubscription) {
     let filter = id.filter();
@@ -140,10 +162,10 @@ async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSub
         sleep_until(next_message).await;
         next_message = Instant::now() + MERGE_INTERVAL;
         let list = changes.current(&filter, NameStyle::Plain);
-        let message = match EncodedService::new(&list) {
+        let message = match encode_list(&id.service, &list) {
             Ok(fields) => PushMessage::new("NotifySubscriberRequest", "naming", fields),
             Err(error) => {
-                tracing::error!(service = %id.service, %error, "the list of a service is not valid JSON");
+                tracing::error!("{error}; its subscribers keep their previous list");
                 continue;
             }
         };

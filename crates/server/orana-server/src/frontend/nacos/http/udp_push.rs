@@ -15,6 +15,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use orana_access::Caller;
 use orana_catalog::ServiceId;
+use orana_member::{Reservation, SubscriptionBudget};
 use serde::Serialize;
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
@@ -27,9 +28,8 @@ use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingService, N
 const SUBSCRIPTION_TIME: Duration = Duration::from_secs(25);
 /// Changes during this time are pushed together.
 const PUSH_DELAY: Duration = Duration::from_millis(200);
-/// Maximum number of questions that wait, and of subscriptions. Further clients only ask.
+/// Maximum number of questions that wait. Further clients only ask.
 const MAX_PENDING: usize = 1024;
-const MAX_SUBSCRIPTIONS: usize = 100_000;
 /// Longer packets are compressed.
 const MAX_PLAIN_BYTES: usize = 1024;
 /// The buffer of the clients is 64 KiB; a UDP packet has a little less.
@@ -60,9 +60,15 @@ pub(crate) struct UdpPushes {
 pub(crate) struct UdpPushTask {
     naming: Arc<NamingService>,
     subscriptions: mpsc::Receiver<PushRequest>,
-    /// The clients of each list, with the end of their subscription.
-    clients: HashMap<PushTopic, HashMap<SocketAddr, Instant, RandomState>, RandomState>,
-    count: usize,
+    budget: Arc<SubscriptionBudget>,
+    /// The clients of each list.
+    clients: HashMap<PushTopic, HashMap<SocketAddr, PushClient, RandomState>, RandomState>,
+}
+
+struct PushClient {
+    /// The end of its subscription.
+    end: Instant,
+    _reservation: Reservation,
 }
 
 #[derive(Serialize)]
@@ -76,13 +82,13 @@ struct PushPacket<'a> {
 
 impl UdpPushes {
     /// The caller must run the task.
-    pub(crate) fn new(naming: Arc<NamingService>) -> (UdpPushes, UdpPushTask) {
+    pub(crate) fn new(naming: Arc<NamingService>, budget: Arc<SubscriptionBudget>) -> (UdpPushes, UdpPushTask) {
         let (sender, receiver) = mpsc::channel(MAX_PENDING);
         let task = UdpPushTask {
             naming,
             subscriptions: receiver,
             clients: HashMap::default(),
-            count: 0,
+            budget,
         };
         (UdpPushes { subscriptions: sender }, task)
     }
@@ -175,22 +181,22 @@ impl UdpPushTask {
 
     /// Returns the subscription of a new topic.
     fn add(&mut self, topic: &PushTopic, caller: &Caller, port: u16) -> Option<NamingSubscription> {
-        let client = SocketAddr::new(caller.origin().address, port);
-        let end = Instant::now() + SUBSCRIPTION_TIME;
+        let address = SocketAddr::new(caller.origin().address, port);
+        // A client beyond its share only asks.
+        let share = self.budget.share(address.ip());
+        let name_bytes = topic.service.directory().path.len() + topic.clusters.len();
+        let client = PushClient {
+            end: Instant::now() + SUBSCRIPTION_TIME,
+            _reservation: share.reserve_subscription(name_bytes).ok()?,
+        };
         if let Some(clients) = self.clients.get_mut(topic) {
-            if clients.contains_key(&client) || self.count < MAX_SUBSCRIPTIONS {
-                self.count += usize::from(clients.insert(client, end).is_none());
-            }
+            clients.insert(address, client);
             return None;
         }
-        if self.count >= MAX_SUBSCRIPTIONS {
-            return None;
-        }
-        let mut subscription = self.naming.subscribe(caller, &topic.service).ok()?;
+        let mut subscription = self.naming.subscribe(caller, &share, &topic.service).ok()?;
         // The client has this list already.
         subscription.current(&InstanceFilter::default(), NameStyle::Grouped);
-        self.clients.entry(topic.clone()).or_default().insert(client, end);
-        self.count += 1;
+        self.clients.entry(topic.clone()).or_default().insert(address, client);
         Some(subscription)
     }
 
@@ -198,9 +204,8 @@ impl UdpPushTask {
         let Some(clients) = self.clients.get_mut(topic) else {
             return Vec::new();
         };
-        let (now, before) = (Instant::now(), clients.len());
-        clients.retain(|_, end| *end > now);
-        self.count -= before - clients.len();
+        let now = Instant::now();
+        clients.retain(|_, client| client.end > now);
         clients.keys().copied().collect()
     }
 }

@@ -48,7 +48,9 @@ impl From<CatalogError> for NamingError {
                 NamingError::Contested(text)
             }
             CatalogError::Damaged(_) | CatalogError::Refused(_) => NamingError::Failed(text),
-            CatalogError::Unavailable(_) | CatalogError::Overloaded(_) => NamingError::Unavailable(text),
+            CatalogError::Unavailable(_) | CatalogError::OverShare(_) | CatalogError::Overloaded(_) => {
+                NamingError::Unavailable(text)
+            }
         }
     }
 }

@@ -206,12 +206,13 @@ impl NamingService {
     pub(super) fn subscribe(
         self: &Arc<Self>,
         caller: &Caller,
+        share: &orana_member::ClientShare,
         service: &ServiceId,
     ) -> Result<NamingSubscription, NamingError> {
         Ok(NamingSubscription {
             naming: self.clone(),
             service: service.clone(),
-            listings: self.catalog.subscribe(caller, service.directory())?,
+            listings: self.catalog.subscribe(caller, share, service.directory())?,
         })
     }
 

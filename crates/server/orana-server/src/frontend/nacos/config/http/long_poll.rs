@@ -87,6 +87,8 @@ fn subscribe(request: &ConfigRequest, changed: &Arc<Notify>) -> Result<Vec<Polle
         ),
         is_current: true,
     });
+    let budget = request.catalog().member().subscription_budget();
+    let share = budget.share(request.caller.origin().address);
     let polled = contexts.into_iter().map(|context| {
         let id = config_id_of_key(&context.key)?;
         let changed = changed.clone();
@@ -96,7 +98,7 @@ fn subscribe(request: &ConfigRequest, changed: &Arc<Notify>) -> Result<Vec<Polle
             md5: context.md5,
             subscription: request
                 .catalog()
-                .listen(&request.caller, &id, Some(listener.clone()), on_change)?,
+                .listen(&request.caller, &share, &id, Some(listener.clone()), on_change)?,
         })
     });
     polled.collect()

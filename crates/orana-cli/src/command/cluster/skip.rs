@@ -1,0 +1,58 @@
+//! `orana cluster skip`: finds the command of the log that stops the members, and makes one member skip it. It needs
+//! no running server.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use orana_server::{CommandPosition, SkipError, StoppedMember};
+
+use crate::failure::{CommandError, FailureKind};
+use crate::print;
+
+/// The arguments of `orana cluster skip`.
+#[derive(Args)]
+pub(super) struct SkipCommand {
+    /// The command to skip, such as 1234.1. Without it, nothing is changed and the faulty command is named
+    position: Option<CommandPosition>,
+    /// Data directory of a stopped member
+    #[arg(long, value_name = "DIR", env = "ORANA_DATA")]
+    data: PathBuf,
+    /// A command that takes longer is faulty
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::super::call::parse_duration)]
+    patience: Duration,
+    /// Skip the command even if it does not stop this member
+    #[arg(long, requires = "position")]
+    force: bool,
+}
+
+impl SkipCommand {
+    pub(super) fn run(&self) -> Result<(), CommandError> {
+        let failure = |error: SkipError| CommandError::new(FailureKind::Failed, error);
+        super::super::keep_new_files_private();
+        let member = StoppedMember::open(&self.data).map_err(failure)?;
+        let examination = member.examine(self.patience).map_err(failure)?;
+        if let Some(position) = self.position {
+            let file = member.skip(position, &examination, self.force).map_err(failure)?;
+            return print::text(&format!(
+                "This member skips the command {position}; `{}` says so.\n\
+                 Run the same command on every other member before you start any of them.",
+                file.display()
+            ));
+        }
+        let Some(faulty) = examination.faulty else {
+            return print::text("No command in the log stops this member.");
+        };
+        let fault = if faulty.has_panicked {
+            "causes a panic"
+        } else {
+            "does not end in time"
+        };
+        print::text(&format!(
+            "The command {position} {fault}. It is {description}.\n\
+             Stop all members, and run on each: orana cluster skip {position} --data DIR",
+            position = faulty.position,
+            description = faulty.description,
+        ))
+    }
+}

@@ -1,0 +1,275 @@
+//! How much memory the state takes, and what a command would add. A member asks before it proposes the command.
+//!
+//! The state itself knows no limits: it must apply each log as every other member does.
+
+use std::collections::BTreeMap;
+
+use orana_core::registry::tree;
+
+use crate::command::{Command, CommandAction, NodeLifetime, WriteOp};
+use crate::history::{CONFIG_AREA, CONFIG_AREA_PATH};
+use crate::node::NodeSlot;
+use crate::registration::{PUBLIC_NAMESPACE, RegistrationOwner};
+use crate::state::State;
+use crate::system::RecordWrite;
+use crate::{history, path};
+
+/// The memory of a node besides its path and data: its place in the tree and in the indexes.
+const NODE_BYTES: u64 = 200;
+/// The memory of a lease with its deadline.
+const LEASE_BYTES: u64 = 200;
+/// Larger nodes are data, wherever they are.
+const MAX_METADATA_BYTES: usize = 256 << 10;
+/// The most directories that one write may create. The size of their paths grows with the square of their number.
+pub const MAX_CREATED_DEPTH: usize = 32;
+
+/// The areas of the system part whose next name is a namespace.
+const NAMESPACE_AREAS: [&str; 5] = [
+    "registrations",
+    CONFIG_AREA,
+    "nacos-config-releases",
+    "instance-settings",
+    "nacos-services",
+];
+/// The other areas with data. All remaining ones, such as drains and accounts, control the server.
+const DATA_AREAS: [&str; 4] = [history::ATTRIBUTE_AREA, "namespaces", "imports", "drafts"];
+
+/// What a command stores. Later ones are accepted for longer when memory is short.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GrowthKind {
+    /// Configurations, persistent instances, and all other nodes that stay.
+    Data,
+    /// The directories, mappings and metadata that Dubbo needs to register an instance.
+    Directory,
+    /// Instances and other nodes that end with a lease.
+    Leased,
+    /// Sessions, drains and accounts.
+    Control,
+}
+
+/// What a command adds to the state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Growth<'c> {
+    /// Of several writes, the least important one counts.
+    pub kind: GrowthKind,
+    /// `None` for what belongs to no namespace. The tree belongs to `public`.
+    pub namespace: Option<&'c str>,
+}
+
+impl<'c> Growth<'c> {
+    fn new(kind: GrowthKind, namespace: Option<&'c str>) -> Option<Growth<'c>> {
+        Some(Growth { kind, namespace })
+    }
+
+    fn of_record(write: &'c RecordWrite) -> Option<Growth<'c>> {
+        write.data.as_ref()?;
+        let area: &str = write.names.first()?;
+        if !NAMESPACE_AREAS.contains(&area) && !DATA_AREAS.contains(&area) {
+            return Growth::new(GrowthKind::Control, None);
+        }
+        let namespace = write.names.get(1).filter(|_| NAMESPACE_AREAS.contains(&area));
+        Growth::new(GrowthKind::Data, namespace.map(|namespace| &**namespace))
+    }
+}
+
+/// The kind of a node without a lease.
+fn kind_of_node(path: &str, data: Option<&[u8]>) -> GrowthKind {
+    let bytes = path.len() + data.map_or(0, <[u8]>::len);
+    let is_dubbo = path == "/dubbo" || (path.starts_with("/dubbo/") && !path.starts_with("/dubbo/config/"));
+    let is_service = path == "/services" || tree::is_application_directory(path);
+    if bytes <= MAX_METADATA_BYTES && (is_dubbo || is_service) {
+        GrowthKind::Directory
+    } else {
+        GrowthKind::Data
+    }
+}
+
+fn depth(path: &str) -> usize {
+    path.bytes().filter(|byte| *byte == b'/').count()
+}
+
+impl Command {
+    fn writes(&self) -> &[WriteOp] {
+        match &self.action {
+            CommandAction::Write(write) => std::slice::from_ref(write),
+            CommandAction::Multi(writes) => writes,
+            CommandAction::Audited(change) => &change.writes,
+            _ => &[],
+        }
+    }
+
+    /// Whether the command may create more than [`MAX_CREATED_DEPTH`] directories above one node.
+    pub fn is_too_deep(&self) -> bool {
+        if let CommandAction::Register(registration) = &self.action {
+            return depth(&registration.key.directory) > MAX_CREATED_DEPTH;
+        }
+        let is_too_deep = |write: &WriteOp| match write {
+            WriteOp::CreateWithParents { path, .. } => depth(path::parent(path)) > MAX_CREATED_DEPTH,
+            _ => false,
+        };
+        self.writes().iter().any(is_too_deep)
+    }
+
+    /// `None` if the command removes things, or replaces them by things that are not larger. `stored_bytes` gives
+    /// the size of the data of a node.
+    pub fn growth(&self, stored_bytes: impl Fn(&str) -> usize) -> Option<Growth<'_>> {
+        let public = Some(PUBLIC_NAMESPACE);
+        let of_write = |write: &WriteOp| match write {
+            WriteOp::Create {
+                path, data, lifetime, ..
+            }
+            | WriteOp::CreateWithParents {
+                path, data, lifetime, ..
+            } => {
+                let is_small = path.len() + data.as_ref().map_or(0, Vec::len) <= MAX_METADATA_BYTES;
+                if *lifetime == NodeLifetime::Ephemeral && is_small {
+                    Growth::new(GrowthKind::Leased, public)
+                } else {
+                    Growth::new(kind_of_node(path, data.as_deref()), public)
+                }
+            }
+            WriteOp::SetData { path, data, .. } => {
+                let bytes = data.as_ref().map_or(0, Vec::len);
+                // The history keeps the previous text of a configuration.
+                let replaced = if history::is_text(path) { 0 } else { stored_bytes(path) };
+                Growth::new(kind_of_node(path, data.as_deref()), public).filter(|_| bytes > replaced)
+            }
+            WriteOp::SetAcl { .. } => Growth::new(GrowthKind::Data, public),
+            WriteOp::Delete { .. } | WriteOp::Check { .. } | WriteOp::Refuse(_) => None,
+        };
+        let records = match &self.action {
+            CommandAction::Grant { .. } | CommandAction::GrantDrawn { .. } => {
+                return Growth::new(GrowthKind::Control, None);
+            }
+            CommandAction::Register(registration) => {
+                let kind = match registration.owner {
+                    RegistrationOwner::Persistent => GrowthKind::Data,
+                    _ => GrowthKind::Leased,
+                };
+                return Growth::new(kind, Some(&registration.key.namespace));
+            }
+            CommandAction::SetInstance(write) if !write.setting.is_empty() => {
+                return Growth::new(GrowthKind::Leased, Some(&write.directory.namespace));
+            }
+            CommandAction::WriteRecord(write) => std::slice::from_ref(write),
+            CommandAction::Audited(change) => &change.records[..],
+            _ => &[],
+        };
+        let parts = self
+            .writes()
+            .iter()
+            .filter_map(of_write)
+            .chain(records.iter().filter_map(Growth::of_record));
+        parts.min_by_key(|growth| (growth.kind, growth.namespace.is_none()))
+    }
+}
+
+impl State {
+    /// An estimate of the memory of the state, in bytes. Reading it is cheap.
+    pub fn memory_bytes(&self) -> u64 {
+        self.bytes + self.tree.len() as u64 * NODE_BYTES + self.leases.len() as u64 * LEASE_BYTES + self.acls.bytes()
+    }
+
+    /// An estimate of the memory of each namespace, in bytes: its instances, settings and configurations with their
+    /// history. `public` also has the tree. Visits all nodes.
+    pub fn namespace_bytes(&self) -> BTreeMap<String, u64> {
+        let mut sizes = BTreeMap::new();
+        let mut add = |namespace: &str, top: NodeSlot| {
+            *sizes.entry(namespace.to_owned()).or_default() += self.bytes_below(top);
+        };
+        add(PUBLIC_NAMESPACE, NodeSlot::ROOT);
+        for area in NAMESPACE_AREAS.iter().filter_map(|area| self.system_node(&[area])) {
+            for namespace in self.tree.children(area) {
+                add(self.tree.node(namespace).system_name(), namespace);
+            }
+        }
+        for (path, versions) in self.histories().filter(|(path, _)| !self.stored_text(path).is_empty()) {
+            let names = path
+                .strip_prefix(CONFIG_AREA_PATH)
+                .and_then(|names| names.split_once('/'));
+            add(names.map_or(PUBLIC_NAMESPACE, |(namespace, _)| namespace), versions);
+        }
+        sizes
+    }
+
+    pub(crate) fn bytes_below(&self, top: NodeSlot) -> u64 {
+        let bytes = |slot| self.tree.name_len(slot) + self.tree.node(slot).data().map_or(0, <[u8]>::len);
+        self.tree
+            .descendants(top)
+            .map(|slot| bytes(slot) as u64 + NODE_BYTES)
+            .sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::LeaseId;
+
+    fn create(path: &str, bytes: usize, lifetime: NodeLifetime) -> WriteOp {
+        WriteOp::CreateWithParents {
+            path: path.into(),
+            data: Some(vec![0; bytes]),
+            acl: Vec::new(),
+            lifetime,
+            siblings: Vec::new(),
+        }
+    }
+
+    fn set_data(path: &str, bytes: usize) -> WriteOp {
+        WriteOp::SetData {
+            path: path.into(),
+            data: Some(vec![0; bytes]),
+            version: -1,
+        }
+    }
+
+    #[test]
+    fn each_command_has_its_kind_of_growth() {
+        use CommandAction::{Multi, Revoke, Write, WriteRecord};
+        use GrowthKind::{Control, Data, Directory, Leased};
+        use NodeLifetime::{Ephemeral, Persistent};
+        for (action, expected) in [
+            (Write(create("/a", 1, Persistent)), Some(Data)),
+            (Write(create("/a", 1, Ephemeral)), Some(Leased)),
+            (Write(create("/a", 1 << 20, Ephemeral)), Some(Data)),
+            (Write(create("/dubbo/a.Shop/providers", 0, Persistent)), Some(Directory)),
+            (Write(create("/dubbo/config/dubbo/a", 1, Persistent)), Some(Data)),
+            (Write(set_data("/a", 10)), None),
+            (Write(set_data("/a", 11)), Some(Data)),
+            (Write(set_data("/dubbo/config/dubbo/a", 10)), Some(Data)),
+            (
+                Multi(vec![create("/a", 1, Ephemeral), create("/b", 1, Persistent)]),
+                Some(Data),
+            ),
+            (
+                WriteRecord(RecordWrite::new(&["drains", "h"], Some(Vec::new()))),
+                Some(Control),
+            ),
+            (
+                WriteRecord(RecordWrite::new(&["drafts", "a"], Some(Vec::new()))),
+                Some(Data),
+            ),
+            (WriteRecord(RecordWrite::new(&["drafts", "a"], None)), None),
+            (Revoke(LeaseId(1)), None),
+        ] {
+            let command = Command::of_server(action);
+            assert_eq!(
+                command.growth(|_| 10).map(|growth| growth.kind),
+                expected,
+                "{command:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_write_creates_a_limited_number_of_directories() {
+        for (directories, is_too_deep) in [(32, false), (33, true)] {
+            let write = create(&"/a".repeat(directories + 1), 0, NodeLifetime::Persistent);
+            assert_eq!(
+                Command::of_server(CommandAction::Write(write)).is_too_deep(),
+                is_too_deep
+            );
+        }
+    }
+}
