@@ -1,6 +1,7 @@
 //! One server and its protocols, request by request: sessions, rights, hostile clients, disks and restarts.
 
 mod access_control;
+mod admission;
 mod deliberate;
 mod differential;
 mod disk_full;
@@ -14,7 +15,10 @@ mod leases;
 mod lifecycle;
 mod memory_limits;
 mod nacos_requests;
+mod proxies;
+mod real_proxies;
 mod rig;
+mod rights;
 mod simple_registry_clients;
 mod slow_clients;
 mod trusted_lists;

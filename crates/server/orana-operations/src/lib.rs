@@ -31,6 +31,7 @@ mod search_words;
 mod self_check;
 mod suspects;
 
+pub use audit::AuditStreamPage;
 pub use error::{OperationError, OperationResult, shorten};
 pub use members::describe_member_role;
 pub use monitor::serve_monitor;

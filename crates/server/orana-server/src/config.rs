@@ -6,6 +6,7 @@
 mod error;
 mod key;
 mod memory;
+mod network;
 mod print;
 mod source;
 #[cfg(test)]
@@ -17,13 +18,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use orana_access::{AnonymousPolicy, Frontend};
+use orana_access::{AccessPolicy, AnonymousPolicy, Frontend};
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
 pub use self::error::ServerConfigError;
 use self::key::SettingField;
 pub use self::key::{KEYS, SettingKey};
+pub use self::network::GrpcAddress;
 pub use self::source::{ConfigFile, ConfigSources, SettingOrigin};
 pub use self::value::{FOUR_LETTER_WORDS, FourLetterWords, LogFormat, SessionBound, TlsMode};
 pub(crate) use self::value::{format_duration, parse_duration};
@@ -37,16 +39,21 @@ pub struct ServerConfig {
     pub dubbo: Option<SocketAddr>,
     /// Address of the HTTP API; `None` if it is off.
     pub http: Option<SocketAddr>,
-    /// Address for Nacos clients over HTTP; those over gRPC use the port 1,000 higher. `None` if the
-    /// front-end is off.
+    /// Address for Nacos clients; `None` if the front-end is off.
     pub nacos: Option<SocketAddr>,
+    /// The second address for Nacos clients, which serves only gRPC.
+    pub nacos_grpc: GrpcAddress,
     /// Address for Eureka clients; `None` if the front-end is off.
     pub eureka: Option<SocketAddr>,
     /// The settings above whose address is a default that another process may use. The server then starts
     /// without this front-end.
     pub optional_ports: Vec<&'static str>,
-    /// Host names under which browsers may reach an HTTP address on loopback, in lowercase.
+    /// Host names under which browsers may reach an HTTP address, in lowercase.
     pub host_names: Vec<String>,
+    /// The proxies whose word about the address and the scheme of a client counts.
+    pub trusted_proxies: Vec<ipnet::IpNet>,
+    /// The path below which console and API are mounted, such as `/orana`; empty for none.
+    pub http_prefix: String,
     /// Address for the other members of a cluster; `None` for a cluster of one.
     pub peer: Option<SocketAddr>,
     /// The peer addresses of all members, this one included.
@@ -80,6 +87,12 @@ pub struct ServerConfig {
     pub log_format: LogFormat,
     /// The front-ends that serve clients without an account. `None` for those that listen on loopback.
     pub anonymous: Option<Vec<Frontend>>,
+    /// The front-ends that accept passwords and tokens without TLS on addresses other than loopback.
+    pub plain_logins: Vec<Frontend>,
+    /// The networks that the health checks of remote clients may reach; empty for all ordinary addresses.
+    pub health_check_networks: Vec<ipnet::IpNet>,
+    /// For tests: the clients of loopback ports have the rights of remote ones.
+    pub test_remote_clients: bool,
     /// Address of Dubbo's `MonitorService`.
     pub monitor: Option<SocketAddr>,
     /// Base URL of a Prometheus server with the metrics of Dubbo 3 applications.
@@ -118,10 +131,12 @@ pub struct ServerConfig {
     pub max_subscription_bytes: usize,
     /// Maximum length of a request frame, without the length prefix.
     pub max_request_bytes: usize,
-    /// Maximum number of connections.
+    /// Maximum number of connections over all client ports.
     pub max_connections: usize,
-    /// Maximum number of connections from one address; 0 means no limit.
+    /// Maximum number of connections from one address; 0 chooses it by the present use.
     pub max_connections_per_address: usize,
+    /// Maximum bytes of requests that are incomplete or wait for their turn, over all ports.
+    pub max_received_bytes: usize,
     /// Maximum bytes of accepted but unanswered requests, over all connections.
     pub max_outstanding_bytes: usize,
     /// Maximum number of accepted but unanswered requests of one connection.
@@ -132,7 +147,7 @@ pub struct ServerConfig {
     pub max_unread_bytes: usize,
     /// Maximum number of watches of one connection.
     pub max_watches_per_connection: usize,
-    /// Time in which a new connection must open a session or send a four-letter word.
+    /// Time in which a new connection must send its first request.
     pub handshake_timeout: Duration,
     /// Time after which a silent connection of a `dubbo://` application is closed; also the period of its
     /// lease.
@@ -153,6 +168,8 @@ pub struct ServerConfig {
     pub reap_interval: Duration,
     /// Enabled four-letter words.
     pub four_letter_words: FourLetterWords,
+    /// Those of them that remote clients get.
+    pub remote_four_letter_words: FourLetterWords,
     /// Free space on the file system of the data directory below which writes are refused.
     pub disk_reserve: usize,
     /// Size of the log at which a snapshot is taken.
@@ -196,6 +213,7 @@ impl ServerConfig {
         orana_catalog::CatalogConfig {
             list_cache_bytes: self.list_cache_bytes,
             empty_service_timeout: self.empty_service_timeout,
+            health_check_networks: self.health_check_networks.as_slice().into(),
         }
     }
 
@@ -241,6 +259,15 @@ impl ServerConfig {
         self.max_session.to_duration(self.tick_time)
     }
 
+    /// The settings of the access control.
+    pub(crate) fn access_policy(&self) -> AccessPolicy {
+        AccessPolicy {
+            anonymous: self.anonymous_policy(),
+            plain_logins: self.plain_logins.clone(),
+            has_only_remote_clients: self.test_remote_clients,
+        }
+    }
+
     /// The front-ends that serve clients without an account.
     pub(crate) fn anonymous_policy(&self) -> AnonymousPolicy {
         if let Some(named) = &self.anonymous {
@@ -270,7 +297,7 @@ impl ServerConfig {
         }
     }
 
-    /// The origin of a client at the own port of a front-end.
+    /// The origin of a client that has no connection at a port, as in a test. `ClientRoute` has that of the others.
     pub(crate) fn origin(
         &self,
         frontend: Frontend,
@@ -283,6 +310,7 @@ impl ServerConfig {
             address: client.ip(),
             is_loopback_port,
             is_encrypted,
+            is_proxied: false,
         }
     }
 
@@ -295,12 +323,16 @@ impl ServerConfig {
                 (Some(_), _) if tls == TlsMode::Off || self.client_certificates == ClientAuthentication::Off => {
                     "other machines can connect, and clients are not authenticated".to_owned()
                 }
-                (None, _) if frontend == Frontend::Dubbo => {
+                (None, _) if frontend == Frontend::Dubbo && self.client_certificates == ClientAuthentication::Off => {
                     "its clients have no passwords and are all refused; add `dubbo` to `anonymous`".to_owned()
                 }
-                (None, TlsMode::Off) => {
-                    format!("clients need a user, and passwords need TLS; enable TLS, or add `{key}` to `anonymous`")
+                _ if self.plain_logins.contains(&frontend) => {
+                    "`plain-logins` lets clients send passwords without TLS".to_owned()
                 }
+                (None, TlsMode::Off) => format!(
+                    "clients need a user, and passwords need TLS; enable TLS, set `plain-logins`, or add `{key}` to \
+                     `anonymous`"
+                ),
                 _ => return None,
             };
             Some(format!("`{key}` is `{address}`: {problem}"))
@@ -328,9 +360,12 @@ impl Default for ServerConfig {
             dubbo: None,
             http: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7710))),
             nacos: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8848))),
+            nacos_grpc: GrpcAddress::Derived,
             eureka: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8761))),
             optional_ports: vec!["nacos", "eureka"],
             host_names: Vec::new(),
+            trusted_proxies: Vec::new(),
+            http_prefix: String::new(),
             peer: None,
             peers: Vec::new(),
             join: None,
@@ -347,6 +382,9 @@ impl Default for ServerConfig {
             log_level: LevelFilter::INFO,
             log_format: LogFormat::Text,
             anonymous: None,
+            plain_logins: Vec::new(),
+            health_check_networks: Vec::new(),
+            test_remote_clients: false,
             monitor: None,
             prometheus: None,
             // Dubbo 3 delays a notification by up to 5 s, and Spring's load balancer caches a list for 35 s.
@@ -368,10 +406,10 @@ impl Default for ServerConfig {
             max_subscription_bytes: 0,
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
             max_request_bytes: 1_048_575,
-            // One misbehaving host is expected to open up to 10,000 idle connections. The other half stays
-            // free for other clients, at a few KiB for each connection.
+            // Each connection takes a few KiB. One address gets at most three quarters of them.
             max_connections: 20_000,
             max_connections_per_address: 0,
+            max_received_bytes: 64 << 20,
             max_outstanding_bytes: 64 << 20,
             // ZooKeeper's default (`globalOutstandingLimit`), but applied to each connection.
             max_requests_per_connection: 1_000,
@@ -394,6 +432,8 @@ impl Default for ServerConfig {
             event_storm_window: Duration::from_secs(1),
             reap_interval: Duration::from_secs(60),
             four_letter_words: value::read_only_words(),
+            // The others show paths, sessions, the addresses of clients, or the machine.
+            remote_four_letter_words: ["isro", "mntr", "ruok", "srvr"].into(),
             disk_reserve: 256 << 20,
             snapshot_log_bytes: 64 << 20,
             snapshot_log_entries: 200_000,
@@ -437,6 +477,8 @@ impl LoadedConfig {
         } else if config.monitor.is_some_and(|address| address.ip().is_unspecified()) && config.client_address.is_none()
         {
             "`monitor` listens on all addresses; set `client-address`, so that applications learn the host".to_owned()
+        } else if config.nacos.is_none() && matches!(config.nacos_grpc, GrpcAddress::At(_)) {
+            "`nacos-grpc` needs `nacos`, because Nacos clients use both ports".to_owned()
         } else if config.client_ports().next().is_none() {
             "`zookeeper`, `dubbo`, `http`, `nacos` and `eureka` are all `off`; enable at least one of them".to_owned()
         } else if config.peer.is_none() && (!config.peers.is_empty() || config.join.is_some()) {

@@ -25,10 +25,11 @@ use super::request::{RequestHead, TripleTarget};
 use super::response::{ResponseSender, send_status};
 use super::send_budget::SendBudget;
 use super::served_messages::{ServedMessages, time_is_over};
-use super::server_connection::ArrivingRequest;
+use super::server_connection::{ArrivingRequest, CertificateName};
 use crate::context::Context;
 use crate::dubbo::server::ServerState;
 use crate::request_task::{MethodCall, RequestTask};
+use crate::supervision::SupervisedCall;
 
 /// Serves a request: gRPC, or JSON.
 pub(super) async fn handle_request(
@@ -41,8 +42,7 @@ pub(super) async fn handle_request(
 ) {
     let shared = Arc::clone(arriving.shared());
     let (parts, body) = request.into_parts();
-    let content_type = parts.headers.get(http::header::CONTENT_TYPE);
-    if !content_type.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
+    if !is_grpc(&parts.headers) {
         return Box::pin(handle_plain_request(
             arriving,
             peer,
@@ -54,6 +54,7 @@ pub(super) async fn handle_request(
         ))
         .await;
     }
+    let supervised = budget.supervised.clone();
     let received = async {
         let head = RequestHead::read(&parts, &shared, Instant::now())?;
         if send_budget.is_low() {
@@ -78,15 +79,19 @@ pub(super) async fn handle_request(
         Ok((TripleTarget::Echo(argument), compression)) => {
             let echo = RpcReply::new(ReplyLayout::Value, argument);
             let wrapper = WrapperKind::Response("java.lang.Object".to_owned());
-            let sender = response_sender(respond, &shared, wrapper, compression, send_budget);
+            let sender = response_sender(respond, &shared, wrapper, compression, send_budget, supervised);
             sender.send_result(Ok(echo), &Attachments::new()).await
         }
         Ok((TripleTarget::Call(call), compression)) => {
             let wrapper = response_wrapper(&call);
+            let certificate_name = parts.extensions.get::<CertificateName>().map(|name| name.0.clone());
+            let permit = supervised.as_ref().map(|call| Arc::clone(&call.permit));
+            let context =
+                Context::with_permit(call.invocation.clone(), peer, permit).with_certificate_name(certificate_name);
             serve_call(
                 *call,
-                peer,
-                response_sender(respond, &shared, wrapper, compression, send_budget),
+                context,
+                response_sender(respond, &shared, wrapper, compression, send_budget, supervised),
             )
             .await
         }
@@ -98,6 +103,12 @@ pub(super) async fn handle_request(
     if let Err(error) = sent {
         tracing::debug!(%peer, path = parts.uri.path(), %error, "the response was not sent");
     }
+}
+
+/// Whether a request is a gRPC call.
+pub(super) fn is_grpc(headers: &http::HeaderMap) -> bool {
+    let content_type = headers.get(http::header::CONTENT_TYPE);
+    content_type.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// Serves a request with JSON.
@@ -150,6 +161,7 @@ fn response_sender(
     wrapper: WrapperKind,
     compression: MessageEncoding,
     budget: Arc<SendBudget>,
+    supervised: Option<SupervisedCall>,
 ) -> ResponseSender {
     ResponseSender {
         respond,
@@ -160,6 +172,7 @@ fn response_sender(
         },
         patience: shared.options.idle_timeout,
         budget,
+        supervised,
     }
 }
 
@@ -175,9 +188,8 @@ fn response_wrapper(call: &MethodCall) -> WrapperKind {
 ///
 /// A call with streams is dropped when the caller cancels it or its time is over. Other calls are completed,
 /// as with `dubbo://`, because a method of an existing service may not expect to stop halfway.
-async fn serve_call(call: MethodCall, peer: SocketAddr, mut sender: ResponseSender) -> Result<(), h2::Error> {
+async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSender) -> Result<(), h2::Error> {
     let kind = call.invocation.method().kind;
-    let context = Context::new(call.invocation.clone(), Some(peer));
     let task = RequestTask::new(call, sender.format.limit, |_, _| context.clone());
     if kind == MethodKind::Unary {
         let (result, attachments) = task.run().await;

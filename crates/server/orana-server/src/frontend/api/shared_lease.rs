@@ -84,6 +84,8 @@ pub(super) struct LeaseBinding {
     holder: Arc<StreamHolder>,
     /// Set if the server has ended the stream.
     pub(super) is_released: bool,
+    /// A proxy closes connections for its own reasons.
+    is_proxied: bool,
 }
 
 /// Signals that the stream must end.
@@ -104,6 +106,7 @@ impl LeaseBinding {
             lease,
             holder,
             is_released: false,
+            is_proxied: server.caller.origin().is_proxied,
         })
     }
 
@@ -115,7 +118,7 @@ impl LeaseBinding {
 
 impl Drop for LeaseBinding {
     fn drop(&mut self) {
-        if !self.is_released {
+        if !self.is_released && !self.is_proxied {
             self.member
                 .report_lost_connection(self.lease, Arc::downgrade(&self.holder) as _, Instant::now());
         }

@@ -14,6 +14,7 @@
 //! same event to many clients.
 
 mod access;
+mod access_lists;
 mod auth;
 mod client_connection;
 mod command;
@@ -23,11 +24,13 @@ mod error;
 mod four_letter;
 mod frontend;
 mod listener;
+mod login_progress;
 mod missing_directory;
 mod output_budget;
 mod read;
 mod reconfig;
 mod request;
+mod request_rights;
 mod response_cache;
 mod response_queue;
 mod session;
@@ -37,4 +40,4 @@ mod subscribers;
 mod watch;
 
 pub use frontend::ZooKeeperFrontend;
-pub use listener::ZooKeeperListener;
+pub(crate) use listener::serve;

@@ -16,8 +16,10 @@ use orana_wire::zookeeper::response::{
 };
 use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp, MultiResult, NullableString, multi};
 
+use super::access::ConnectionRights;
 use super::auth::identity_parts;
 use super::command::{self, wire_stat};
+use super::request_rights::count_visible;
 use super::response_cache::{ResponseCache, ResponseKind};
 use super::response_queue::ResponseQueue;
 use super::watch;
@@ -34,6 +36,7 @@ pub(super) struct ReadContext<'a> {
     pub(super) lease: LeaseId,
     pub(super) identities: &'a [ClientIdentity],
     pub(super) share: &'a ClientShare,
+    pub(super) rights: &'a ConnectionRights,
     pub(super) max_watches: usize,
     /// Clients close their connection if a reply has more data.
     pub(super) max_data_bytes: usize,
@@ -270,7 +273,7 @@ impl ReadContext<'_> {
             let result = result.unwrap_or_else(|code| MultiResult::Error(code.as_i32()));
             multi::put_result(&mut body, &result);
             // A request of 1 MB can ask for the same megabyte thousands of times.
-            if body.len() > queue.max_bytes {
+            if !queue.has_room_for(body.len()) {
                 return queue.close_on_overflow();
             }
         }
@@ -315,10 +318,12 @@ impl ReadContext<'_> {
         };
         match self.readable(path) {
             Ok(node) => {
+                let count = match self.rights.restricted_caller() {
+                    Some(caller) => count_visible(&caller, path, node),
+                    None => node.descendants(),
+                };
                 queue.release_held_events();
-                queue.reply(xid, self.state.zxid().0, |body| {
-                    number_body(body, node.descendants() as i32)
-                });
+                queue.reply(xid, self.state.zxid().0, |body| number_body(body, count as i32));
             }
             Err(code) => self.refuse_at(xid, code, path, queue),
         }

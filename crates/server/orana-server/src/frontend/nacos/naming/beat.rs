@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use memchr::memmem::Finder;
 use orana_access::Caller;
 use orana_catalog::{CatalogError, ServiceId, full_record};
-use orana_state::{InstanceRecord, RegistrationRef};
+use orana_state::{InstanceRecord, RegistrationKey, RegistrationRef};
 use orana_wire::nacos::Instance;
 
 use super::{NamingError, NamingService};
@@ -72,7 +72,10 @@ impl NamingService {
         instance: &Instance,
     ) -> Result<Option<u32>, NamingError> {
         let member = self.catalog.member();
-        let found = self.find(caller, service, instance).and_then(|key| {
+        let may_renew = |key: &RegistrationKey| {
+            caller.may_write(&key.namespace, &key.directory) || self.catalog.check_own_registration(caller, key).is_ok()
+        };
+        let found = self.find(caller, service, instance).filter(may_renew).and_then(|key| {
             member.read(|state| {
                 let registration = state.registration(&key)?;
                 Some((registration.lease, schedule_of(&registration)?))
