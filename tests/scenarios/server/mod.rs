@@ -13,6 +13,7 @@ mod http_hostile;
 mod io_errors;
 mod leases;
 mod lifecycle;
+mod memory_limits;
 mod nacos_requests;
 mod proxies;
 mod real_proxies;

@@ -1,13 +1,15 @@
 //! The public interface of a member: submit commands, read the state, watch paths, renew leases.
 
+use std::hash::Hash;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 use crate::backup::Backup;
-use crate::cluster::{ClusterConfig, ClusterReport, MemberQueryHandler};
+use crate::cluster::{ClusterConfig, ClusterReport, MemberAnswer, MemberQueryHandler};
+use crate::diversion::ClientStay;
 use crate::error::{MemberError, StartError};
 use crate::lease_claim;
 use crate::leases::{LeaseDeadline, LeaseHolder};
@@ -17,6 +19,8 @@ use crate::membership::{ChangeRequest, MemberAddresses, MemberReport};
 use crate::peer::PeerService;
 use crate::replica::Completion;
 use crate::restore::StartProgress;
+use crate::state_limit::StateUsage;
+use crate::subscription_budget::SubscriptionBudget;
 use crate::wakeup::PendingWakeups;
 use crate::watches::{WatchHandle, WatchObserver, WatchStats};
 
@@ -72,7 +76,14 @@ impl MemberHandle {
     /// Commands of one caller take effect in the order of submission. `bytes` is the approximate size of
     /// the command.
     pub fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
-        self.local.proposer.submit(command, bytes, completion, tag);
+        match self.local.admit(&command) {
+            Ok(encoded) => self.local.proposer.submit(command, bytes.max(encoded), completion, tag),
+            Err(error) => {
+                let mut wakeups = PendingWakeups::default();
+                completion.failed(tag, &error, &mut wakeups);
+                wakeups.wake_all();
+            }
+        }
     }
 
     /// Submits a command whose outcome the caller does not need.
@@ -121,6 +132,19 @@ impl MemberHandle {
         self.local.replica.watches.register(observer)
     }
 
+    /// The memory for the watches and subscriptions of clients.
+    pub fn subscription_budget(&self) -> &Arc<SubscriptionBudget> {
+        &self.local.subscriptions
+    }
+
+    /// The estimated size of the state, and the size from which new data are refused.
+    pub fn state_usage(&self) -> StateUsage {
+        StateUsage {
+            bytes: self.local.replica.memory_bytes(),
+            max_bytes: self.local.state_guard.max_bytes(),
+        }
+    }
+
     /// Counts watches, watched paths and observers.
     pub fn watch_stats(&self) -> WatchStats {
         self.local.replica.watches.stats()
@@ -140,6 +164,62 @@ impl MemberHandle {
     /// Whether a majority of the members is connected, as far as this member knows.
     pub fn has_majority(&self) -> bool {
         self.local.cluster.has_majority()
+    }
+
+    /// Checks that the leader learns of the renewals at this member.
+    ///
+    /// # Errors
+    /// The reason why it does not. The client must try another member.
+    pub fn check_majority(&self) -> Result<(), MemberError> {
+        if self.has_majority() {
+            Ok(())
+        } else {
+            Err(self.local.explain_missing_majority())
+        }
+    }
+
+    /// Whether the majority has been missing for longer than an election takes. Writes are refused at once then.
+    pub fn has_lost_majority(&self) -> bool {
+        self.local.cluster.has_lost_majority()
+    }
+
+    /// The time since this member has started, or since its last outage has ended.
+    pub fn connected_for(&self) -> Duration {
+        self.local.cluster.connected_for()
+    }
+
+    /// Follows a connection. `close` is called at most once, when its client must connect again; it must not
+    /// block. `client` names the client, and must be the same when it comes back.
+    pub fn begin_stay(
+        &self,
+        client: impl Hash,
+        lease_period: Option<Duration>,
+        close: impl Fn() + Send + Sync + 'static,
+    ) -> ClientStay {
+        let stays = &self.local.cluster.stays;
+        stays.begin(client, lease_period, Box::new(close), Instant::now())
+    }
+
+    /// [`MemberHandle::begin_stay`] for a request that waits. Completes when its client must try another member.
+    pub fn sent_away<C: Hash>(&self, client: C) -> impl Future<Output = ()> + Send + use<C> {
+        let closed = Arc::new(Notify::new());
+        let signal = closed.clone();
+        let stay = self.begin_stay(client, None, move || signal.notify_one());
+        async move {
+            closed.notified().await;
+            drop(stay);
+        }
+    }
+
+    /// For a client that keeps asking one member until it fails. Without a majority, every second call fails.
+    ///
+    /// # Errors
+    /// The client must try another member. It is served if it comes back.
+    pub fn admit_poll(&self, client: impl Hash) -> Result<(), MemberError> {
+        if self.has_lost_majority() && self.local.cluster.stays.diverts_poll(client, Instant::now()) {
+            return Err(self.local.explain_missing_majority());
+        }
+        Ok(())
     }
 
     /// False during an outage of a cluster and for a moment after it. Another member can have leases then
@@ -166,7 +246,7 @@ impl MemberHandle {
     }
 
     /// Whether the lease may hold a lock that other members could give away. Its client must not be resumed
-    /// before [`LeaseHolder::claimed`] then.
+    /// before [`LeaseHolder::claimed`] then, even if there is no majority.
     pub fn lease_needs_claim(&self, id: LeaseId) -> bool {
         lock_fence::needs_confirmation(&self.local, id)
     }
@@ -177,19 +257,23 @@ impl MemberHandle {
         lock_fence::may_serve(&self.local, id, deadline, now)
     }
 
-    /// The client of `holder` has disconnected without ending its lease. The lease ends early if the client
+    /// The client of `holder` has disconnected without ending its lease. Its providers may leave the lists if it
     /// does not return within [`MemberConfig::lost_connection_grace`].
     pub fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
-        self.local
-            .replica
-            .lease_deadlines
-            .report_lost_connection(id, holder, now);
+        let local = &self.local;
+        if local.replica.lease_deadlines.release_holder(id, &holder) {
+            local.lost_connections.report(id, now);
+        }
     }
 
     /// Renews a lease in memory; nothing is written to the log. Returns false if the lease does not
     /// exist.
-    pub fn renew_lease(&self, id: LeaseId, now: Instant) -> bool {
-        self.lease_deadline(id).map(|clock| clock.touch(now)).is_some()
+    ///
+    /// # Errors
+    /// As [`MemberHandle::check_majority`]: the cluster would not honour the renewal.
+    pub fn renew_lease(&self, id: LeaseId, now: Instant) -> Result<bool, MemberError> {
+        self.check_majority()?;
+        Ok(self.lease_deadline(id).map(|deadline| deadline.touch(now)).is_some())
     }
 
     /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member,
@@ -245,7 +329,7 @@ impl MemberHandle {
     }
 
     /// Sends a question to all members, this one first. Returns the answer or the failure of each.
-    pub async fn query_members(&self, topic: &str, question: &[u8]) -> Vec<Result<Vec<u8>, String>> {
+    pub async fn query_members(&self, topic: &str, question: &[u8]) -> Vec<MemberAnswer> {
         let message = [topic.as_bytes(), b" ", question].concat();
         self.local.cluster.query_members(&message).await
     }

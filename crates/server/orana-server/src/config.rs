@@ -5,6 +5,7 @@
 
 mod error;
 mod key;
+mod memory;
 mod network;
 mod print;
 mod source;
@@ -12,6 +13,7 @@ mod source;
 mod tests;
 mod value;
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -109,8 +111,8 @@ pub struct ServerConfig {
     pub max_session: SessionBound,
     /// Minimum number of clients that fall silent together for a mass expiry.
     pub mass_expiry_clients: usize,
-    /// Percentage of the clients that they must exceed.
-    pub mass_expiry_percent: usize,
+    /// Percentage of the instances of a service that must remain after a removal on suspicion.
+    pub min_remaining_percent: usize,
     /// Time within which they fall silent; zero for their renewal interval.
     pub mass_expiry_interval: Duration,
     /// Time after which a service without instances, subscribers and settings is removed. Zero keeps it.
@@ -119,8 +121,14 @@ pub struct ServerConfig {
     pub list_cache_bytes: usize,
     /// How long a mass expiry is held back.
     pub mass_expiry_hold: Duration,
-    /// Time after which the lease of a lost connection ends; zero if it lasts its whole period.
+    /// Time after which the instances of a lost connection are hidden; zero if they stay until their lease ends.
     pub lost_connection_grace: Duration,
+    /// Size of the state from which new data are refused; zero for a quarter of the memory.
+    pub max_state_bytes: usize,
+    /// The same for single namespaces, by their ids. `*` stands for each other one.
+    pub namespace_quotas: BTreeMap<String, usize>,
+    /// Memory for the watches and subscriptions of all clients; zero for a quarter of the memory.
+    pub max_subscription_bytes: usize,
     /// Maximum length of a request frame, without the length prefix.
     pub max_request_bytes: usize,
     /// Maximum number of connections over all client ports.
@@ -186,6 +194,20 @@ pub struct LoadedConfig {
 }
 
 impl ServerConfig {
+    pub(crate) fn state_limits(&self) -> orana_member::StateLimits {
+        let quotas = self.namespace_quotas.iter();
+        orana_member::StateLimits {
+            max_bytes: memory::or_quarter(self.max_state_bytes) as u64,
+            namespace_quotas: quotas
+                .map(|(namespace, bytes)| (namespace.clone(), *bytes as u64))
+                .collect(),
+        }
+    }
+
+    pub(crate) fn subscription_limit(&self) -> usize {
+        memory::or_quarter(self.max_subscription_bytes)
+    }
+
     /// The settings of the catalog.
     pub(crate) fn catalog(&self) -> orana_catalog::CatalogConfig {
         orana_catalog::CatalogConfig {
@@ -373,12 +395,15 @@ impl Default for ServerConfig {
             min_session: SessionBound::Ticks(2),
             max_session: SessionBound::Ticks(20),
             mass_expiry_clients: mass_expiry.min_clients,
-            mass_expiry_percent: mass_expiry.percent,
+            min_remaining_percent: mass_expiry.min_remaining_percent,
             mass_expiry_interval: mass_expiry.interval,
             empty_service_timeout: Duration::from_secs(600),
             list_cache_bytes: 32 << 20,
             mass_expiry_hold: mass_expiry.hold,
-            lost_connection_grace: Duration::ZERO,
+            lost_connection_grace: Duration::from_secs(3),
+            max_state_bytes: 0,
+            namespace_quotas: BTreeMap::new(),
+            max_subscription_bytes: 0,
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
             max_request_bytes: 1_048_575,
             // Each connection takes a few KiB. One address gets at most three quarters of them.

@@ -1,5 +1,6 @@
 //! Registers, renews and removes the registrations of all protocols but ZooKeeper's.
 
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 use orana_access::places::DirectoryEntry;
@@ -14,6 +15,11 @@ use orana_state::{
 use super::listed::tls_from_metadata;
 use super::tree_node::omit_url_metadata;
 use crate::{Author, Catalog, CatalogError};
+
+/// Four times the largest URL that `dubbo://` clients can register.
+const MAX_METADATA_BYTES: usize = 256 << 10;
+/// The quotes and separators of an entry in JSON.
+const METADATA_ENTRY_BYTES: usize = 6;
 
 /// What a client registers.
 #[derive(Clone, Debug)]
@@ -45,6 +51,9 @@ impl Catalog {
         if kind == InstanceKind::DubboProvider {
             omit_url_metadata(&key.name, &mut record);
         }
+        let texts = [Some(&record.host), record.zone.as_ref(), record.details.as_ref()];
+        let other_bytes = key.name.len() + texts.into_iter().flatten().map(String::len).sum::<usize>();
+        check_metadata_size(&key.directory, &record.metadata, other_bytes)?;
         let record = record.encode();
         let is_ephemeral = !matches!(owner, RegistrationOwner::Persistent);
         check_rights(
@@ -122,10 +131,33 @@ impl Catalog {
     }
 
     /// Renews the lease of a registration in memory. Returns false if the client must register again.
-    pub fn renew(&self, key: &RegistrationKey, now: Instant) -> bool {
+    ///
+    /// # Errors
+    /// If the leader would not learn of the renewal.
+    pub fn renew(&self, key: &RegistrationKey, now: Instant) -> Result<bool, CatalogError> {
         let lease: Option<LeaseId> = self.member.read(|state| state.registration(key)?.lease);
-        lease.is_some_and(|lease| self.member.renew_lease(lease, now))
+        match lease {
+            Some(lease) => Ok(self.member.renew_lease(lease, now)?),
+            None => Ok(false),
+        }
     }
+}
+
+/// Every subscriber of a service gets the metadata of all its instances.
+pub(super) fn check_metadata_size(
+    directory: &str,
+    metadata: &BTreeMap<String, String>,
+    other_bytes: usize,
+) -> Result<(), CatalogError> {
+    let entry_bytes = |(key, value): (&String, &String)| METADATA_ENTRY_BYTES + key.len() + value.len();
+    let bytes = other_bytes + metadata.iter().map(entry_bytes).sum::<usize>();
+    if bytes > MAX_METADATA_BYTES {
+        return Err(CatalogError::Invalid(format!(
+            "an instance of `{directory}` has {bytes} bytes of metadata, and the limit is {MAX_METADATA_BYTES}; keep large \
+             texts in a configuration"
+        )));
+    }
+    Ok(())
 }
 
 fn check_rights(

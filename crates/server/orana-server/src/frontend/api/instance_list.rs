@@ -12,6 +12,7 @@ use bytes::Bytes;
 use orana_api::instances::{InstanceList, ListedInstance};
 use orana_catalog::{Catalog, ListReader, ListedEntry, Listing};
 use orana_core::registry::tree;
+use orana_member::MemberError;
 use orana_state::{InstanceKind, LeaseId, ServiceDirectory};
 use serde::Deserialize;
 
@@ -86,7 +87,8 @@ pub(super) async fn list(
     if wait.is_zero() {
         return Ok(unchanged);
     }
-    let mut subscription = catalog.subscribe(&server.caller, &directory)?;
+    let share = server.member().subscription_budget().share(server.client.ip());
+    let mut subscription = catalog.subscribe(&server.caller, &share, &directory)?;
     let changed = async {
         loop {
             server.record_read(0, &directory, catalog.revision(), None);
@@ -103,6 +105,7 @@ pub(super) async fn list(
     tokio::select! {
         listing = changed => Ok(answer(catalog, &listing)),
         () = tokio::time::sleep(wait) => Ok(unchanged),
+        () = server.member().sent_away((server.client.ip(), directory.clone())) => Err(MemberError::NoMajority.into()),
         () = server.stopped() => Err(ApiError::unavailable("stopping")),
     }
 }

@@ -84,6 +84,8 @@ pub(super) struct LeaseBinding {
     holder: Arc<StreamHolder>,
     /// Set if the server has ended the stream.
     pub(super) is_released: bool,
+    /// A proxy closes connections for its own reasons.
+    is_proxied: bool,
 }
 
 /// Signals that the stream must end.
@@ -96,6 +98,7 @@ impl LeaseBinding {
         let holder = Arc::<StreamHolder>::default();
         if let Some(deadline) = server.member().lease_deadline(lease) {
             deadline.attach(Arc::downgrade(&holder) as _);
+            deadline.touch(Instant::now());
             server.member().claim_lease(lease);
         }
         Ok(LeaseBinding {
@@ -103,6 +106,7 @@ impl LeaseBinding {
             lease,
             holder,
             is_released: false,
+            is_proxied: server.caller.origin().is_proxied,
         })
     }
 
@@ -114,7 +118,7 @@ impl LeaseBinding {
 
 impl Drop for LeaseBinding {
     fn drop(&mut self) {
-        if !self.is_released {
+        if !self.is_released && !self.is_proxied {
             self.member
                 .report_lost_connection(self.lease, Arc::downgrade(&self.holder) as _, Instant::now());
         }
@@ -192,9 +196,9 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     responses((status = 204, description = "The lease was renewed.")),
 )]
 pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
-    server.check_majority()?;
+    server.member().check_majority()?;
     let lease = find_lease(&server, path).await?;
-    if !server.member().renew_lease(lease, Instant::now()) {
+    if !server.member().renew_lease(lease, Instant::now())? {
         return Err(ApiError::not_found("the lease has expired"));
     }
     let members = [(MEMBERS_HEADER, member_addresses::addresses(server.member()).join(","))];

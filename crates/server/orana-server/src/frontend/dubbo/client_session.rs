@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 
 use orana_core::{RpcError, ServiceUrl};
 use orana_member::panic_policy::Mutex;
-use orana_member::{LeaseDeadline, LeaseHolder, PendingWakeups};
+use orana_member::{ClientShare, ClientStay, LeaseDeadline, LeaseHolder, PendingWakeups};
 use orana_state::{LeaseId, NodeLifetime};
 use tokio::sync::{Notify, RwLock, Semaphore};
 
@@ -59,6 +59,8 @@ pub(super) struct ClientSession {
     lease_lost: AtomicBool,
     /// The application must continue at another member.
     must_move: AtomicBool,
+    stay: ClientStay,
+    share: ClientShare,
     wakeup: Notify,
 }
 
@@ -92,6 +94,8 @@ impl ClientSession {
             weak_self: me.clone(),
             id: number,
             peer,
+            stay: begin_stay(&frontend, peer, me.clone()),
+            share: frontend.member.subscription_budget().share(peer.ip()),
             registrar: RegistrationWriter::new(frontend.member.clone(), peer.ip()),
             frontend,
             state: Mutex::default(),
@@ -128,6 +132,9 @@ impl ClientSession {
             self.frontend.path_owners.insert(&node.path, self.id);
         }
         let written = self.write_registration(&node).await;
+        if written.is_err() && self.frontend.member.has_lost_majority() {
+            self.stay.note_refused_write();
+        }
         if written.is_err() && fresh {
             // The outcome may be unknown. In that case the node is removed with the lease.
             self.forget_registration(&node.path);
@@ -151,6 +158,10 @@ impl ClientSession {
     ) -> Result<(), RpcError> {
         let query = SubscriptionQuery::from_url(url)?;
         let key = (url.full_text(), id);
+        let reservation = self
+            .share
+            .reserve_subscription(key.0.len())
+            .map_err(exception::over_share)?;
         let limit = self.frontend.config.dubbo_max_callbacks;
         let (subscription, before) = {
             let mut state = self.state.lock();
@@ -161,7 +172,8 @@ impl ClientSession {
                 return Err(exception::limit_reached("subscriptions", "dubbo-max-callbacks", limit));
             }
             let number = self.frontend.next_id();
-            let subscription = ClientSubscription::new(number, query.clone(), listener, self.deliveries.clone());
+            let subscription =
+                ClientSubscription::new(number, query.clone(), listener, self.deliveries.clone(), reservation);
             let before = state.subscriptions.insert(key, subscription.clone());
             (subscription, before)
         };
@@ -425,6 +437,15 @@ impl ClientSession {
             tokio::time::sleep(left.min(self.frontend.config.dubbo_session_timeout / 3)).await;
         }
     }
+}
+
+fn begin_stay(frontend: &DubboFrontend, peer: SocketAddr, session: Weak<ClientSession>) -> ClientStay {
+    let period = Some(frontend.config.dubbo_session_timeout);
+    frontend.member.begin_stay(("dubbo", peer.ip()), period, move || {
+        if let Some(session) = session.upgrade() {
+            session.isolated();
+        }
+    })
 }
 
 impl LeaseHolder for ClientSession {

@@ -126,6 +126,9 @@ impl Model {
             | CommandAction::WriteRecord(_)
             | CommandAction::ReportSilence { .. }
             | CommandAction::HoldBack { .. }
+            | CommandAction::ReportDisconnection
+            | CommandAction::Hide { .. }
+            | CommandAction::ForgetDeletedText(_)
             | CommandAction::Audited(_)
             | CommandAction::SetInstance(_)
             | CommandAction::RemoveDirectory(_)

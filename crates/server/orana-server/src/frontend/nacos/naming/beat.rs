@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use memchr::memmem::Finder;
 use orana_access::Caller;
-use orana_catalog::{ServiceId, full_record};
-use orana_state::{InstanceRecord, RegistrationRef};
+use orana_catalog::{CatalogError, ServiceId, full_record};
+use orana_state::{InstanceRecord, RegistrationKey, RegistrationRef};
 use orana_wire::nacos::Instance;
 
 use super::{NamingError, NamingService};
@@ -62,19 +62,33 @@ pub(crate) fn beat_interval(record: &InstanceRecord) -> Option<Duration> {
 impl NamingService {
     /// Renews an instance, and returns the time until its next beat in milliseconds. `None` if the client has
     /// to register the instance again.
-    pub(crate) fn renew(&self, caller: &Caller, service: &ServiceId, instance: &Instance) -> Option<u32> {
-        let now = Instant::now();
-        let key = self.find(caller, service, instance)?;
-        if !caller.may_write(&key.namespace, &key.directory) {
-            self.catalog.check_own_registration(caller, &key).ok()?;
-        }
+    ///
+    /// # Errors
+    /// If the leader would not learn of the beat. The client tries another member then.
+    pub(crate) fn renew(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: &Instance,
+    ) -> Result<Option<u32>, NamingError> {
         let member = self.catalog.member();
-        let (lease, schedule) = member.read(|state| {
-            let registration = state.registration(&key)?;
-            Some((registration.lease, schedule_of(&registration)?))
-        })?;
-        let is_renewed = lease.is_none_or(|lease| member.renew_lease(lease, now));
-        is_renewed.then_some(schedule.interval_ms)
+        let may_renew = |key: &RegistrationKey| {
+            caller.may_write(&key.namespace, &key.directory) || self.catalog.check_own_registration(caller, key).is_ok()
+        };
+        let found = self.find(caller, service, instance).filter(may_renew).and_then(|key| {
+            member.read(|state| {
+                let registration = state.registration(&key)?;
+                Some((registration.lease, schedule_of(&registration)?))
+            })
+        });
+        let Some((lease, schedule)) = found else {
+            return Ok(None);
+        };
+        let is_renewed = match lease {
+            Some(lease) => member.renew_lease(lease, Instant::now()).map_err(CatalogError::from)?,
+            None => true,
+        };
+        Ok(is_renewed.then_some(schedule.interval_ms))
     }
 }
 
