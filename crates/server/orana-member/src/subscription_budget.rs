@@ -4,7 +4,7 @@
 //! connection with few subscriptions may go on when one with many is refused.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -65,6 +65,14 @@ struct Demand {
     total: usize,
 }
 
+/// One machine can use any address of an IPv6 network of 64 bits.
+fn address_group(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+        address => address,
+    }
+}
+
 fn is_within_share(demand: Demand, limit: usize) -> bool {
     let left_by_others = limit.saturating_sub(demand.total - demand.address);
     if demand.connection <= SMALL_CONNECTION_BYTES {
@@ -87,7 +95,7 @@ impl SubscriptionBudget {
     pub fn share(self: &Arc<Self>, address: IpAddr) -> ClientShare {
         ClientShare(Arc::new(ShareUsage {
             budget: self.clone(),
-            address: address.to_canonical(),
+            address: address_group(address),
             bytes: AtomicUsize::new(0),
         }))
     }
