@@ -57,7 +57,7 @@ impl Catalog {
             let (namespace, path) = record.name.split_at(record.name.find('/').unwrap_or_default());
             let directory = ServiceDirectory::new(namespace, path);
             let is_used = self.index.listing(&directory).has_persistent
-                || state.settings(&directory).into_iter().next().is_some()
+                || state.settings(&directory).next().is_some()
                 || !ServiceSettings::services_in(&state, &directory).is_empty();
             if !is_used {
                 let removal = RecordWrite::new(&[AREA, record.name], None).expecting(record.changed);
