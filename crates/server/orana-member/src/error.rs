@@ -59,7 +59,7 @@ pub enum MemberError {
     NoLeader(String),
     /// This member has no contact to a majority. The command had no effect.
     #[error(
-        "this member has no contact to a majority of the members, so it only answers reads; the request had no effect, send it to another member"
+        "no majority of the members is connected, so this member only answers reads; the request had no effect, send it to another member"
     )]
     NoMajority,
     /// The member was removed from its cluster. The command had no effect.
