@@ -106,12 +106,10 @@ fn served(subscribers: &mut [(&'static str, IsServed)]) -> Vec<&'static str> {
         .collect()
 }
 
-/// Runs a test for each kind of cut, with the number of the member to cut off.
-fn for_each_cut(
-    name: &str,
-    jvms: usize,
-    test: fn(&TestScenario, &FrontendCluster, usize, &dyn Fn() -> Result<()>) -> Result<()>,
-) {
+/// Gets the number of a member, and the function that cuts it off.
+type PartitionTest = fn(&TestScenario, &FrontendCluster, usize, &dyn Fn() -> Result<()>) -> Result<()>;
+
+fn for_each_cut(name: &str, jvms: usize, test: PartitionTest) {
     thread::scope(|scope| {
         for kind in [CutKind::Drop, CutKind::Reject, CutKind::OneWay] {
             scope.spawn(move || {

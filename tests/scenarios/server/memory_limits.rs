@@ -169,6 +169,22 @@ fn a_quota_stops_only_its_namespace() {
             Err::<(), _>(refusal.context("the quota has no effect")?),
             "the namespace `dev`",
         )?;
+        let metadata = json!({"a": "x".repeat(200_000)}).to_string();
+        let register = |name: &str| {
+            let fields = [
+                ("namespaceId", "dev"),
+                ("serviceName", name),
+                ("ip", HOST),
+                ("port", "1"),
+                ("ephemeral", "false"),
+                ("metadata", &metadata),
+            ];
+            clients.nacos("POST ns/instance", &fields)
+        };
+        // The second name has no path in the tree.
+        for name in ["a", "a/b"] {
+            ensure_refused(register(name), "the namespace `dev`")?;
+        }
         (0..20).try_for_each(|key| publish(clients, "test", &format!("k{key}"), &text).map(drop))?;
         let instance = [
             ("namespaceId", "dev"),
@@ -177,6 +193,51 @@ fn a_quota_stops_only_its_namespace() {
             ("port", "1"),
         ];
         clients.nacos("POST ns/instance", &instance).map(drop)
+    });
+}
+
+#[tier(basic)]
+fn one_address_cannot_take_the_room_for_all_leases() {
+    with_server("lease-share", &[("max-state-bytes", "1MiB")], |_, clients| {
+        let grant = || clients.http("POST /v1/leases", r#"{"ttl":"1h"}"#);
+        (0..500).try_for_each(|_| grant().map(drop))?;
+        ensure_refused(grant(), "500 leases")?;
+        publish(clients, "", "a", "text").map(drop)
+    });
+}
+
+#[tier(basic)]
+fn a_small_request_does_not_multiply_a_large_instance() {
+    with_server("multiplied-instance", &[], |_, clients| {
+        let mut instance = eureka_instance("shop", 1);
+        instance["lastDirtyTimestamp"] = json!("9999");
+        for id in 0..40 {
+            instance["instanceId"] = json!(format!("id-{id}"));
+            clients.register_in_eureka(&instance)?;
+        }
+        let beat =
+            json!({"action": "Heartbeat", "appName": "SHOP", "id": "id-0", "lastDirtyTimestamp": 1, "status": "UP"});
+        let batch = json!({"replicationList": vec![beat; 100]});
+        let answer = clients
+            .eureka("POST peerreplication/batch/", &batch.to_string())?
+            .to_string();
+        ensure!(
+            answer.matches("\"statusCode\":409").count() == 100 && answer.matches("instanceId").count() == 32,
+            "{answer}"
+        );
+
+        let metadata = json!({"a": "x".repeat(200_000)}).to_string();
+        clients.nacos(
+            "PUT ns/instance",
+            &[
+                ("serviceName", "shop"),
+                ("ip", HOST),
+                ("port", "1"),
+                ("metadata", &metadata),
+            ],
+        )?;
+        ensure!(clients.ports.eureka_list("shop")?.len() == 5);
+        Ok(())
     });
 }
 

@@ -185,6 +185,28 @@ fn a_hold_needs_more_than_half_of_a_service_and_ends_with_new_instances_or_a_rel
 }
 
 #[tier(basic)]
+fn an_operator_releases_only_the_suspects_that_it_may_change() {
+    run_scenario("release-rights", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 1, &[("lost-connection-grace", "200ms")])?;
+        let at = cluster.ports[0];
+        let admin = AdminClient::new(at.http).set_up(&cluster.members.server(0).data())?;
+        let token = json!({"name": "reader", "role": "operator", "patterns": ["cart", "read:shop"]});
+        let reader = admin.with_bearer(&admin.expect(201, "POST /v1/tokens", token)?["token"]);
+        // After a pause of the server, a closed connection counts as silence.
+        let mut port = 0;
+        eventually(TIMEOUT, || {
+            port += 1;
+            drop(register_session(at, port, 20_000)?);
+            sleep(Duration::from_secs(1));
+            ensure!(admin.get("suspects")?["total"] != 0);
+            Ok(())
+        })?;
+        let released = reader.expect(200, "POST /v1/suspects/release", json!({}))?;
+        ensure_fields(&released, json!({"released": 0}))
+    });
+}
+
+#[tier(basic)]
 fn an_instance_that_is_disabled_through_nacos_gets_no_calls_of_other_clients() {
     on_one_and_three("disabled-instance", &[], |_, near, far| {
         let tree = TreeClient::new(format!("127.0.0.1:{}", far.zookeeper))?;

@@ -316,7 +316,7 @@ impl LocalMember {
         }
     }
 
-    /// Refuses a command that must not be proposed. Otherwise it returns the size of the command in the log.
+    /// Refuses a command that must not be proposed. Otherwise it returns the memory that the command takes.
     pub(crate) fn admit(&self, command: &Command) -> Result<usize, MemberError> {
         if self.cluster.has_lost_majority() && lease_in_use(&command.action).is_none() {
             return Err(self.explain_missing_majority());
@@ -330,6 +330,7 @@ impl LocalMember {
             let reason = format!("its path has more than {MAX_CREATED_DEPTH} directories; create them first");
             return Err(MemberError::TooLarge(reason));
         }
+        let bytes = bytes + command.overhead_bytes();
         let used = self.replica.memory_bytes() + self.proposer.outstanding_bytes() as u64;
         if self.state_guard.has_room(used + bytes as u64) {
             return Ok(bytes);

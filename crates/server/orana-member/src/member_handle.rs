@@ -77,13 +77,21 @@ impl MemberHandle {
     /// the command.
     pub fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
         match self.local.admit(&command) {
-            Ok(encoded) => self.local.proposer.submit(command, bytes.max(encoded), completion, tag),
+            Ok(needed) => self.local.proposer.submit(command, bytes.max(needed), completion, tag),
             Err(error) => {
                 let mut wakeups = PendingWakeups::default();
                 completion.failed(tag, &error, &mut wakeups);
                 wakeups.wake_all();
             }
         }
+    }
+
+    /// Checks a command as [`MemberHandle::submit`] does, for a caller that must write something else first.
+    ///
+    /// # Errors
+    /// If the command is too large, the state has no room for it, or there is no majority.
+    pub fn check_admission(&self, command: &Command) -> Result<(), MemberError> {
+        self.local.admit(command).map(drop)
     }
 
     /// Submits a command whose outcome the caller does not need.

@@ -27,7 +27,8 @@ const FILE_NAME: &str = "skipped-commands";
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const MAX_SHOWN_PATH_BYTES: usize = 200;
 
-/// The place of a command in the log, which is the same on all members. It is written `ENTRY.COMMAND`.
+/// The place of a command in the log, which is the same on all members. It is written `ENTRY.COMMAND.CHECK`.
+/// The last part reveals a typing error, after which one member would skip another command than the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CommandPosition {
     pub(crate) entry: u64,
@@ -65,7 +66,7 @@ pub enum SkipError {
     #[error("`{}` is no data directory of a member; name the directory that its server uses (`--data`)", .0.display())]
     NoData(PathBuf),
     /// A text is no position.
-    #[error("`{0}` is no position of a command; expected `ENTRY.COMMAND`, such as `1234.1`")]
+    #[error("`{0}` is no position of a command; copy it from the output of `orana cluster skip`")]
     InvalidPosition(String),
     /// The command has taken effect for good.
     #[error("this member has applied the command {0} and has a later snapshot, so it cannot skip it")]
@@ -92,7 +93,9 @@ pub struct StoppedMember {
 
 impl fmt::Display for CommandPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.entry, self.command)
+        // A prime, so that each wrong digit and each exchange of two digits changes the remainder.
+        let check = (self.entry % 9973 * 1000 + self.command as u64 % 9973) % 9973;
+        write!(f, "{}.{}.{check:04}", self.entry, self.command)
     }
 }
 
@@ -100,12 +103,14 @@ impl FromStr for CommandPosition {
     type Err = SkipError;
 
     fn from_str(text: &str) -> Result<CommandPosition, SkipError> {
-        let position = text.split_once('.').and_then(|(entry, command)| {
+        let parse = || {
+            let mut numbers = text.split('.');
             Some(CommandPosition {
-                entry: entry.parse().ok()?,
-                command: command.parse().ok().filter(|command| *command > 0)?,
+                entry: numbers.next()?.parse().ok()?,
+                command: numbers.next()?.parse().ok().filter(|command| *command > 0)?,
             })
-        });
+        };
+        let position = parse().filter(|position| position.to_string() == text);
         position.ok_or_else(|| SkipError::InvalidPosition(text.to_owned()))
     }
 }
@@ -295,6 +300,18 @@ mod tests {
         let replica = member.restore().expect("a state");
         replica.instance_observers.write().push(Arc::new(PanicAtPoison));
         member.examine_with(replica, Duration::from_secs(60)).expect("a log")
+    }
+
+    #[test]
+    fn a_mistyped_position_is_refused() {
+        for (text, is_valid) in [
+            ("1234.1.7322", true),
+            ("1243.1.7322", false),
+            ("1234.2.7322", false),
+            ("1234.1", false),
+        ] {
+            assert_eq!(text.parse::<CommandPosition>().is_ok(), is_valid, "{text}");
+        }
     }
 
     #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  80 %  a warning      90 %  the versions of deleted configurations go
-//!  100 % data    110 %  Dubbo's directories    120 %  instances and locks    125 %  sessions, drains, accounts
+//!  100 % data    110 % Dubbo's directories    120 % instances, locks    125 % sessions    130 % drains, accounts
 //! ```
 
 use std::collections::BTreeMap;
@@ -82,7 +82,8 @@ fn allowed_bytes(limit: u64, kind: GrowthKind) -> u64 {
         GrowthKind::Data => limit,
         GrowthKind::Directory => percent_of(limit, 110),
         GrowthKind::Leased => percent_of(limit, 120),
-        GrowthKind::Control => percent_of(limit, 125),
+        GrowthKind::Session => percent_of(limit, 125),
+        GrowthKind::Control => percent_of(limit, 130),
     }
 }
 
@@ -129,9 +130,7 @@ impl StateGuard {
             let namespace = namespace.to_owned();
             return Err(MemberError::QuotaExceeded { namespace, used, quota });
         }
-        // The history has a second copy of a configuration. The next measurement corrects the estimate.
-        let copies = if growth.kind == GrowthKind::Data { 2 } else { 1 };
-        sizes.insert(namespace.to_owned(), used + copies * bytes);
+        sizes.insert(namespace.to_owned(), used + bytes);
         Ok(())
     }
 
@@ -221,7 +220,8 @@ mod tests {
             (GrowthKind::Data, 1000),
             (GrowthKind::Directory, 1100),
             (GrowthKind::Leased, 1200),
-            (GrowthKind::Control, 1250),
+            (GrowthKind::Session, 1250),
+            (GrowthKind::Control, 1300),
         ] {
             assert!(
                 guard.admit(growth(kind, "a"), last_admitted - 10, 10).is_ok(),
@@ -241,7 +241,7 @@ mod tests {
             ..StateLimits::default()
         };
         let guard = StateGuard::new(limits, Instant::now());
-        for (namespace, admitted) in [("dev", 1), ("test", 2), ("public", 2)] {
+        for (namespace, admitted) in [("dev", 2), ("test", 4), ("public", 4)] {
             let writes = (0..10).filter(|_| guard.admit(growth(GrowthKind::Data, namespace), 0, 50).is_ok());
             assert_eq!(writes.count(), admitted, "{namespace}");
         }

@@ -9,7 +9,7 @@ use orana_catalog::{Health, Service, health};
 use orana_state::audit::AuditedChange;
 use orana_state::{CommandAction, LeaseId, ServiceDirectory, State};
 
-use crate::inventory::{ServiceRef, find_service, visible_services};
+use crate::inventory::{ServiceRef, find_service, may_read_details, visible_services};
 use crate::operations::audit_note;
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
@@ -59,7 +59,8 @@ impl Operations {
         request: ListSuspects,
     ) -> OperationResult<SuspectList> {
         let snapshot = self.catalog.snapshot().await?;
-        let services = visible_services(&snapshot, caller, request.namespace.as_deref());
+        let mut services = visible_services(&snapshot, caller, request.namespace.as_deref());
+        services.retain(|service| may_read_details(service, caller));
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
             let mut suspects = find_suspects(&snapshot.state, &services);
@@ -88,7 +89,11 @@ impl Operations {
                 caller,
                 ServiceRef::new(id, &request.namespace, &None).for_change(),
             )?],
-            None => visible_services(&snapshot, caller, request.namespace.as_deref()),
+            None => {
+                let mut services = visible_services(&snapshot, caller, request.namespace.as_deref());
+                services.retain(|service| service.is_writable(caller));
+                services
+            }
         };
         let suspects = self
             .blocking(move |_| Ok(find_suspects(&snapshot.state, &services)))

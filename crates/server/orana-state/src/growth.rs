@@ -31,8 +31,26 @@ const NAMESPACE_AREAS: [&str; 5] = [
     "instance-settings",
     "nacos-services",
 ];
-/// The other areas with data. All remaining ones, such as drains and accounts, control the server.
-const DATA_AREAS: [&str; 4] = [history::ATTRIBUTE_AREA, "namespaces", "imports", "drafts"];
+/// The other areas with data.
+const DATA_AREAS: [&str; 5] = [
+    history::ATTRIBUTE_AREA,
+    "namespaces",
+    "imports",
+    "drafts",
+    "remote-checks",
+];
+/// The areas that operators need to control a full server.
+const CONTROL_AREAS: [&str; 5] = [
+    crate::drain::AREA,
+    "drain-sequence",
+    "http-addresses",
+    "users",
+    "tokens",
+];
+/// A new text has a node, a node for its history, and a version; its entry in the audit log names it.
+const NODES_OF_TEXT: usize = 4;
+/// Dubbo's root, an interface and a category. Their parents usually exist.
+const USUAL_DEPTH: usize = 3;
 
 /// What a command stores. Later ones are accepted for longer when memory is short.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,7 +61,9 @@ pub enum GrowthKind {
     Directory,
     /// Instances and other nodes that end with a lease.
     Leased,
-    /// Sessions, drains and accounts.
+    /// Leases, and the other records that the server keeps about its clients.
+    Session,
+    /// Drains and accounts.
     Control,
 }
 
@@ -58,18 +78,28 @@ pub struct Growth<'c> {
 
 impl<'c> Growth<'c> {
     fn new(kind: GrowthKind, namespace: Option<&'c str>) -> Option<Growth<'c>> {
+        let namespace = namespace.map(owning_namespace);
         Some(Growth { kind, namespace })
     }
 
     fn of_record(write: &'c RecordWrite) -> Option<Growth<'c>> {
         write.data.as_ref()?;
         let area: &str = write.names.first()?;
-        if !NAMESPACE_AREAS.contains(&area) && !DATA_AREAS.contains(&area) {
-            return Growth::new(GrowthKind::Control, None);
+        if CONTROL_AREAS.contains(&area) {
+            Growth::new(GrowthKind::Control, None)
+        } else if NAMESPACE_AREAS.contains(&area) {
+            Growth::new(GrowthKind::Data, write.names.get(1).map(|namespace| &**namespace))
+        } else if DATA_AREAS.contains(&area) {
+            Growth::new(GrowthKind::Data, None)
+        } else {
+            Growth::new(GrowthKind::Session, None)
         }
-        let namespace = write.names.get(1).filter(|_| NAMESPACE_AREAS.contains(&area));
-        Growth::new(GrowthKind::Data, namespace.map(|namespace| &**namespace))
     }
+}
+
+/// Services whose names fit no path of the tree are stored under `NAMESPACE@…`.
+fn owning_namespace(stored: &str) -> &str {
+    stored.split_once('@').map_or(stored, |(namespace, _)| namespace)
 }
 
 /// The kind of a node without a lease.
@@ -110,6 +140,34 @@ impl Command {
         self.writes().iter().any(is_too_deep)
     }
 
+    /// An estimate of the memory that the writes of the command take besides their own size: nodes, the paths of
+    /// new directories, and versions of texts.
+    pub fn overhead_bytes(&self) -> usize {
+        let of_write = |write: &WriteOp| {
+            let (path, directories) = match write {
+                WriteOp::CreateWithParents { path, .. } => (path, depth(path).saturating_sub(USUAL_DEPTH + 1)),
+                WriteOp::Create { path, .. } | WriteOp::SetData { path, .. } => (path, 0),
+                _ => return 0,
+            };
+            let node_bytes = NODE_BYTES as usize;
+            let of_directories = directories * (node_bytes + path.len());
+            if history::is_text(path) {
+                of_directories + NODES_OF_TEXT * (node_bytes + path.len()) + write.data_len()
+            } else {
+                of_directories + node_bytes
+            }
+        };
+        let records = match &self.action {
+            CommandAction::Audited(change) => &change.records[..],
+            _ => &[],
+        };
+        let texts = records
+            .iter()
+            .filter(|write| write.names.first().is_some_and(|area| **area == *CONFIG_AREA));
+        let versions: usize = texts.flat_map(|write| &write.data).map(Vec::len).sum();
+        versions + self.writes().iter().map(of_write).sum::<usize>()
+    }
+
     /// `None` if the command removes things, or replaces them by things that are not larger. `stored_bytes` gives
     /// the size of the data of a node.
     pub fn growth(&self, stored_bytes: impl Fn(&str) -> usize) -> Option<Growth<'_>> {
@@ -139,7 +197,7 @@ impl Command {
         };
         let records = match &self.action {
             CommandAction::Grant { .. } | CommandAction::GrantDrawn { .. } => {
-                return Growth::new(GrowthKind::Control, None);
+                return Growth::new(GrowthKind::Session, None);
             }
             CommandAction::Register(registration) => {
                 let kind = match registration.owner {
@@ -165,9 +223,12 @@ impl Command {
 }
 
 impl State {
-    /// An estimate of the memory of the state, in bytes. Reading it is cheap.
+    /// An estimate of the memory of the state, in bytes. Reading it is cheap. The audit log does not count: it has
+    /// its own limits, and no operator could free its memory.
     pub fn memory_bytes(&self) -> u64 {
-        self.bytes + self.tree.len() as u64 * NODE_BYTES + self.leases.len() as u64 * LEASE_BYTES + self.acls.bytes()
+        let of_nodes = self.bytes + self.tree.len() as u64 * NODE_BYTES;
+        let of_leases = self.leases.len() as u64 * LEASE_BYTES;
+        of_nodes.saturating_sub(self.audit_log_bytes(NODE_BYTES)) + of_leases + self.acls.bytes()
     }
 
     /// An estimate of the memory of each namespace, in bytes: its instances, settings and configurations with their
@@ -175,7 +236,7 @@ impl State {
     pub fn namespace_bytes(&self) -> BTreeMap<String, u64> {
         let mut sizes = BTreeMap::new();
         let mut add = |namespace: &str, top: NodeSlot| {
-            *sizes.entry(namespace.to_owned()).or_default() += self.bytes_below(top);
+            *sizes.entry(owning_namespace(namespace).to_owned()).or_default() += self.bytes_below(top);
         };
         add(PUBLIC_NAMESPACE, NodeSlot::ROOT);
         for area in NAMESPACE_AREAS.iter().filter_map(|area| self.system_node(&[area])) {
@@ -251,6 +312,10 @@ mod tests {
                 Some(Data),
             ),
             (WriteRecord(RecordWrite::new(&["drafts", "a"], None)), None),
+            (
+                WriteRecord(RecordWrite::new(&["ended-sessions", "a"], Some(Vec::new()))),
+                Some(GrowthKind::Session),
+            ),
             (Revoke(LeaseId(1)), None),
         ] {
             let command = Command::of_server(action);
@@ -260,6 +325,41 @@ mod tests {
                 "{command:?}"
             );
         }
+    }
+
+    #[test]
+    fn the_estimate_of_a_multi_covers_its_growth() {
+        for directory in ["/a", "/dubbo/config/dubbo"] {
+            let writes = (0..1000).map(|number| {
+                let mut write = create(&format!("{directory}/{number}"), 1, NodeLifetime::Persistent);
+                if let WriteOp::CreateWithParents { acl, .. } = &mut write {
+                    acl.push(crate::AclEntry::open());
+                }
+                write
+            });
+            let command = Command::of_server(CommandAction::Multi(writes.collect()));
+            let mut state = State::new();
+            let before = state.memory_bytes();
+            state.apply_command(&command, &mut Vec::new());
+            let growth = state.memory_bytes() - before;
+            let estimate = postcard::to_allocvec(&command).expect("bytes").len() + command.overhead_bytes();
+            assert!(
+                (growth..2 * growth).contains(&(estimate as u64)),
+                "{estimate} for {growth}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_audit_log_does_not_count() {
+        let mut state = State::new();
+        let command = Command::of_server(CommandAction::Audited(Box::default()));
+        state.apply_command(&command, &mut Vec::new());
+        let before = state.memory_bytes();
+        for _ in 0..100 {
+            state.apply_command(&command, &mut Vec::new());
+        }
+        assert_eq!(state.memory_bytes(), before);
     }
 
     #[test]

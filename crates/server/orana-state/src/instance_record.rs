@@ -59,6 +59,8 @@ const FIRST_FORMAT: u8 = 1;
 const COMPRESSED_FORMAT: u8 = 3;
 /// Smaller records save too little. Larger ones have long lists of similar names, such as methods.
 const MIN_COMPRESSED_BYTES: usize = 512;
+/// The limits of the state count the stored bytes, and lists have the plain ones. Usual records have a ratio of 3.
+const MAX_STORED_RATIO: usize = 8;
 /// LZ4 cannot shrink data further, so a record that claims a larger size is damaged.
 const MAX_COMPRESSION_RATIO: usize = 255;
 /// The encoded defaults of the fields that the first format lacks.
@@ -117,7 +119,9 @@ impl InstanceRecord {
         };
         let mut compressed = postcard::to_allocvec(&(COMPRESSED_FORMAT, head)).unwrap_or_default();
         compressed.extend(lz4_flex::compress(fields));
-        if compressed.len() < plain.len() {
+        if compressed.len() < plain.len()
+            && plain.len() <= MAX_STORED_RATIO * compressed.len().max(MIN_COMPRESSED_BYTES)
+        {
             compressed
         } else {
             plain
@@ -227,6 +231,12 @@ mod tests {
     fn ipv6_addresses_have_brackets() {
         assert_eq!(InstanceRecord::new("::1", 80, BTreeMap::new()).address(), "[::1]:80");
         assert_eq!(InstanceRecord::new("a", 80, BTreeMap::new()).address(), "a:80");
+    }
+
+    #[test]
+    fn a_record_of_repeated_bytes_takes_its_whole_size() {
+        let record = InstanceRecord::new("h", 1, [("a".into(), "x".repeat(100_000))].into());
+        assert!(record.encode().len() > 100_000);
     }
 
     #[test]

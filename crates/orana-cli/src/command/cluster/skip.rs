@@ -13,7 +13,7 @@ use crate::print;
 /// The arguments of `orana cluster skip`.
 #[derive(Args)]
 pub(super) struct SkipCommand {
-    /// The command to skip, such as 1234.1. Without it, nothing is changed and the faulty command is named
+    /// The command to skip, such as 1234.1.7322. Without it, nothing is changed and the faulty command is named
     position: Option<CommandPosition>,
     /// Data directory of a stopped member
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]

@@ -10,6 +10,8 @@ use super::{Instance, Registration, health};
 /// The metadata with which Spring Cloud names the zone of an instance, and says that its port has TLS.
 const ZONE_KEY: &str = "zone";
 const SECURE_KEY: &str = "secure";
+/// The metadata of one setting in all entries of its instance.
+const MAX_REPEATED_SETTING_BYTES: usize = 1 << 20;
 
 /// A client that reads lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +65,11 @@ pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader:
         };
         let own_before = own.len();
         let of_reader = readable(instance).filter(|registration| reader.owns(registration));
+        let max_entries = max_entries(instance);
         for registration in of_reader.clone() {
+            if own.len() - own_before >= max_entries {
+                break;
+            }
             let rivals = of_reader
                 .clone()
                 .filter(|other| reader.has_one_entry_for(registration, other));
@@ -79,6 +85,16 @@ pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader:
     }
     own.append(&mut foreign);
     own
+}
+
+/// A client can register one address under any number of ids, and each entry has the metadata of the setting.
+fn max_entries(instance: &Instance) -> usize {
+    let metadata = instance.setting.iter().flat_map(|setting| &setting.metadata);
+    let bytes: usize = metadata.map(|(key, value)| key.len() + value.len()).sum();
+    MAX_REPEATED_SETTING_BYTES
+        .checked_div(bytes)
+        .unwrap_or(usize::MAX)
+        .max(1)
 }
 
 impl ListReader {

@@ -62,18 +62,19 @@ impl Catalog {
             record.len(),
             is_ephemeral && !self.is_persistent(caller, &key),
         )?;
-        if !is_ephemeral {
-            let directory = ServiceDirectory::new(&key.namespace, &key.directory);
-            self.note_author_of_checks(caller, &directory).await?;
-        }
-        let directory = key.directory.clone();
+        let directory = ServiceDirectory::new(&key.namespace, &key.directory);
         let action = CommandAction::Register(orana_state::Registration {
             key,
             kind,
             record,
             owner,
         });
-        let applied = self.execute(Author::Client(caller), &directory, action).await?;
+        if !is_ephemeral {
+            // A refused registration must leave nothing behind.
+            self.member.check_admission(&caller.command(action.clone()))?;
+            self.note_author_of_checks(caller, &directory).await?;
+        }
+        let applied = self.execute(Author::Client(caller), &directory.path, action).await?;
         Ok(matches!(applied.effect, CommandEffect::Registered { is_new: true, .. }))
     }
 

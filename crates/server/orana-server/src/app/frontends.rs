@@ -90,6 +90,7 @@ impl Frontends {
         let instances = Arc::new(InstanceApi {
             catalog,
             operations: operations.clone(),
+            granted_leases: Default::default(),
             translators: CopyTranslators {
                 nacos: nacos::imported_registration,
                 eureka: eureka::imported_registration,

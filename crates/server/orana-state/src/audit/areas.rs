@@ -71,6 +71,20 @@ impl State {
         }
     }
 
+    /// The size of all entries with their paths, and `node_bytes` for each.
+    pub(crate) fn audit_log_bytes(&self, node_bytes: u64) -> u64 {
+        let of_area = |slot: NodeSlot| {
+            let area = self.tree.node(slot);
+            let path_bytes = area.last_child.some().map_or(0, |entry| self.tree.path_len(entry));
+            self.audit_area_bytes(slot) + u64::from(area.children) * (node_bytes + path_bytes as u64)
+        };
+        AREAS
+            .iter()
+            .filter_map(|area| self.system_node(&[area.name]))
+            .map(of_area)
+            .sum()
+    }
+
     fn audit_area_bytes(&self, area: NodeSlot) -> u64 {
         let stored = self.tree.node(area).data().and_then(|data| data.try_into().ok());
         // Earlier versions kept no sum.

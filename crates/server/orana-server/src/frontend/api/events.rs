@@ -4,7 +4,7 @@
 //! The id of an event is the revision of its service. Revisions are numbers of commands, and events are sent
 //! in their order, so the last id tells which changes a client has received of all its services.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -97,7 +97,9 @@ pub(super) async fn follow_topics(
     catch_up_with(&server, last).await?;
     // A greater number is older than a backup that was restored.
     let last = last.filter(|last| *last <= server.catalog().revision());
-    let mut stream = EventStream::new(server, names.split(',').collect(), &query).await?;
+    let mut seen = BTreeSet::new();
+    let names = names.split(',').filter(|name| seen.insert(*name)).collect();
+    let mut stream = EventStream::new(server, names, &query).await?;
     // One command can change several topics. If an earlier topic may have sent the last id, the connection
     // may have ended before the events of the later ones.
     let mut complete = last;

@@ -16,6 +16,7 @@ use orana_operations::Operations;
 use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, ServiceDirectory};
 use tokio::sync::watch;
 
+use super::granted_leases::GrantedLeases;
 use super::imports::CopyTranslators;
 use crate::http::{ApiError, HttpConnection};
 
@@ -25,6 +26,7 @@ pub(crate) struct InstanceApi {
     /// For the topics of operators in `/v1/events`.
     pub(crate) operations: Arc<Operations>,
     pub(crate) translators: CopyTranslators,
+    pub(crate) granted_leases: GrantedLeases,
     pub(crate) stopping: watch::Receiver<bool>,
 }
 

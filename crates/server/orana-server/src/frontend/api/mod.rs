@@ -10,6 +10,7 @@ mod console;
 mod documents;
 mod event_topic;
 mod events;
+mod granted_leases;
 mod imports;
 mod instance_list;
 mod instance_server;

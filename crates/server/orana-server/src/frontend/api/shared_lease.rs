@@ -170,6 +170,8 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
         )
             .into_response());
     }
+    let granted_leases = &server.api.granted_leases;
+    granted_leases.check_room(server.member(), server.client.ip(), Instant::now())?;
     let secret = rand::random();
     let period_ms = ttl.as_millis() as u32;
     let lease = match server.propose(CommandAction::Grant { period_ms, secret }).await?? {
@@ -179,6 +181,7 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
         },
         _ => return Err(ApiError::unavailable("the lease was not granted")),
     };
+    granted_leases.insert(server.client.ip(), lease.id);
     let granted = GrantedLease {
         lease: lease.to_path(),
         ttl: format_duration(ttl),

@@ -4,6 +4,7 @@
 //! whole instance. This server passes nothing on, because its members share one state.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::{StreamExt, stream};
 use orana_wire::eureka::{ReplicatedOperation, ReplicationAction, ReplicationResult};
@@ -14,6 +15,8 @@ use super::request::InstanceName;
 
 /// Operations that wait for a majority at the same time. Java's servers wait 0.2 s for the answer to 250.
 const MAX_CONCURRENT_OPERATIONS: usize = 250;
+/// The newer instances in one answer. Further conflicts have only their status; the next heartbeat repeats them.
+const MAX_RETURNED_INSTANCES: usize = 32;
 
 /// Applies the operations of a batch. Those of one instance follow one another, because a cancellation must
 /// not overtake its registration. The results have the order of the batch.
@@ -26,7 +29,9 @@ pub(super) async fn apply_batch(
         let name = (operation.app.clone(), operation.id.clone());
         by_instance.entry(name).or_default().push((position, operation));
     }
-    let results = stream::iter(by_instance.into_values()).map(|operations| apply_in_order(registrar, operations));
+    let returned = AtomicUsize::new(0);
+    let results =
+        stream::iter(by_instance.into_values()).map(|operations| apply_in_order(registrar, operations, &returned));
     let mut results = results.buffer_unordered(MAX_CONCURRENT_OPERATIONS).concat().await;
     results.sort_unstable_by_key(|(position, _)| *position);
     results.into_iter().map(|(_, result)| result).collect()
@@ -36,10 +41,15 @@ pub(super) async fn apply_batch(
 async fn apply_in_order(
     registrar: &EurekaRegistrar<'_>,
     operations: Vec<(usize, ReplicatedOperation)>,
+    returned: &AtomicUsize,
 ) -> Vec<(usize, ReplicationResult)> {
     let mut results = Vec::with_capacity(operations.len());
     for (position, operation) in operations {
-        results.push((position, apply(registrar, operation).await));
+        let mut result = apply(registrar, operation).await;
+        if result.instance.is_some() && returned.fetch_add(1, Ordering::Relaxed) >= MAX_RETURNED_INSTANCES {
+            result.instance = None;
+        }
+        results.push((position, result));
     }
     results
 }

@@ -1,5 +1,6 @@
 //! Searches configurations by name, for consoles and for SDKs that list them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_access::Caller;
@@ -15,6 +16,9 @@ use super::publication::{config_id, namespace};
 const MAX_PAGE_SIZE: usize = 500;
 /// Maximum size of the texts of a page. One text always fits.
 const MAX_PAGE_BYTES: usize = 16 << 20;
+
+/// Maximum size of all patterns and tags of a search. Each configuration is compared with each of them.
+const MAX_CRITERIA_BYTES: usize = 1024;
 
 /// A search reads every text of a namespace.
 static RUNNING_SEARCHES: Semaphore = Semaphore::const_new(2);
@@ -105,6 +109,10 @@ pub(super) async fn list(
 impl ConfigSearch {
     /// Finds configurations. Works on an immutable copy of the state, because a search can take long.
     pub(super) async fn run(self, catalog: &Arc<Catalog>, caller: &Caller) -> Result<ConfigPage, ConfigError> {
+        if self.group.len() + self.data_id.len() + self.config_tags.len() > MAX_CRITERIA_BYTES {
+            let reason = format!("`group`, `dataId` and `config_tags` can have {MAX_CRITERIA_BYTES} bytes together");
+            return Err(ConfigError::Invalid(reason));
+        }
         let caller = caller.clone();
         search_blocking(catalog, move |state| self.page(state, &caller)).await
     }
@@ -162,10 +170,12 @@ impl ConfigSearch {
 
     fn matches_attributes(&self, stored: &StoredVersion) -> bool {
         let attributes = &stored.version.attributes;
-        let tags = |text: &str| -> Vec<String> { text.split(',').map(|tag| tag.trim().to_owned()).collect() };
-        let own_tags = tags(&attributes.tags);
+        let has_wanted_tag = || {
+            let wanted: BTreeSet<&str> = self.config_tags.split(',').map(str::trim).collect();
+            attributes.tags.split(',').any(|tag| wanted.contains(tag.trim()))
+        };
         (self.application.is_empty() || self.application == attributes.application)
-            && (self.config_tags.is_empty() || tags(&self.config_tags).iter().any(|tag| own_tags.contains(tag)))
+            && (self.config_tags.is_empty() || has_wanted_tag())
     }
 }
 
