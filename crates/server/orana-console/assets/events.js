@@ -1,6 +1,8 @@
 // Keeps a page up to date: after an event it loads the page again and replaces the parts marked `data-live`.
 // Rows never move under the pointer. If a table has other rows, a button offers them.
 
+import { countSelection } from './controls.js';
+import { parse } from './load.js';
 import { PREFIX } from './prefix.js';
 
 const MIN_INTERVAL = 1000;
@@ -8,6 +10,7 @@ const MIN_INTERVAL = 1000;
 const MAX_INTERVAL = 20000;
 
 const rowsOf = part => [...part.querySelectorAll('tr[data-row]')];
+const kindOf = page => page.querySelector('[data-kind]')?.dataset.kind;
 const keysOf = part => rowsOf(part).map(row => row.dataset.row).join();
 
 /** Replaces the content of an element, and keeps the focus and the selected rows. */
@@ -22,27 +25,28 @@ function replace(shown, fresh) {
 }
 
 /** Returns whether rows were held back. */
-function update(page, movesRows) {
+export function renew(page, movesRows) {
   let isHeldBack = false;
   for (const shown of document.querySelectorAll('[data-live]')) {
     const fresh = page.querySelector(`[data-live="${CSS.escape(shown.dataset.live)}"]`);
-    if (!fresh || shown.querySelector('details[open]')) continue;
+    const isInUse = shown.querySelector('.menu[open], input:not([type=checkbox]):focus, textarea:focus');
+    if (!fresh || (isInUse && !movesRows)) continue;
     shown.toggleAttribute('data-poll', fresh.hasAttribute('data-poll'));
-    if (movesRows || !shown.matches('.table') || !keysOf(shown) || shown.closest('details:not([open])')
-        || keysOf(shown) === keysOf(fresh)) {
+    if (movesRows || !shown.matches(':hover') || keysOf(shown) === keysOf(fresh)) {
       replace(shown, fresh);
       continue;
     }
     isHeldBack = true;
     for (const row of rowsOf(shown)) {
-      const match = fresh.querySelector(`[data-row="${row.dataset.row}"]`);
+      const match = fresh.querySelector(`[data-row="${CSS.escape(row.dataset.row)}"]`);
       if (match?.cells.length === row.cells.length) replace(row, match);
     }
   }
+  countSelection();
   return isHeldBack;
 }
 
-export function followChanges(prepare) {
+export function followChanges() {
   const button = document.getElementById('changed');
   const offline = document.getElementById('offline');
   let revision = document.body.dataset.revision;
@@ -51,11 +55,16 @@ export function followChanges(prepare) {
   async function load() {
     isStale = false;
     try {
-      const response = await fetch(location.href);
+      const url = location.href;
+      const response = await fetch(url);
       if (!response.ok || response.redirected) throw new Error(response.statusText);
-      latest = new DOMParser().parseFromString(await response.text(), 'text/html');
-      prepare(latest);
-      button.hidden = !update(latest, false);
+      const page = await parse(response);
+      // A filter may have changed the URL in the meantime.
+      if (url !== location.href) return;
+      // A page that has become another kind of page, such as the first run, is loaded anew.
+      if (kindOf(page) !== kindOf(document)) return location.reload();
+      latest = page;
+      button.hidden = !renew(latest, false);
       offline.hidden = true;
       loadedAt = new Date();
     } catch {
@@ -80,13 +89,13 @@ export function followChanges(prepare) {
 
   async function check() {
     const isDue = isStale || document.querySelector('[data-poll]') || new Date() - loadedAt > MAX_INTERVAL;
-    if (isDue && !document.hidden) await load();
+    if (isDue && !document.hidden && document.querySelector('main > :not([data-live=read-only])[data-live], main > * [data-live]')) await load();
     if (stream?.readyState === EventSource.CLOSED && offline.hidden) connect();
     setTimeout(check, MIN_INTERVAL);
   }
 
   button.addEventListener('click', () => {
-    button.hidden = !update(latest, true);
+    button.hidden = !renew(latest, true);
     document.getElementById('content').focus({ preventScroll: true });
   });
   document.addEventListener('visibilitychange', connect);

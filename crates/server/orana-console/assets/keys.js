@@ -2,7 +2,7 @@
 
 import { PREFIX } from './prefix.js';
 
-const SECTIONS = { n: '/', s: '/services', a: '/applications', r: '/rules', c: '/configs', m: '/monitor' };
+const SECTIONS = { o: '/', s: '/services', a: '/applications', r: '/rules', c: '/configs', m: '/monitor' };
 const toggle = document.getElementById('use-keys');
 let previousKey;
 
@@ -18,24 +18,18 @@ function move(elements, current, step) {
 function act(key, focused) {
   const row = focused.closest('tbody tr');
   const all = selector => [...document.querySelectorAll(selector)];
-  const marked = `[data-key="${CSS.escape(key)}"]`;
-  const selection = key === 'w' && document.querySelector('main:has(th :checked) #selection [value=weight]');
-  const control = selection || row?.querySelector(marked) || document.querySelector(`${marked}:not(tr *)`);
-  if (previousKey === 'g' && SECTIONS[key]) location.href = PREFIX + SECTIONS[key];
+  if (previousKey === 'g' && SECTIONS[key]) document.querySelector(`.sidebar > a[href^="${PREFIX}${SECTIONS[key]}"]`)?.click();
   else if (key === '/') document.getElementById('search')?.focus();
   else if (key === '?') document.getElementById('keys').togglePopover();
   else if (key === 'j' || key === 'k') move(all('tbody tr:has(a)'), row, key === 'j' ? 1 : -1);
   else if (key === 'x') row?.querySelector('[type=checkbox]')?.click();
-  else if (key.startsWith('Arrow') && focused.closest('.graph')) move(all('.graph a'), focused, /Down|Right/.test(key) ? 1 : -1);
-  else if (control) control.matches('textarea') ? control.focus() : control.click();
   else return false;
   return true;
 }
 
 document.addEventListener('keydown', event => {
   const isTyping = event.target.matches('input:not([type=checkbox]), textarea, select');
-  if (isTyping && event.key === 'Escape') event.target.blur();
-  if (isTyping || !toggle.checked || event.ctrlKey || event.metaKey || event.altKey) return;
+  if (isTyping || document.querySelector('dialog:modal') || !toggle.checked || event.ctrlKey || event.metaKey || event.altKey) return;
   if (act(event.key, event.target)) event.preventDefault();
   previousKey = event.key;
 });

@@ -9,26 +9,38 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
-const FILES: [(&str, &str, &str); 8] = [
+
+macro_rules! script {
+    ($name:literal) => {
+        ($name, SCRIPT, include_str!(concat!("../assets/", $name)))
+    };
+}
+
+/// Name, type and text of each file.
+const FILES: &[(&str, &str, &str)] = &[
     (
         "console.css",
         "text/css; charset=utf-8",
         include_str!("../assets/console.css"),
     ),
     ("icon.svg", "image/svg+xml", include_str!("../assets/icon.svg")),
-    ("page.js", SCRIPT, include_str!("../assets/page.js")),
-    ("prefix.js", SCRIPT, include_str!("../assets/prefix.js")),
-    ("events.js", SCRIPT, include_str!("../assets/events.js")),
-    ("keys.js", SCRIPT, include_str!("../assets/keys.js")),
-    ("editor.js", SCRIPT, include_str!("../assets/editor.js")),
-    ("chart.js", SCRIPT, include_str!("../assets/chart.js")),
+    script!("chart.js"),
+    script!("controls.js"),
+    script!("counts.js"),
+    script!("dialogs.js"),
+    script!("editor.js"),
+    script!("events.js"),
+    script!("filters.js"),
+    script!("keys.js"),
+    script!("load.js"),
+    script!("page.js"),
+    script!("prefix.js"),
+    script!("search.js"),
 ];
 
 pub(crate) static DIRECTORY: LazyLock<String> = LazyLock::new(|| {
-    format!(
-        "/assets/{:08x}",
-        crc32fast::hash(FILES.map(|(.., text)| text).concat().as_bytes())
-    )
+    let texts: String = FILES.iter().map(|(.., text)| *text).collect();
+    format!("/assets/{:08x}", crc32fast::hash(texts.as_bytes()))
 });
 
 /// A response that is compressed if the client accepts that.

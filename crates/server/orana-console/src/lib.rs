@@ -1,45 +1,29 @@
 //! The web console. The server renders each page from answers of the public API, so a page can show nothing
-//! that a script cannot get. JavaScript only adds live updates and keys.
+//! that a script cannot get. Every page works without JavaScript.
 //!
 //! ```text
-//!  request ─▶ PageRequest ─▶ pages/*.rs ─▶ ApiClient ─▶ PageBlocks ─▶ templates/*.html
+//!  request ─▶ PageRequest ─▶ pages/*.rs ─▶ ApiClient ─▶ templates/*.html ─▶ Page ─▶ frame.rs
 //! ```
 //!
-//! A form posts to its own page, with the action in the field `do`.
+//! A page is a function and a template. Its sentences are in `locales/`, and the parts that pages share in `ui/`.
+//! A form posts to its own page, with the action in the field `do`. A change has a [`page::Review`] first.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
-/// Pairs of a name in the API and its label: `labels!(words; id, state)`.
-macro_rules! labels {
-    ($words:expr; $($name:ident),*) => {
-        &[$((stringify!($name), $words.$name)),*]
-    };
-}
-
-/// A row of a table: `row!(words, identity; name: cell, state: cell)`. The name of a column is that of its
-/// label, and that of the field by which the API sorts.
-macro_rules! row {
-    ($words:expr, $identity:expr; $($name:ident: $cell:expr),+ $(,)?) => {
-        $crate::tables::RowContent {
-            identity: $identity.to_string(),
-            cells: vec![$(((stringify!($name), $words.$name), $crate::cells::Cell::from($cell))),+],
-        }
-    };
-}
-
 mod assets;
-mod blocks;
-mod cells;
-mod charts;
 mod commands;
-mod forms;
-mod layout;
+mod form;
+mod frame;
+mod html;
+mod link;
+mod page;
 mod pages;
 mod request;
-mod tables;
+mod serve;
+mod ui;
 mod words;
 
-pub use layout::{ConsoleContext, ask_for_login, serve};
+pub use serve::{ConsoleContext, ask_for_login, serve};
 
 /// Whether a client that has not logged in may use the path.
 pub fn is_public(path: &str) -> bool {
@@ -48,5 +32,5 @@ pub fn is_public(path: &str) -> bool {
 
 /// Whether the path belongs to a page.
 pub fn is_page(path: &str) -> bool {
-    !path.starts_with("//") && pages::section_of(path).is_some()
+    !path.starts_with("//") && pages::Section::of(path).is_some()
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use orana_access::AccessDenied;
-use orana_api::{Problem, ProblemCode};
+use orana_api::{Message, Problem, ProblemCode, message};
 use orana_catalog::{CatalogError, DamagedRecord};
 use orana_member::MemberError;
 use orana_state::RefusalReason;
@@ -16,7 +16,7 @@ pub struct OperationError(Box<Problem>);
 pub type OperationResult<T> = Result<T, OperationError>;
 
 impl OperationError {
-    pub(crate) fn new(code: ProblemCode, detail: impl Into<String>) -> OperationError {
+    pub(crate) fn new(code: ProblemCode, detail: impl Into<Message>) -> OperationError {
         Problem::new(code, detail).into()
     }
 
@@ -25,15 +25,20 @@ impl OperationError {
         Problem::field(field, reason).into()
     }
 
-    pub(crate) fn missing(field: &str) -> OperationError {
-        OperationError::field(field, "this field is required")
+    /// A field with a wrong value, for a reason that the console can translate.
+    pub(crate) fn invalid(field: &str, reason: Message) -> OperationError {
+        Problem::invalid(field, reason).into()
     }
 
-    pub(crate) fn not_found(detail: impl Into<String>) -> OperationError {
+    pub(crate) fn missing(field: &str) -> OperationError {
+        OperationError::invalid(field, message!("missing-field", "this field is required"))
+    }
+
+    pub(crate) fn not_found(detail: impl Into<Message>) -> OperationError {
         OperationError::new(ProblemCode::NotFound, detail)
     }
 
-    pub(crate) fn conflict(detail: impl Into<String>) -> OperationError {
+    pub(crate) fn conflict(detail: impl Into<Message>) -> OperationError {
         OperationError::new(ProblemCode::Conflict, detail)
     }
 

@@ -26,6 +26,7 @@ pub mod explain;
 pub mod imports;
 pub mod instances;
 pub mod journal;
+mod message;
 pub mod monitor;
 pub mod overview;
 mod problem;
@@ -37,5 +38,6 @@ pub mod test_calls;
 
 pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues, RequestInput, encode_segment};
 pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};
+pub use message::Message;
 pub use problem::{CurrentText, ExplainProblem, Problem, ProblemAdvice, ProblemCode, TextError};
 pub use values::{InvalidTime, PointInTime, Protocol, Side, TextList, TimeSpan, Written, parse_term};

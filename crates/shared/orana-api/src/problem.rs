@@ -1,9 +1,12 @@
-//! The body of every error, as in RFC 9457. `code` is for programs and translations, `detail` for people.
+//! The body of every error, as in RFC 9457. `code` is for programs, `detail` for people, and `cause` for
+//! translations.
 
 use std::fmt;
 
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
+
+use crate::Message;
 
 /// The kind of a problem. Each has one status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -69,6 +72,9 @@ pub struct Problem {
     pub code: ProblemCode,
     /// What is wrong and what to do, for people.
     pub detail: String,
+    /// The same with a code and arguments.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Box<Message>>,
     /// The field or parameter of the request that is wrong.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
@@ -167,7 +173,7 @@ impl ProblemCode {
 
 impl Problem {
     /// A problem without further fields.
-    pub fn new(code: ProblemCode, detail: impl Into<String>) -> Problem {
+    pub fn new(code: ProblemCode, detail: impl Into<Message>) -> Problem {
         Problem {
             code,
             ..Problem::of_status(code.status(), detail)
@@ -175,14 +181,16 @@ impl Problem {
     }
 
     /// A problem with the most general code of a status.
-    pub fn of_status(status: StatusCode, detail: impl Into<String>) -> Problem {
+    pub fn of_status(status: StatusCode, detail: impl Into<Message>) -> Problem {
+        let message = detail.into();
         let title = status.canonical_reason().unwrap_or_default();
         Problem {
             kind: format!("/v1/problems/{}", title.to_lowercase().replace(' ', "-")),
             title: title.to_owned(),
             status: status.as_u16(),
             code: ProblemCode::of_status(status),
-            detail: detail.into(),
+            detail: message.text.clone(),
+            cause: (!message.code.is_empty()).then(|| Box::new(message)),
             ..Problem::default()
         }
     }
@@ -192,6 +200,14 @@ impl Problem {
         Problem {
             field: Some(field.to_owned()),
             ..Problem::new(ProblemCode::InvalidField, format!("`{field}`: {reason}"))
+        }
+    }
+
+    /// Like [`Problem::field`], with a reason that can be translated.
+    pub fn invalid(field: &str, reason: Message) -> Problem {
+        Problem {
+            cause: Some(Box::new(reason.clone())),
+            ..Problem::field(field, reason)
         }
     }
 }

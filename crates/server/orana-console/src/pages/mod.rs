@@ -1,60 +1,85 @@
-//! Finds the page of a path. Most pages have the path of their resource in the API.
+//! Finds the page of a path. The first segment selects a module, and its function `open` gets the other segments.
 
+mod access;
 mod addresses;
 mod applications;
-mod centre;
-mod changes;
-mod configurations;
-mod editor;
-mod intents;
+pub(crate) mod changes;
+mod clients;
+mod cluster;
+mod configs;
+mod instances;
+mod journal;
 mod login;
 mod monitor;
-mod now;
-mod service;
+mod namespaces;
+mod overview;
+mod rules;
+mod search;
+mod section;
 mod services;
-mod test_call;
+mod transfer;
+mod tree;
 
-use orana_api::configs::ConfigPath;
-use orana_api::{Problem, ProblemCode};
+use orana_api::{Problem, ProblemCode, message};
+pub(crate) use section::Section;
 
-use crate::blocks::PageResult;
-use crate::request::{PageRequest, decode_segment};
+use crate::form::decode_segment;
+use crate::page::{PageAnswer, PageResult};
+use crate::request::{ApiResult, PageRequest};
 
-/// The entry of the navigation to which a path belongs; `None` if it is no page.
-pub(crate) fn section_of(path: &str) -> Option<&str> {
-    Some(match path.split('/').nth(1)? {
-        "" => "now",
-        "change" => "rules",
-        "changes" => "centre",
-        "addresses" | "search" | "login" | "setup" => "",
-        name @ ("services" | "applications" | "rules" | "configs" | "monitor" | "centre") => name,
-        _ => return None,
-    })
+fn segments(request: &PageRequest) -> ApiResult<Vec<String>> {
+    let path = request.path.strip_suffix('/').unwrap_or(&request.path);
+    path.split('/').skip(1).map(decode_segment).collect()
 }
 
-pub(crate) async fn open(request: &PageRequest<'_>) -> PageResult {
-    let segments = request.path.split('/').skip(1).map(decode_segment);
-    let segments = segments.collect::<Result<Vec<_>, _>>()?;
-    match segments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        [""] => now::overview(request).await,
-        ["search"] => now::search(request).await,
-        ["services"] => services::list(request).await,
-        ["services", id] if !id.is_empty() => service::show(request, id).await,
-        ["applications"] => applications::list(request).await,
-        ["applications", name] if !name.is_empty() => applications::show(request, name).await,
-        ["addresses"] if !request.value("host").is_empty() => addresses::show(request, request.value("host")).await,
-        ["addresses", host] if !host.is_empty() => addresses::show(request, host).await,
-        ["rules"] => configurations::list_rules(request).await,
-        ["rules", key] if !key.is_empty() => configurations::show(request, ConfigPath::Rule(key.to_owned())).await,
-        ["configs"] => configurations::list(request).await,
-        ["configs", namespace, group, key] => {
-            configurations::show(request, ConfigPath::new(namespace, group, key)).await
-        }
-        ["change"] => intents::plan(request).await,
-        ["changes", id] if !id.is_empty() => changes::show(request, id).await,
-        ["monitor"] => monitor::show(request).await,
-        ["centre"] => centre::show(request).await,
-        ["login" | "setup"] => login::show(request).await,
-        _ => Err(Problem::new(ProblemCode::NotFound, "there is no such page").into()),
+/// The namespace in the name of a configuration, in the id of a service, or in the parameter `namespace`.
+pub(crate) fn named_namespace(request: &PageRequest) -> Option<String> {
+    let segments = segments(request).ok()?;
+    let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
+    let in_path = match segments[..] {
+        ["configs", namespace, _, _, ..] => Some(namespace),
+        ["services" | "instances", id, ..] => id.splitn(3, '@').nth(2),
+        _ => None,
+    };
+    let named = in_path.or(request.query.get("namespace"));
+    named.filter(|id| !id.is_empty()).map(str::to_owned)
+}
+
+pub(crate) async fn open(request: &PageRequest) -> PageResult {
+    let segments = segments(request)?;
+    let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
+    let is_known = request.namespaces.iter().any(|known| known.id == request.namespace);
+    if !is_known && named_namespace(request).is_some() && request.session.role.is_some() {
+        let namespace = &request.namespace;
+        let cause = message!(
+            "unknown-namespace",
+            "there is no namespace `{namespace}`",
+            namespace = namespace
+        );
+        return Err(Problem::new(ProblemCode::NotFound, cause).into());
+    }
+    // The futures are boxed, because the largest one would set the size of all.
+    match segments.as_slice() {
+        [] => Box::pin(overview::show(request)).await,
+        ["counts"] => Box::pin(overview::counts(request)).await,
+        ["search", rest @ ..] => Box::pin(search::open(request, rest)).await,
+        ["login" | "setup"] => Box::pin(login::show(request)).await,
+        ["centre"] => PageAnswer::redirect("/cluster"),
+        ["change"] => Box::pin(rules::intent(request)).await,
+        ["access", rest @ ..] => Box::pin(access::open(request, rest)).await,
+        ["addresses", rest @ ..] => Box::pin(addresses::open(request, rest)).await,
+        ["applications", rest @ ..] => Box::pin(applications::open(request, rest)).await,
+        ["changes", rest @ ..] => Box::pin(changes::open(request, rest)).await,
+        ["clients", rest @ ..] => Box::pin(clients::open(request, rest)).await,
+        ["cluster", rest @ ..] => Box::pin(cluster::open(request, rest)).await,
+        ["configs", rest @ ..] => Box::pin(configs::open(request, rest)).await,
+        ["instances", rest @ ..] => Box::pin(instances::open(request, rest)).await,
+        ["monitor", rest @ ..] => Box::pin(monitor::open(request, rest)).await,
+        ["namespaces", rest @ ..] => Box::pin(namespaces::open(request, rest)).await,
+        ["rules", rest @ ..] => Box::pin(rules::open(request, rest)).await,
+        ["services", rest @ ..] => Box::pin(services::open(request, rest)).await,
+        ["transfer", rest @ ..] => Box::pin(transfer::open(request, rest)).await,
+        ["tree", rest @ ..] => Box::pin(tree::open(request, rest)).await,
+        _ => PageAnswer::not_found(),
     }
 }

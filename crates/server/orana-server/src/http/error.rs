@@ -23,6 +23,7 @@ pub(crate) struct ApiError(pub(crate) Box<Problem>);
 
 impl ApiError {
     pub(crate) fn new(status: StatusCode, detail: impl Into<String>) -> ApiError {
+        let detail: String = detail.into();
         ApiError(Problem::of_status(status, detail).into())
     }
 

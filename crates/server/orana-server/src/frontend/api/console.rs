@@ -60,6 +60,7 @@ async fn serve(
         is_encrypted: caller.origin().is_encrypted,
         prefix: backend.prefix.0,
         revision: backend.operations.revision(),
+        now: orana_member::unix_ms(),
     };
     Ok(orana_console::serve(context, &head, &body).await)
 }

@@ -1,0 +1,76 @@
+//! Reads the query of a URL and the body of a form.
+
+use orana_api::{Problem, ProblemCode, message};
+use orana_core::percent;
+
+use crate::request::ApiResult;
+
+const MAX_FIELDS: usize = 5_000;
+
+/// Names and values in the order of the form. A name can occur several times.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct FormValues(pub(crate) Vec<(String, String)>);
+
+impl FormValues {
+    pub(crate) fn parse(text: &str) -> ApiResult<FormValues> {
+        let mut values = Vec::new();
+        for pair in text.split('&').filter(|pair| !pair.is_empty()) {
+            if values.len() == MAX_FIELDS {
+                let cause = message!(
+                    "too-many-fields",
+                    "a form has at most {limit} fields",
+                    limit = MAX_FIELDS
+                );
+                return Err(Problem::new(ProblemCode::PayloadTooLarge, cause).into());
+            }
+            let (name, value) = pair.split_once('=').unwrap_or((pair, "true"));
+            values.push((decode(name)?, decode(value)?));
+        }
+        Ok(FormValues(values))
+    }
+
+    pub(crate) fn all<'a>(&'a self, name: &str) -> Vec<&'a str> {
+        let named = self.0.iter().filter(|(other, _)| other == name);
+        named.map(|(_, value)| value.as_str()).collect()
+    }
+
+    /// The last value with this name, so that a button overrides a hidden field before it.
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        self.all(name).pop()
+    }
+}
+
+/// Decodes a segment of a path, where `+` is no space.
+pub(crate) fn decode_segment(segment: &str) -> ApiResult<String> {
+    decode(&segment.replace('+', "%2B"))
+}
+
+fn decode(text: &str) -> ApiResult<String> {
+    match percent::decode(text) {
+        Ok(decoded) => Ok(decoded.into_owned()),
+        Err(error) => Err(Problem::new(ProblemCode::BadRequest, format!("invalid URL or form: {error}")).into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn check_boxes_with_one_name_are_one_list() {
+        let values = FormValues::parse("key=a%2Cb&q=x+y&key=c&flag").unwrap();
+        assert_eq!(values.all("key"), ["a,b", "c"]);
+        assert_eq!(values.get("q"), Some("x y"));
+        assert_eq!(values.get("flag"), Some("true"));
+        assert_eq!(decode_segment("a+b%2Fc").unwrap(), "a+b/c");
+    }
+
+    #[test]
+    fn a_form_is_refused_rather_than_read_in_part() {
+        assert_eq!(FormValues::parse("q=%9d%b").unwrap_err().status, 400);
+        assert_eq!(
+            FormValues::parse(&"a=1&".repeat(MAX_FIELDS + 1)).unwrap_err().status,
+            413
+        );
+    }
+}

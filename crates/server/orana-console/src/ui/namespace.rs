@@ -1,0 +1,54 @@
+//! Shows a namespace by its name and in its colour.
+
+use std::fmt::Display;
+
+use askama::Template;
+use orana_api::services::DEFAULT_NAMESPACE;
+
+use crate::html::Html;
+use crate::request::PageRequest;
+
+/// Red, amber and green are for states.
+const COLOURS: [&str; 4] = ["violet", "teal", "pink", "blue"];
+
+#[derive(Template)]
+#[template(
+    source = r#"<span class="namespace" data-colour="{{ colour }}">{{ name }}</span>"#,
+    ext = "html"
+)]
+struct BadgeTemplate {
+    name: String,
+    colour: &'static str,
+}
+
+impl PageRequest {
+    pub(crate) fn namespace_name(&self, id: impl Display) -> String {
+        let id = id.to_string();
+        let known = self.namespaces.iter().find(|namespace| namespace.id == id);
+        known.map_or(id, |namespace| namespace.name.clone())
+    }
+
+    /// A single namespace needs no colour.
+    pub(crate) fn namespace_colour(&self, id: impl Display) -> &'static str {
+        let id = id.to_string();
+        match self.namespaces.iter().position(|namespace| namespace.id == id) {
+            Some(index) if self.namespaces.len() > 1 => COLOURS[index % COLOURS.len()],
+            _ => "grey",
+        }
+    }
+
+    pub(crate) fn namespace_badge(&self, id: impl Display) -> Html {
+        Html::of(&BadgeTemplate {
+            name: self.namespace_name(&id),
+            colour: self.namespace_colour(&id),
+        })
+    }
+
+    /// Keeps the namespace in a form with the method GET.
+    pub(crate) fn namespace_field(&self) -> Html {
+        if self.namespace == DEFAULT_NAMESPACE {
+            return Html::default();
+        }
+        self.hidden_field("namespace", &self.namespace)
+    }
+}

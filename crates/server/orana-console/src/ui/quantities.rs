@@ -1,0 +1,131 @@
+//! Numbers, sizes, times and durations for people.
+
+use askama::Template;
+use chrono::DateTime;
+
+use crate::html::Html;
+use crate::request::PageRequest;
+use crate::words::Sentence;
+
+/// The message and the seconds of each unit, the largest first.
+const DURATION_UNITS: [(&str, f64); 3] = [("days", 86_400.0), ("hours", 3_600.0), ("minutes", 60.0)];
+
+/// A number of any type, or a reference to one.
+pub(crate) trait Quantity {
+    fn value(&self) -> f64;
+}
+
+macro_rules! quantities {
+    ($($number:ty),*) => {
+        $(impl Quantity for $number {
+            fn value(&self) -> f64 {
+                *self as f64
+            }
+        })*
+    };
+}
+quantities!(u8, u16, u32, u64, usize, i32, i64, f32, f64);
+
+impl<T: Quantity> Quantity for &T {
+    fn value(&self) -> f64 {
+        (**self).value()
+    }
+}
+
+/// The script shows it in the zone of the browser.
+#[derive(Template)]
+#[template(source = r#"<time datetime="{{ exact }}">{{ shown }}</time>"#, ext = "html")]
+struct TimeTemplate {
+    exact: String,
+    shown: String,
+}
+
+/// With commas between thousands, and with fewer decimals the larger it is.
+pub(crate) fn number(number: impl Quantity) -> String {
+    let value = number.value();
+    let decimals = match value.abs() {
+        100.0.. => 0,
+        10.0.. => 1,
+        _ => 2,
+    };
+    let digits = format!("{:.decimals$}", value.abs());
+    let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
+    let mut text = String::from(if value < 0.0 { "-" } else { "" });
+    for (index, digit) in whole.chars().enumerate() {
+        if index > 0 && (whole.len() - index).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    match fraction.trim_end_matches('0') {
+        "" => text,
+        fraction => format!("{text}.{fraction}"),
+    }
+}
+
+/// `share` is from 0 to 1.
+pub(crate) fn percent(share: impl Quantity) -> String {
+    let percent = share.value() * 100.0;
+    let precision = if percent >= 10.0 { 1.0 } else { 10.0 };
+    format!("{} %", number((percent * precision).round() / precision))
+}
+
+pub(crate) fn bytes(bytes: impl Quantity) -> String {
+    let mut size = bytes.value();
+    let mut unit = "B";
+    for larger in ["KB", "MB", "GB", "TB"] {
+        if size >= 1_024.0 {
+            size /= 1_024.0;
+            unit = larger;
+        }
+    }
+    format!("{} {unit}", number((size * 10.0).round() / 10.0))
+}
+
+/// The time of a call or a flush.
+pub(crate) fn millis(millis: impl Quantity) -> String {
+    let millis = millis.value();
+    if millis >= 1_000.0 {
+        format!("{} s", number(millis / 1_000.0))
+    } else {
+        format!("{} ms", number(millis))
+    }
+}
+
+/// `at` is in milliseconds since 1970.
+pub(crate) fn time(at: impl Quantity) -> Html {
+    let at = DateTime::from_timestamp_millis(at.value() as i64).unwrap_or_default();
+    Html::of(&TimeTemplate {
+        exact: at.format("%Y-%m-%dT%H:%M:%SZ").to_string(),
+        shown: at.format("%m-%d %H:%M UTC").to_string(),
+    })
+}
+
+impl PageRequest {
+    /// Such as "12 min" or "3 days".
+    pub(crate) fn duration(&self, millis: impl Quantity) -> Sentence {
+        let seconds = millis.value().max(0.0) / 1_000.0;
+        let fitting = DURATION_UNITS.into_iter().find(|(_, length)| seconds >= 2.0 * length);
+        let (unit, length) = fitting.unwrap_or(("seconds", 1.0));
+        self.label("duration", unit).count((seconds / length).floor())
+    }
+
+    /// The duration from `at`, in milliseconds since 1970, until now.
+    pub(crate) fn age(&self, at: impl Quantity) -> Sentence {
+        self.duration(self.now.value() - at.value())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_have_the_digits_that_matter() {
+        let numbers = [0.0, 2.5, 0.125, 17.26, 100.0, 38_410.4, -1_234_567.0].map(number);
+        assert_eq!(numbers, ["0", "2.5", "0.12", "17.3", "100", "38,410", "-1,234,567"]);
+        assert_eq!([0.018, 0.214, 1.0].map(percent), ["1.8 %", "21 %", "100 %"]);
+        assert_eq!([512, 1_536, 3 << 20].map(bytes), ["512 B", "1.5 KB", "3 MB"]);
+        assert_eq!([17, 2_500].map(millis), ["17 ms", "2.5 s"]);
+    }
+}
