@@ -2,9 +2,13 @@
 
 const MAX_TABS = 300;
 
+const exactly = name => name instanceof RegExp ? name : new RegExp(`^\\s*${name.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')}\\s*$`);
+
 class Operator {
   constructor(page, usesKeyboard) {
-    Object.assign(this, { page, usesKeyboard, main: page.locator('main'), steps: 0 });
+    Object.assign(this, { page, usesKeyboard, steps: 0 });
+    // The review if one lies over the page, or else the content.
+    this.main = page.locator('body > dialog[data-review][open], body:not(:has(> dialog[data-review][open])) > main');
   }
 
   /** Fails if Tab does not reach the element. */
@@ -30,20 +34,62 @@ class Operator {
     if (key) await this.page.keyboard.press(key);
   }
 
-  /** Follows a link or presses a button, and waits for the next page. */
-  async open(name, within = this.main) {
-    const control = within.locator('a, button').filter({ hasText: name instanceof RegExp ? name : new RegExp(`^${name}$`) });
-    await Promise.all([this.page.waitForEvent('load'), this.activate(control, 'Enter')]);
+  /** Does something that leads to another page or another review, and waits for that. */
+  async leave(action) {
+    await this.page.evaluate(() => {
+      for (const shown of document.querySelectorAll('main, [data-review] > form')) shown.dataset.seen = '';
+    });
+    await action();
+    await this.page.locator('main:not([data-seen]), [data-review] > form:not([data-seen])').first().waitFor();
+    await this.page.waitForLoadState();
   }
 
+  /** Follows a link or presses a button. `name` is its whole text or label, or a regular expression. */
+  open(name, within = this.main) {
+    const controls = within.locator('a, button').filter({ visible: true });
+    const control = controls.filter({ hasText: exactly(name) }).or(controls.and(within.getByLabel(exactly(name))));
+    return this.leave(() => this.activate(control, 'Enter'));
+  }
+
+  /** Opens an entry of the navigation. */
   go(section) {
-    return this.open(section, this.page.locator('body > nav'));
+    return this.open(new RegExp(`^${section}`), this.page.locator('.sidebar'));
+  }
+
+  /** Opens an entry of the first menu of further actions. */
+  async menu(name, within = this.main) {
+    await this.activate(within.locator('.menu > summary'), 'Enter');
+    await this.open(name, within.locator('.menu[open]'));
+  }
+
+  /** Chooses a namespace by its name. */
+  async switchTo(name) {
+    await this.activate(this.page.locator('#namespaces > summary'), 'Enter');
+    await this.open(new RegExp(`^\\s*${name}`), this.page.locator('#namespaces'));
+  }
+
+  /** Presses the main button of a review, after a look at its accessibility. */
+  async confirm(name = /./) {
+    await this.inspect?.(this.page);
+    await this.leave(() => this.activate(this.main.locator('.foot .primary').filter({ hasText: name }), 'Enter'));
   }
 
   async type(label, text) {
     await this.activate(this.main.getByLabel(label, { exact: true }));
     await this.page.keyboard.press('Control+a');
     await this.page.keyboard.insertText(text);
+  }
+
+  /** Chooses an option of a list by its text. */
+  async choose(label, option) {
+    this.steps++;
+    await this.main.getByRole('combobox', { name: label }).first().selectOption({ label: option });
+  }
+
+  /** Ticks a check box or a radio button. */
+  async check(label) {
+    this.steps++;
+    await this.main.getByLabel(label).first().check({ force: true });
   }
 
   select(row) {
@@ -54,7 +100,7 @@ class Operator {
     this.steps++;
     await (this.usesKeyboard ? this.page.keyboard.press('/') : this.page.click('#search'));
     await this.page.keyboard.insertText(text);
-    await Promise.all([this.page.waitForEvent('load'), this.page.keyboard.press('Enter')]);
+    await this.leave(() => this.page.keyboard.press('Enter'));
   }
 
   async sees(...texts) {
