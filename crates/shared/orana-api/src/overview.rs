@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Message;
 use crate::changes::AuditEntry;
-use crate::services::ServiceState;
+use crate::configs::ConfigName;
+use crate::services::{BlockingRule, ServiceState};
 
 /// Shows totals, and the problems that need an operator.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -27,6 +29,9 @@ pub struct Overview {
     pub services: usize,
     /// The number of services that are blocked or have no provider.
     pub failing_services: usize,
+    /// The number of services whose instances all take calls.
+    #[serde(default)]
+    pub healthy_services: usize,
     /// The number of processes: the sum over the list of applications.
     pub instances: usize,
     /// The number of rows in the list of applications.
@@ -68,6 +73,22 @@ pub enum OpenProblemKind {
     Drained,
     /// A stored record cannot be decoded.
     Undecodable,
+    /// Only `count` of the `total` instances of a service take calls, and no operator has caused that.
+    Degraded,
+    /// The share of failed calls of a service has risen.
+    ErrorJump,
+    /// A gray release is open.
+    GrayRelease,
+    /// The members that answer are no majority.
+    NoMajority,
+    /// The disk of a member takes `count` milliseconds for a flush.
+    SlowDisk,
+    /// The state has `count` per cent of its maximum size.
+    StorageNearLimit,
+    /// The certificate of a member is valid only `until` a near time.
+    CertificateExpiry,
+    /// No administrator has been created.
+    NoAdministrator,
 }
 display_as_name!(OpenProblemKind);
 
@@ -93,9 +114,59 @@ pub struct OpenProblem {
     pub by: Option<String>,
     /// The reason of a drain, or the blocking rule.
     pub reason: Option<String>,
+    /// Why instances take no calls.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Message>,
+    /// The number of all instances of a service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total: Option<usize>,
+    /// The rule that blocks the consumers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocked_by: Option<BlockingRule>,
+    /// The rule, or the configuration with the gray release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config: Option<ConfigName>,
+    /// The failed calls.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub errors: Option<ErrorShares>,
 }
 
-/// Finds services, applications, addresses and configurations.
+/// The shares of failed calls, from 0 to 1.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ErrorShares {
+    /// In the last minutes.
+    pub present: f64,
+    /// Before them.
+    pub usual: f64,
+    /// The method with most of the errors.
+    pub method: Option<String>,
+}
+
+impl OpenProblem {
+    /// A problem whose other fields are absent.
+    pub fn new(kind: OpenProblemKind, subject: &str) -> OpenProblem {
+        OpenProblem {
+            kind,
+            subject: subject.to_owned(),
+            namespaces: Vec::new(),
+            count: None,
+            called_by: Vec::new(),
+            at: None,
+            until: None,
+            by: None,
+            reason: None,
+            cause: None,
+            total: None,
+            blocked_by: None,
+            config: None,
+            errors: None,
+        }
+    }
+}
+
+/// Finds services, methods, applications, instances and configurations. The start of an address, such as `10.0.2`,
+/// finds hosts, and `KEY=VALUE` finds instances by their metadata.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -134,6 +205,10 @@ pub enum SearchHitKind {
     Rule,
     /// Another configuration.
     Config,
+    /// A method of `service`.
+    Method,
+    /// An instance of `service` with the metadata in `detail`.
+    Instance,
 }
 display_as_name!(SearchHitKind);
 
@@ -155,6 +230,12 @@ pub struct SearchHit {
     pub count: Option<usize>,
     /// The state of a service.
     pub state: Option<ServiceState>,
+    /// The id of the service of a method or an instance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
+    /// The matching metadata of an instance, or the application at an address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
 }
 
 /// Shows open ports, defaults in use, and clients that bypass the API.

@@ -39,6 +39,8 @@ fn hit(kind: SearchHitKind, id: String) -> SearchHit {
         key: None,
         count: None,
         state: None,
+        service: None,
+        detail: None,
     }
 }
 
@@ -141,6 +143,10 @@ impl Operations {
                 revision: snapshot.revision,
                 services: services.len(),
                 failing_services: standings.iter().filter(|standing| standing.is_failing()).count(),
+                healthy_services: standings
+                    .iter()
+                    .filter(|standing| standing.state == api::ServiceState::Ok)
+                    .count(),
                 instances: applications
                     .values()
                     .map(|application| application.processes().len())

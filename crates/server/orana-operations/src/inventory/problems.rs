@@ -29,20 +29,6 @@ pub(super) struct ProblemSources<'a> {
     pub(super) damaged: Vec<DamagedRecord>,
 }
 
-fn problem(kind: OpenProblemKind, subject: &str) -> OpenProblem {
-    OpenProblem {
-        kind,
-        subject: subject.to_owned(),
-        namespaces: Vec::new(),
-        count: None,
-        called_by: Vec::new(),
-        at: None,
-        until: None,
-        by: None,
-        reason: None,
-    }
-}
-
 /// The most urgent kind comes first.
 pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     let kinds = [
@@ -66,8 +52,8 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
 fn of_member(address: &str, state: MemberState) -> Option<OpenProblem> {
     match state {
         MemberState::Ok => None,
-        MemberState::ReadOnly => Some(problem(OpenProblemKind::ReadOnly, address)),
-        MemberState::Unreachable => Some(problem(OpenProblemKind::Unreachable, address)),
+        MemberState::ReadOnly => Some(OpenProblem::new(OpenProblemKind::ReadOnly, address)),
+        MemberState::Unreachable => Some(OpenProblem::new(OpenProblemKind::Unreachable, address)),
     }
 }
 
