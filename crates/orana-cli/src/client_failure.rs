@@ -51,7 +51,10 @@ fn refused(url: &str, refusal: &Refusal) -> CommandError {
             StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY => FailureKind::Usage,
             StatusCode::NOT_FOUND => FailureKind::NotFound,
             StatusCode::UNAUTHORIZED => {
-                let message = format!("{}; use `--user NAME` or ORANA_TOKEN", problem.detail);
+                let message = format!(
+                    "{}; run `orana login`, or use `--user NAME` or ORANA_TOKEN",
+                    problem.detail
+                );
                 return CommandError::new(FailureKind::Forbidden, message);
             }
             StatusCode::FORBIDDEN | StatusCode::TOO_MANY_REQUESTS => FailureKind::Forbidden,

@@ -1,4 +1,4 @@
-//! The commands. Each has its own file and one variant here.
+//! The commands. Each has its own file, and one line in the list below.
 
 mod accounts;
 mod api;
@@ -10,18 +10,22 @@ mod change;
 mod clean;
 mod cluster;
 mod consumers;
+mod context;
 mod drain;
 mod explain;
 mod get;
 mod import;
 mod instance;
+mod login;
 mod ls;
 mod operations;
 mod providers;
 mod registries;
 mod restore;
+mod rule;
 mod server;
 mod services;
+mod shell;
 mod stat;
 mod status;
 mod suspects;
@@ -32,101 +36,134 @@ use rustix::fs::Mode;
 use rustix::process::umask;
 
 use crate::failure::CommandError;
+use crate::operator_args::OperatorArgs;
 
-/// All commands.
-#[derive(Subcommand)]
-pub(crate) enum CliCommand {
-    /// Run the registry server
-    Server(server::ServerCommand),
-    /// Show the status of a running server
-    Status(status::StatusCommand),
-    /// List the members of a cluster, or change them
-    Cluster(cluster::ClusterCommand),
-    /// Save the state of a running server in a file
-    Backup(backup::BackupCommand),
-    /// Create a data directory from a backup
-    Restore(restore::RestoreCommand),
-    /// Copy everything from another registry, to replace it
-    Import(import::ImportCommand),
-    /// Remove the expired entries of a Redis registry
-    Clean(clean::CleanCommand),
-    /// Create certificates for TLS: for the members of a cluster, and for clients
-    Certificates(certificates::CertificatesCommand),
-    /// List the services of a server or registry, or remove an empty one
-    Services(services::ServicesCommand),
-    /// List the providers of a service
-    Providers(providers::ProvidersCommand),
-    /// List the consumers of a service
-    Consumers(consumers::ConsumersCommand),
-    /// Register, renew, list and watch instances of any service on a server
-    Instance(instance::InstanceCommand),
-    /// Estimate the size of the machines for a number of applications
-    Capacity(capacity::CapacityCommand),
-    /// List the supported registries and their URL parameters
-    Registries(registries::RegistriesCommand),
-    /// Print changes of the providers of a service until interrupted
-    Watch(watch::WatchCommand),
-    /// Call a method of a service
-    Call(call::CallCommand),
-    /// Explain which providers a call can reach and why, without calling them
-    Explain(explain::ExplainCommand),
-    /// Take a host or an instance out of all lists before it is stopped, or bring it back
-    Drain(drain::DrainCommand),
-    /// List the instances whose clients may have ended, or take them out of the lists
-    Suspects(suspects::SuspectsCommand),
-    /// Change a time-out, weight, route or other rule of running Dubbo applications
-    Change(change::ChangeCommand),
-    /// Undo a change of rules or configurations
-    Undo(change::UndoCommand),
-    #[command(flatten)]
-    Operations(operations::OperationsCommand),
-    /// Send any request of the HTTP API, and print its answer
-    Api(api::ApiCommand),
-    /// List and change the users of a server
-    Users(accounts::UsersCommand),
-    /// List, create and revoke the tokens of a server
-    Tokens(accounts::TokensCommand),
-    /// List the child nodes of a path (Orana or ZooKeeper)
-    Ls(ls::LsCommand),
-    /// Print the data of a node (Orana or ZooKeeper)
-    Get(get::GetCommand),
-    /// Show the metadata of a node: times, versions and sizes (Orana or ZooKeeper)
-    Stat(stat::StatCommand),
+/// Declares the commands under the headings of the help. `Name(Arguments)` runs `Arguments::run`, and
+/// `Name(Arguments) => function` runs the function.
+macro_rules! commands {
+    ($($heading:literal {
+        $($(#[$attribute:meta])* $name:ident($arguments:ty) $(=> $function:path)?,)*
+    })*) => {
+        /// All commands.
+        #[derive(Subcommand)]
+        pub(crate) enum CliCommand {
+            $($($(#[$attribute])* $name($arguments),)*)*
+        }
+
+        /// The headings of the help, each with its variants of [`CliCommand`].
+        pub(crate) const GROUPS: &[(&str, &[&str])] = &[$(($heading, &[$(stringify!($name)),*])),*];
+
+        impl CliCommand {
+            /// Runs the command.
+            pub(crate) fn run(self) -> Result<(), CommandError> {
+                match self {
+                    $($(CliCommand::$name(arguments) => commands!(@run arguments $($function)?),)*)*
+                }
+            }
+        }
+    };
+    (@run $arguments:ident) => { $arguments.run() };
+    (@run $arguments:ident $function:path) => { $function($arguments) };
 }
 
-impl CliCommand {
-    /// Runs the command.
-    pub(crate) fn run(self) -> Result<(), CommandError> {
-        match self {
-            CliCommand::Server(command) => command.run(),
-            CliCommand::Status(command) => command.run(),
-            CliCommand::Cluster(command) => command.run(),
-            CliCommand::Backup(command) => command.run(),
-            CliCommand::Restore(command) => command.run(),
-            CliCommand::Import(command) => command.run(),
-            CliCommand::Clean(command) => command.run(),
-            CliCommand::Certificates(command) => command.run(),
-            CliCommand::Services(command) => command.run(),
-            CliCommand::Providers(command) => command.run(),
-            CliCommand::Consumers(command) => command.run(),
-            CliCommand::Instance(command) => command.run(),
-            CliCommand::Capacity(command) => command.run(),
-            CliCommand::Registries(command) => command.run(),
-            CliCommand::Watch(command) => command.run(),
-            CliCommand::Call(command) => command.run(),
-            CliCommand::Explain(command) => command.run(),
-            CliCommand::Drain(command) => command.run(),
-            CliCommand::Suspects(command) => command.run(),
-            CliCommand::Change(command) => command.run(),
-            CliCommand::Undo(command) => command.run(),
-            CliCommand::Operations(command) => command.run(),
-            CliCommand::Api(command) => command.run(),
-            CliCommand::Users(command) => command.run(),
-            CliCommand::Tokens(command) => command.run(),
-            CliCommand::Ls(command) => command.run(),
-            CliCommand::Get(command) => command.run(),
-            CliCommand::Stat(command) => command.run(),
-        }
+commands! {
+    "Start" {
+        /// Run the server
+        Server(server::ServerCommand),
+        /// Log in to a server, and save it for the next commands
+        Login(login::LoginCommand),
+        /// List the saved servers, or choose one
+        Context(context::ContextCommand),
+    }
+    "Services" {
+        /// List the services of a server or registry, or remove an empty one
+        Services(services::ServicesCommand),
+        /// List the providers of a service
+        Providers(providers::ProvidersCommand),
+        /// List the consumers of a service
+        Consumers(consumers::ConsumersCommand),
+        /// List the applications with their Dubbo versions
+        Applications(operations::SearchArgs) => operations::applications,
+        /// Register, renew, list and watch instances of any service
+        Instance(instance::InstanceCommand),
+        /// Print changes of the providers of a service until interrupted
+        Watch(watch::WatchCommand),
+        /// Call a method of a service
+        Call(call::CallCommand),
+    }
+    "Configurations and traffic" {
+        /// Find configurations by name or content
+        Configs(operations::SearchArgs) => operations::configurations,
+        /// List the namespaces with their numbers
+        Namespaces(OperatorArgs) => operations::namespaces,
+        /// List and change time-outs, weights, routes and other rules of Dubbo applications
+        Rule(rule::RuleCommand),
+        /// Take a host or an instance out of all lists before it is stopped, or bring it back
+        Drain(drain::DrainCommand),
+        /// Undo a change of rules or configurations
+        Undo(change::UndoCommand),
+    }
+    "Find a cause" {
+        /// List the problems that need an operator
+        Now(operations::ScopeArgs) => operations::now,
+        /// Find services, applications, addresses, rules and configurations
+        Search(operations::SearchArgs) => operations::search,
+        /// List everything that is registered at HOST or HOST:PORT
+        Address(operations::SearchArgs) => operations::address,
+        /// Explain which providers a call can reach and why, without calling them
+        Explain(explain::ExplainCommand),
+        /// Show calls, errors and times, of all services or of one
+        Monitor(operations::MonitorArgs) => operations::monitor,
+        /// Show when and why the instances of an address or service came, changed and went
+        Journal(operations::HistoryArgs) => operations::journal,
+        /// Show which user or client has made changes, and the refused requests
+        Audit(operations::AuditArgs),
+        /// List the instances whose clients may have ended, or take them out of the lists
+        Suspects(suspects::SuspectsCommand),
+        /// List the child nodes of a path (Orana or ZooKeeper)
+        Ls(ls::LsCommand),
+        /// Print the data of a node (Orana or ZooKeeper)
+        Get(get::GetCommand),
+        /// Show the metadata of a node: times, versions and sizes (Orana or ZooKeeper)
+        Stat(stat::StatCommand),
+    }
+    "Run a cluster" {
+        /// Show the status of a running server
+        Status(status::StatusCommand),
+        /// List the members of a cluster, or change them
+        Cluster(cluster::ClusterCommand),
+        /// Save the state of a running server in a file
+        Backup(backup::BackupCommand),
+        /// Create a data directory from a backup
+        Restore(restore::RestoreCommand),
+        /// Estimate the size of the machines for a number of applications
+        Capacity(capacity::CapacityCommand),
+    }
+    "Security" {
+        /// List and change the users of a server
+        Users(accounts::UsersCommand),
+        /// List, create and revoke the tokens of a server
+        Tokens(accounts::TokensCommand),
+        /// Create certificates for TLS: for the members of a cluster, and for clients
+        Certificates(certificates::CertificatesCommand),
+        /// Show open ports, defaults in use, and clients that bypass the API; fails if strangers can write rules
+        SelfCheck(OperatorArgs) => operations::self_check,
+    }
+    "Other registries" {
+        /// Copy everything from another registry, to replace it
+        Import(import::ImportCommand),
+        /// List the supported registries and their URL parameters
+        Registries(registries::RegistriesCommand),
+        /// Remove the expired entries of a Redis registry
+        Clean(clean::CleanCommand),
+    }
+    "Shell" {
+        /// Send any request of the HTTP API, and print its answer
+        Api(api::ApiCommand),
+        /// Print the script with which a shell completes these commands
+        Completions(shell::CompletionsCommand),
+        /// Write the manual pages of all commands into a directory
+        Manual(shell::ManualCommand),
     }
 }
 

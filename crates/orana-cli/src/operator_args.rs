@@ -1,7 +1,5 @@
 //! The arguments of the commands for operators. They send a request, and print its answer as text or as JSON.
 
-use std::time::Duration;
-
 use clap::Args;
 use orana_api::Endpoint;
 use orana_api::client::ApiClient;
@@ -9,11 +7,9 @@ use serde::Serialize;
 
 use crate::failure::CommandError;
 use crate::print;
-use crate::server_args::ServerArgs;
+use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
 
-/// Longer than the server lets a request wait.
-const TIMEOUT: Duration = Duration::from_secs(150);
-
+/// The server, the account and `--json`. Subcommands inherit them.
 #[derive(Args)]
 pub(crate) struct OperatorArgs {
     #[command(flatten)]
@@ -23,13 +19,31 @@ pub(crate) struct OperatorArgs {
     json: bool,
 }
 
+impl AsRef<ServerArgs> for OperatorArgs {
+    fn as_ref(&self) -> &ServerArgs {
+        &self.server
+    }
+}
+
 impl OperatorArgs {
-    pub(crate) fn api(&self) -> Result<ApiClient, CommandError> {
-        self.server.api(TIMEOUT)
+    /// Whether the user wants JSON.
+    pub(crate) fn is_json(&self) -> bool {
+        self.json
     }
 
+    /// A client for requests that are no [`Endpoint`]. Use it within [`OperatorArgs::wait`].
+    pub(crate) fn api(&self) -> Result<ApiClient, CommandError> {
+        self.server.api(ANSWER_TIMEOUT)
+    }
+
+    /// Runs requests to their end, unless the server falls silent.
+    pub(crate) fn wait<T>(&self, requests: impl Future<Output = Result<T, CommandError>>) -> Result<T, CommandError> {
+        self.server.wait(requests)
+    }
+
+    /// Sends one request and waits for its answer.
     pub(crate) fn send<E: Endpoint>(&self, request: &E) -> Result<E::Response, CommandError> {
-        self.server.send(request, TIMEOUT)
+        self.server.send(request)
     }
 
     /// Passes on the parts of an answer that can be endless.
@@ -43,7 +57,7 @@ impl OperatorArgs {
 
     /// Prints the answer, or a message about it.
     pub(crate) fn report(&self, answer: &impl Serialize, message: &str) -> Result<(), CommandError> {
-        if self.json {
+        if self.is_json() {
             print::json(answer)
         } else {
             print::text(message)

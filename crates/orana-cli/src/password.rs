@@ -6,6 +6,11 @@ use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
 use crate::failure::{CommandError, FailureKind};
 
+/// The password of a user: from ORANA_PASSWORD, or else from standard input.
+pub(crate) fn of_user(user: &str) -> Result<String, CommandError> {
+    std::env::var("ORANA_PASSWORD").or_else(|_| ask(&format!("Password of {user}")))
+}
+
 /// Reads one line of standard input. A terminal shows `prompt` and hides the input.
 pub(crate) fn ask(prompt: &str) -> Result<String, CommandError> {
     let read = || {

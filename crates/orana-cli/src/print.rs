@@ -1,27 +1,58 @@
 //! Writes to standard output: text, JSON and tables. Control characters are escaped, because values of a
-//! registry can contain any character.
+//! registry can contain any character. A terminal gets colours, unless `NO_COLOR` is set.
 
 use std::fmt::Display;
 use std::io::{self, Write};
 
+use console::{Style, measure_text_width};
 use orana_core::{escape_control, escape_control_in_json};
 use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};
 
-/// Writes a note for the user to standard error, as one line.
+/// The columns whose words are coloured.
+const VERDICT_HEADINGS: [&str; 4] = ["STATE", "LEVEL", "RESULT", "REACHABLE"];
+
+/// Writes a note for the user to standard error, as one line. A leading `error:` or `warning:` is coloured.
 pub(crate) fn note(text: impl Display) {
-    eprintln!("{}", escape_control(&text.to_string()));
+    let text = text.to_string();
+    let text = escape_control(&text);
+    let style = Style::new().for_stderr().bold();
+    match text.split_once(':') {
+        Some(("error", rest)) => eprintln!("{}{rest}", style.red().apply_to("error:")),
+        Some(("warning", rest)) => eprintln!("{}{rest}", style.yellow().apply_to("warning:")),
+        _ => eprintln!("{text}"),
+    }
 }
 
 /// Writes `text` and adds a line end if it has none. Line breaks and tabs of `text` are kept.
 pub(crate) fn text(text: &str) -> Result<(), CommandError> {
+    write_line(&escape_keeping_layout(text))
+}
+
+/// Writes a difference in the unified format.
+pub(crate) fn diff(difference: &str) -> Result<(), CommandError> {
+    let mut text = String::new();
+    for line in escape_keeping_layout(difference).lines() {
+        let style = match line.as_bytes() {
+            [b'-', b'-', b'-', b' ', ..] | [b'+', b'+', b'+', b' ', ..] => Style::new().bold(),
+            [b'-', ..] => Style::new().red(),
+            [b'+', ..] => Style::new().green(),
+            [b'@', ..] => Style::new().cyan(),
+            _ => Style::new(),
+        };
+        text.push_str(&format!("{}\n", style.apply_to(line)));
+    }
+    write_line(&text)
+}
+
+fn escape_keeping_layout(text: &str) -> String {
     let escaped = text.split_inclusive(['\n', '\t']).map(|part| {
         let end = part.trim_end_matches(['\n', '\t']).len();
         let (part, separator) = part.split_at(end);
         escape_control(part) + separator
     });
-    write_line(&escaped.collect::<String>())
+    escaped.collect()
 }
 
 fn write_line(text: &str) -> Result<(), CommandError> {
@@ -62,35 +93,46 @@ pub(crate) fn json_line(value: &impl Serialize) -> Result<(), CommandError> {
 
 /// Writes a table with headings and aligned columns.
 pub(crate) fn table(headings: &[&str], rows: &[impl AsRef<[String]>]) -> Result<(), CommandError> {
-    text(&align_columns(Some(headings), rows))
+    write_line(&align_columns(Some(headings), rows))
 }
 
 /// Writes aligned rows without headings.
 pub(crate) fn rows<const N: usize>(rows: &[[String; N]]) -> Result<(), CommandError> {
-    text(&align_columns(None, rows))
+    write_line(&align_columns(None, rows))
 }
 
+/// Aligns by the width on a terminal, where a Chinese character takes two cells.
 fn align_columns<R: AsRef<[String]>>(headings: Option<&[&str]>, rows: &[R]) -> String {
-    let headings = headings.map(|headings| headings.iter().map(|heading| (*heading).to_owned()).collect());
-    let escape = |row: &R| {
-        row.as_ref()
-            .iter()
-            .map(|cell| escape_control(cell).into_owned())
-            .collect()
+    let mut lines: Vec<Vec<String>> = Vec::new();
+    if let Some(headings) = headings {
+        let bold = |heading: &&str| Style::new().bold().apply_to(heading).to_string();
+        lines.push(headings.iter().map(bold).collect());
+    }
+    let cell = |(column, text): (usize, &String)| {
+        let heading = headings.and_then(|headings| headings.get(column));
+        let text = escape_control(text);
+        if heading.is_some_and(|heading| VERDICT_HEADINGS.contains(heading)) {
+            verdict_style(&text).apply_to(&text).to_string()
+        } else {
+            text.into_owned()
+        }
     };
-    let lines: Vec<Vec<String>> = headings.into_iter().chain(rows.iter().map(escape)).collect();
+    for row in rows {
+        lines.push(row.as_ref().iter().enumerate().map(cell).collect());
+    }
     let mut widths: Vec<usize> = Vec::new();
     for line in &lines {
         widths.resize(widths.len().max(line.len()), 0);
         for (width, cell) in widths.iter_mut().zip(line) {
-            *width = (*width).max(cell.chars().count());
+            *width = (*width).max(measure_text_width(cell));
         }
     }
     let mut text = String::new();
     for line in &lines {
         let mut row = String::new();
         for (width, cell) in widths.iter().zip(line) {
-            row.push_str(&format!("{cell:width$}  "));
+            row.push_str(cell);
+            row.push_str(&" ".repeat(width - measure_text_width(cell) + 2));
         }
         text.push_str(row.trim_end());
         text.push('\n');
@@ -98,9 +140,29 @@ fn align_columns<R: AsRef<[String]>>(headings: Option<&[&str]>, rows: &[R]) -> S
     text
 }
 
+/// The colour of a state, by its first word.
+fn verdict_style(verdict: &str) -> Style {
+    match verdict.split(' ').next().unwrap_or_default() {
+        "ok" | "up" | "in_force" | "done" | "yes" => Style::new().green(),
+        "degraded" | "suspect" | "starting" | "drained" | "switched_off" | "no_match" | "warning" => {
+            Style::new().yellow()
+        }
+        "blocked" | "no" | "no_provider" | "unhealthy" | "invalid" | "misplaced" | "refused" | "danger" => {
+            Style::new().red()
+        }
+        _ => Style::new(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_chinese_character_takes_two_cells() {
+        let rows = [["开发环境", "1"], ["staging", "2"]].map(|row| row.map(str::to_owned));
+        assert_eq!(align_columns(None, &rows), "开发环境  1\nstaging   2\n");
+    }
 
     #[test]
     fn columns_are_aligned_without_trailing_spaces() {

@@ -1,7 +1,6 @@
 //! Command-line arguments that select a server and the account, and the client of its API for them.
 
 use std::fmt::Display;
-use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -9,49 +8,74 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use clap::Args;
-use http::{HeaderValue, Method, Uri, header};
+use clap::builder::BoolishValueParser;
+use http::{HeaderValue, Method, header};
 use orana_api::Endpoint;
-use orana_api::client::{ApiClient, ConnectionMode, HttpError, HttpSettings};
-use tokio::time::timeout;
+use orana_api::client::{ApiClient, ClientFailure, ConnectionMode, HttpError, HttpSettings};
+use orana_tls::TlsClientFiles;
+use tokio::time::{sleep, timeout};
 
+use crate::contexts::{SavedContext, SavedContexts};
 use crate::failure::{CommandError, FailureKind};
+use crate::local_member::LocalPort;
 use crate::password;
-use crate::registry::block_on;
-use crate::tls_args::TlsArgs;
+use crate::registry::{block_on, without_credentials};
+use crate::server_target::{Credentials, ServerAddress, ServerTarget};
+use crate::tls_args::{TlsArgs, load_client};
 
-/// Time-out for a question.
-pub(crate) const QUESTION_TIMEOUT: Duration = Duration::from_secs(10);
+/// After this time without a sign of life, each command gives up on a server or a registry.
+pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Time-out for a change. The server reports earlier that no majority has confirmed it.
+/// The part of [`SILENCE_TIMEOUT`] after which a waiting command asks whether the server lives.
+const PROBE_DELAY: Duration = Duration::from_secs(1);
+
+/// Time-out for the answer of a server that lives. It is longer than the server lets a request wait.
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(150);
+
+/// Time-out for a change that is repeated. The server reports earlier that no majority has confirmed it.
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time-out for each part of a download. The server waits up to ten seconds for a majority before the first
-/// one.
+/// Time-out for each part of a download.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum size of a response.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
+const HEADING: &str = "Server";
+
 /// Arguments that select the server.
 #[derive(Args)]
 pub(crate) struct ServerArgs {
-    /// HTTP address of the server, or https://HOST:PORT [default: ORANA_HTTP, or 127.0.0.1:7710]
-    #[arg(long, global = true, value_name = "HOST:PORT")]
-    http: Option<String>,
+    /// The HTTP port of the server: HOST[:PORT] or https://HOST:PORT [default: ORANA_SERVER, the current context, or
+    /// 127.0.0.1:7710]
+    #[arg(long, alias = "http", global = true, help_heading = HEADING, value_name = "ADDRESS")]
+    server: Option<String>,
+    /// A server that `orana login` has saved [default: ORANA_CONTEXT, or the current one]
+    #[arg(long, global = true, help_heading = HEADING, value_name = "NAME", conflicts_with = "server")]
+    context: Option<String>,
     /// Token for a server that requires users
-    #[arg(long, global = true, env = "ORANA_TOKEN", hide_env_values = true)]
+    #[arg(long, global = true, help_heading = HEADING, env = "ORANA_TOKEN", hide_env_values = true)]
     token: Option<String>,
     /// User for a server that requires users. The password comes from ORANA_PASSWORD or from the terminal
-    #[arg(long, global = true, value_name = "NAME", env = "ORANA_USER")]
+    #[arg(long, global = true, help_heading = HEADING, value_name = "NAME", env = "ORANA_USER")]
     user: Option<String>,
     /// Send the password or token without TLS, to a server with `http` in its setting `plain-logins`
-    #[arg(long, global = true, env = "ORANA_ALLOW_PLAIN", value_parser = clap::builder::BoolishValueParser::new())]
+    #[arg(long, global = true, help_heading = HEADING)]
+    #[arg(env = "ORANA_ALLOW_PLAIN", value_parser = BoolishValueParser::new())]
     allow_plain: bool,
     #[command(flatten)]
     tls: TlsArgs,
-    /// Created once, so that the user is asked for the password once.
+    /// Decided once, so that the user is asked for the password once.
+    #[arg(skip)]
+    target: OnceLock<Box<ServerTarget>>,
     #[arg(skip)]
     client: OnceLock<Box<ApiClient>>,
+}
+
+impl AsRef<ServerArgs> for ServerArgs {
+    fn as_ref(&self) -> &ServerArgs {
+        self
+    }
 }
 
 impl ServerArgs {
@@ -62,15 +86,29 @@ impl ServerArgs {
 
     /// Whether the command line names the server.
     pub(crate) fn is_given(&self) -> bool {
-        self.http.is_some()
+        self.server.is_some() || self.context.is_some()
     }
 
-    /// A client with this time-out for each request.
+    /// Names the server, as `--server` does.
+    pub(crate) fn set_server(&mut self, server: String) {
+        self.server = Some(server);
+    }
+
+    /// The server with its TLS and its account. May ask for a password.
+    pub(crate) fn target(&self) -> Result<&ServerTarget, CommandError> {
+        if let Some(target) = self.target.get() {
+            return Ok(target);
+        }
+        let target = Box::new(self.find_target(&SavedContexts::load()?)?);
+        Ok(self.target.get_or_init(|| target))
+    }
+
+    /// A client with this time-out for each request. Use it within [`ServerArgs::wait`].
     pub(crate) fn api(&self, timeout: Duration) -> Result<ApiClient, CommandError> {
         let client = match self.client.get() {
             Some(client) => client,
             None => {
-                let client = Box::new(self.create_client()?);
+                let client = Box::new(connect(self.target()?)?);
                 self.client.get_or_init(|| client)
             }
         };
@@ -78,9 +116,15 @@ impl ServerArgs {
     }
 
     /// Sends one request and waits for its answer.
-    pub(crate) fn send<E: Endpoint>(&self, request: &E, timeout: Duration) -> Result<E::Response, CommandError> {
-        let api = self.api(timeout)?;
-        block_on(async { Ok(api.send(request).await?) })
+    pub(crate) fn send<E: Endpoint>(&self, request: &E) -> Result<E::Response, CommandError> {
+        let api = self.api(ANSWER_TIMEOUT)?;
+        self.wait(async { Ok(api.send(request).await?) })
+    }
+
+    /// Runs requests to their end, unless the server is silent for [`SILENCE_TIMEOUT`].
+    pub(crate) fn wait<T>(&self, requests: impl Future<Output = Result<T, CommandError>>) -> Result<T, CommandError> {
+        let api = self.api(ANSWER_TIMEOUT)?;
+        block_on(unless_silent(&api, requests))
     }
 
     /// Gets the bytes at `path` and passes them on in parts, so that they need little memory.
@@ -89,9 +133,10 @@ impl ServerArgs {
         path: &str,
         mut receive: impl FnMut(&[u8]) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
-        let api = self.api(DOWNLOAD_TIMEOUT)?;
+        let api = self.api(ANSWER_TIMEOUT)?;
         block_on(async {
-            let mut body = api.stream(Method::GET, path, Bytes::new()).await?;
+            let head = async { Ok(api.stream(Method::GET, path, Bytes::new()).await?) };
+            let mut body = unless_silent(&api, head).await?;
             loop {
                 let part = timeout(DOWNLOAD_TIMEOUT, body.next_part()).await;
                 let part = part.map_err(|_| api.error(path, HttpError::TimedOut(DOWNLOAD_TIMEOUT)))?;
@@ -104,64 +149,131 @@ impl ServerArgs {
         })
     }
 
-    fn create_client(&self) -> Result<ApiClient, CommandError> {
-        let origin = self.origin();
-        let uri: Uri = origin.parse().map_err(|error| self.usage_error(error))?;
-        let tls = match uri.scheme_str() {
-            Some("https") => Some(self.tls.client()?),
-            _ if self.tls.is_on() => return Err(self.usage_error("the arguments for TLS need `https://`")),
-            Some("http") => None,
-            _ => return Err(self.usage_error("expected `HOST:PORT` or `https://HOST:PORT`")),
+    fn find_target(&self, saved: &SavedContexts) -> Result<ServerTarget, CommandError> {
+        let (server, context) = self.find_server(saved)?;
+        let mut target = ServerTarget {
+            tls: self.find_tls(&server, &context)?,
+            server,
+            credentials: Credentials::Anonymous,
+            allows_plain: self.allow_plain || context.allow_plain,
         };
-        let client = ApiClient::new(origin, HttpSettings { tls, ..http_settings() });
-        Ok(match self.authorization(&uri)? {
-            Some(credentials) => client.with_header(header::AUTHORIZATION, credentials),
-            None => client,
+        let token = self.token.clone().or(context.token);
+        if self.user.is_some() || token.is_some() {
+            check_privacy(&target)?;
+        }
+        if let Some(user) = self.user.clone() {
+            let password = password::of_user(&user)?;
+            target.credentials = Credentials::Password { user, password };
+        } else if let Some(token) = token {
+            target.credentials = Credentials::Token(token);
+        }
+        Ok(target)
+    }
+
+    /// The server with its context, which is empty if none is saved. clap would treat the variables like options,
+    /// which conflict with others.
+    fn find_server(&self, saved: &SavedContexts) -> Result<(ServerAddress, SavedContext), CommandError> {
+        let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+        let parse = |text: &str| text.parse::<ServerAddress>().map_err(|error| usage_error(text, error));
+        let of_context = |context: &SavedContext| Ok((parse(&context.server)?, context.clone()));
+        let of_address = |text: &str| {
+            let server = parse(text)?;
+            let context = server.context_in(saved).cloned().unwrap_or_default();
+            Ok((server, context))
+        };
+        if let Some(server) = &self.server {
+            of_address(server)
+        } else if let Some(name) = &self.context {
+            of_context(saved.named(name)?)
+        } else if let Some(server) = variable("ORANA_SERVER") {
+            of_address(&server)
+        } else if let Some(name) = variable("ORANA_CONTEXT") {
+            of_context(saved.named(&name)?)
+        } else if let Some(setting) = variable("ORANA_HTTP") {
+            // The setting of the member in this container.
+            of_address(&setting)
+        } else if let Some(context) = saved.current() {
+            of_context(context)
+        } else {
+            of_address("127.0.0.1")
+        }
+    }
+
+    fn find_tls(&self, server: &ServerAddress, context: &SavedContext) -> Result<Option<TlsClientFiles>, CommandError> {
+        let address = server.address.to_string();
+        if server.is_encrypted == Some(false) && self.tls.is_on() {
+            return Err(usage_error(&address, "the arguments for TLS need `https://`"));
+        }
+        if server.is_encrypted == Some(false) {
+            return Ok(None);
+        }
+        let given = self.tls.files();
+        let files = TlsClientFiles {
+            authority: given.authority.or_else(|| context.ca.clone()),
+            certificate: given.certificate.or_else(|| context.certificate.clone()),
+            key: given.key.or_else(|| context.key.clone()),
+        };
+        if self.tls.is_on() || files != TlsClientFiles::default() {
+            return Ok(Some(files));
+        }
+        let is_wanted = server.is_encrypted == Some(true) || context.server.starts_with("https://");
+        Ok(match LocalPort::find(&address) {
+            Some(port) if is_wanted || port.needs_tls => Some(port.files()),
+            _ => is_wanted.then_some(files),
         })
     }
+}
 
-    /// clap would treat the variable like an option, which conflicts with others.
-    fn address(&self) -> String {
-        let given = self.http.clone().or_else(|| std::env::var("ORANA_HTTP").ok());
-        given.unwrap_or_else(|| "127.0.0.1:7710".to_owned())
+/// Fails if other machines could read credentials, unless the user has allowed that.
+pub(crate) fn check_privacy(target: &ServerTarget) -> Result<(), CommandError> {
+    if target.is_private() || target.allows_plain {
+        return Ok(());
     }
+    let reason = "passwords and tokens are sent over `https://` only; `--allow-plain` sends them without TLS";
+    Err(usage_error(&target.origin(), reason))
+}
 
-    fn origin(&self) -> String {
-        let address = self.address();
-        let scheme = if address.contains("://") {
-            ""
-        } else if self.tls.is_on() {
-            "https://"
-        } else {
-            "http://"
-        };
-        format!("{scheme}{}", address.trim_end_matches('/'))
-    }
+/// A client of the API that sends the credentials with each request.
+pub(crate) fn connect(target: &ServerTarget) -> Result<ApiClient, CommandError> {
+    let tls = target.tls.as_ref().map(load_client).transpose()?;
+    let client = ApiClient::new(target.origin(), HttpSettings { tls, ..http_settings() });
+    let authorization = match &target.credentials {
+        Credentials::Anonymous => return Ok(client),
+        Credentials::Password { user, password } => basic_credentials(user, password),
+        Credentials::Token(token) => format!("Bearer {token}"),
+    };
+    let mut value = HeaderValue::try_from(authorization).map_err(|error| usage_error(&target.origin(), error))?;
+    value.set_sensitive(true);
+    Ok(client.with_header(header::AUTHORIZATION, value))
+}
 
-    fn authorization(&self, server: &Uri) -> Result<Option<HeaderValue>, CommandError> {
-        let credentials = match (&self.user, &self.token) {
-            (None, None) => return Ok(None),
-            _ if !is_private(server) && !self.allow_plain => {
-                return Err(self.usage_error(
-                    "passwords and tokens are sent over `https://` only; `--allow-plain` sends them without TLS",
-                ));
+/// An answer may take long, as that of a drain does. So the time-out applies to a second request, which a server
+/// that lives answers at once.
+pub(crate) async fn unless_silent<T>(
+    api: &ApiClient,
+    requests: impl Future<Output = Result<T, CommandError>>,
+) -> Result<T, CommandError> {
+    let probe = api.clone().with_timeout(SILENCE_TIMEOUT - PROBE_DELAY);
+    let silence = async {
+        loop {
+            sleep(PROBE_DELAY).await;
+            if let Err(error) = probe.exchange(Method::GET, "/health/live", Bytes::new()).await
+                && matches!(error.failure, ClientFailure::Http(HttpError::TimedOut(_)))
+            {
+                return api.error("", HttpError::TimedOut(SILENCE_TIMEOUT));
             }
-            (Some(user), _) => {
-                let password =
-                    std::env::var("ORANA_PASSWORD").or_else(|_| password::ask(&format!("Password of {user}")))?;
-                basic_credentials(user, &password)
-            }
-            (None, Some(token)) => format!("Bearer {token}"),
-        };
-        let mut value = HeaderValue::try_from(credentials).map_err(|error| self.usage_error(error))?;
-        value.set_sensitive(true);
-        Ok(Some(value))
+        }
+    };
+    tokio::select! {
+        biased;
+        answer = requests => answer,
+        error = silence => Err(error.into()),
     }
+}
 
-    fn usage_error(&self, reason: impl Display) -> CommandError {
-        let message = format!("cannot reach the admin API at `{}`: {reason}", self.address());
-        CommandError::new(FailureKind::Usage, message)
-    }
+fn usage_error(server: &str, reason: impl Display) -> CommandError {
+    let message = format!("cannot reach the server at `{}`: {reason}", without_credentials(server));
+    CommandError::new(FailureKind::Usage, message)
 }
 
 /// A client for the HTTP port of another product at `HOST:PORT`.
@@ -178,17 +290,11 @@ pub(crate) fn basic_credentials(user: &str, password: &str) -> String {
 fn http_settings() -> HttpSettings {
     HttpSettings {
         timeout: CHANGE_TIMEOUT,
-        connect_timeout: CHANGE_TIMEOUT,
+        connect_timeout: SILENCE_TIMEOUT,
         max_response_bytes: MAX_RESPONSE_BYTES,
         tls: None,
         connections: ConnectionMode::OnePerRequest,
     }
-}
-
-/// Whether no other machine can read what is sent to the server.
-fn is_private(server: &Uri) -> bool {
-    let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
-    server.scheme_str() == Some("https") || host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
 #[cfg(test)]
@@ -203,23 +309,9 @@ mod tests {
             server: ServerArgs,
         }
         for (more, is_sent) in [(None, false), (Some("--allow-plain"), true)] {
-            let line: Line = clap::Parser::parse_from(["orana", "--token", "t"].into_iter().chain(more));
-            let header = line.server.authorization(&Uri::from_static("http://registry:7710"));
-            assert_eq!(header.is_ok(), is_sent);
-        }
-    }
-
-    #[test]
-    fn credentials_need_tls_or_loopback() {
-        for (server, expected) in [
-            ("https://registry.example:7710", true),
-            ("http://localhost:7710", true),
-            ("http://127.0.0.1:7710", true),
-            ("http://[::1]:7710", true),
-            ("http://10.0.0.1:7710", false),
-            ("http://localhost.example:7710", false),
-        ] {
-            assert_eq!(is_private(&Uri::from_static(server)), expected, "{server}");
+            let arguments = ["orana", "--server", "http://registry:7710", "--token", "t"];
+            let line: Line = clap::Parser::parse_from(arguments.into_iter().chain(more));
+            assert_eq!(line.server.find_target(&SavedContexts::default()).is_ok(), is_sent);
         }
     }
 }

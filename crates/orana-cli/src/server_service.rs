@@ -10,14 +10,15 @@ use orana_core::ServiceKey;
 use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};
+use crate::namespace_args::NamespaceArgs;
 use crate::print;
 use crate::registry::{ServiceArgs, block_on};
-use crate::server_args::{QUESTION_TIMEOUT, ServerArgs};
+use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
 use crate::table_cell::{TableCell, Time, row};
 
 /// Which source a command asks, for `--help`.
 pub(crate) const SOURCE_HELP: &str = "\
-With --http or --namespace, the list is that of `orana server`, with the clients of all protocols. With --registry, it
+With --server or --namespace, the list is that of `orana server`, with the clients of all protocols. With --registry, it
 is what a Dubbo client reads there. With neither, the default server is asked, and then the default registry.";
 
 /// Arguments for asking a server instead of a registry.
@@ -25,9 +26,8 @@ is what a Dubbo client reads there. With neither, the default server is asked, a
 pub(crate) struct ServerServiceArgs {
     #[command(flatten)]
     server: ServerArgs,
-    /// Only this namespace of the server
-    #[arg(long)]
-    namespace: Option<String>,
+    #[command(flatten)]
+    namespace: NamespaceArgs,
 }
 
 /// The services of a server that match a name.
@@ -54,14 +54,15 @@ impl ServerServiceArgs {
     /// `None` if the command is to ask a registry: the user has named one, or has named nothing and no server
     /// answers at the default address.
     pub(crate) fn find<'a>(&self, about: &'a ServiceArgs) -> Result<Option<ServerServices<'a>>, CommandError> {
-        let needs_server = self.server.is_given() || self.namespace.is_some();
+        let needs_server = self.server.is_given() || self.namespace.is_given();
         if !needs_server && about.names_registry() {
             return Ok(None);
         }
-        let api = self.server.api(QUESTION_TIMEOUT)?;
+        let namespace = self.namespace.resolve(&self.server)?;
+        let api = self.server.api(ANSWER_TIMEOUT)?;
         let query = |page| ListServices {
             q: Some(about.service.interface().to_owned()),
-            namespace: self.namespace.clone(),
+            namespace: namespace.clone(),
             page: Some(page),
             size: Some(MAX_PAGE_SIZE),
             ..ListServices::default()
@@ -71,7 +72,7 @@ impl ServerServiceArgs {
             nearest = list.nearest;
             (list.page, list.services)
         };
-        let mut services = match block_on(async { Ok(all_pages(&api, query, split).await?) }) {
+        let mut services = match self.server.wait(async { Ok(all_pages(&api, query, split).await?) }) {
             Err(_) if !needs_server => return Ok(None),
             services => services?,
         };

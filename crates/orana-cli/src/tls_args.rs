@@ -6,21 +6,29 @@ use clap::Args;
 use orana_tls::{TlsClient, TlsClientFiles};
 
 use crate::failure::{CommandError, FailureKind};
+use crate::local_member::LocalPort;
 
 /// The files for TLS. Each of them switches TLS on.
+// Subcommands inherit these ids, so they must differ from those of other arguments, such as `key`.
 #[derive(Args, Default)]
 pub(crate) struct TlsArgs {
     /// Connect with TLS
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = "Server")]
     tls: bool,
     /// File with the authority of the server, for TLS [default: the authorities of the system]
-    #[arg(long, global = true, value_name = "FILE")]
+    #[arg(long, global = true, help_heading = "Server", value_name = "FILE")]
     ca: Option<PathBuf>,
     /// File with a client certificate, for TLS with servers that require one
-    #[arg(long, global = true, value_name = "FILE")]
+    #[arg(long, global = true, help_heading = "Server", value_name = "FILE")]
     certificate: Option<PathBuf>,
     /// File with the private key of the client certificate [default: the file of the certificate]
-    #[arg(long, global = true, value_name = "FILE")]
+    #[arg(
+        id = "tls_key",
+        long = "key",
+        global = true,
+        help_heading = "Server",
+        value_name = "FILE"
+    )]
     key: Option<PathBuf>,
 }
 
@@ -30,13 +38,26 @@ impl TlsArgs {
         self.tls || self.ca.is_some() || self.certificate.is_some() || self.key.is_some()
     }
 
-    /// Reads the files.
-    pub(crate) fn client(&self) -> Result<TlsClient, CommandError> {
-        let files = TlsClientFiles {
+    /// The files of the command line.
+    pub(crate) fn files(&self) -> TlsClientFiles {
+        TlsClientFiles {
             authority: self.ca.clone(),
             certificate: self.certificate.clone(),
             key: self.key.clone(),
-        };
-        TlsClient::load(&files).map_err(|error| CommandError::new(FailureKind::Usage, error))
+        }
     }
+
+    /// The client for the port at `HOST:PORT`; `None` for plain text. A member on this machine needs no arguments.
+    pub(crate) fn client_for(&self, address: &str) -> Result<Option<TlsClient>, CommandError> {
+        if self.is_on() {
+            return load_client(&self.files()).map(Some);
+        }
+        let local = LocalPort::find(address).filter(|port| port.needs_tls);
+        local.map(|port| load_client(&port.files())).transpose()
+    }
+}
+
+/// Reads the files.
+pub(crate) fn load_client(files: &TlsClientFiles) -> Result<TlsClient, CommandError> {
+    TlsClient::load(files).map_err(|error| CommandError::new(FailureKind::Usage, error))
 }

@@ -118,9 +118,9 @@ impl ZooKeeperSession<'_> {
         timeouts
             .and_then(|()| stream.set_write_timeout(Some(REQUEST_TIMEOUT)))
             .map_err(unreachable)?;
-        let stream: Box<dyn BlockingStream> = if tls.is_on() {
+        let stream: Box<dyn BlockingStream> = if let Some(tls) = tls.client_for(address)? {
             let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-            let connected = tls.client()?.connect_blocking(host.trim_matches(['[', ']']), stream);
+            let connected = tls.connect_blocking(host.trim_matches(['[', ']']), stream);
             let failed = |error| {
                 let message = format_args!("the TLS handshake with `{address}` failed: {error}");
                 CommandError::new(FailureKind::Unreachable, message)

@@ -8,7 +8,6 @@ use http::Method;
 use crate::failure::{CommandError, FailureKind};
 use crate::operator_args::OperatorArgs;
 use crate::print;
-use crate::registry::block_on;
 
 #[derive(Args)]
 pub(crate) struct ApiCommand {
@@ -36,7 +35,8 @@ impl ApiCommand {
         };
         let target = format!("/{}", self.path.trim_start_matches('/'));
         let api = self.client.api()?;
-        let answer = block_on(async { Ok(api.exchange(self.method, &target, body.into()).await?) })?.into_body();
+        let exchange = async { Ok(api.exchange(self.method, &target, body.into()).await?) };
+        let answer = self.client.wait(exchange)?.into_body();
         // A list in JSON lines is one valid document if it has one row.
         let is_export = target.contains("format=jsonl") || target.contains("format=csv");
         let document: &[u8] = if answer.is_empty() { b"null" } else { &answer };

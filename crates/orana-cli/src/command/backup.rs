@@ -10,8 +10,8 @@ use orana_server::{BackupChecker, BackupHeader};
 use tempfile::NamedTempFile;
 
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
 use crate::server_args::ServerArgs;
+use crate::{print, progress};
 
 /// The arguments of `orana backup`.
 #[derive(Args)]
@@ -73,10 +73,13 @@ impl BackupCommand {
     fn download(&self, mut write: impl FnMut(&[u8]) -> Result<(), CommandError>) -> Result<String, CommandError> {
         let mut checker = BackupChecker::default();
         let failed = |error| CommandError::new(FailureKind::Failed, error);
+        let bar = progress::bytes("saving");
         self.server.download("/v1/backup", |part| {
+            bar.inc(part.len() as u64);
             checker.update(part).map_err(failed)?;
             write(part)
         })?;
+        drop(bar);
         let header = checker.finish().map_err(failed)?;
         if !header.is_current {
             print::note(

@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 
 use crate::consumer::{ConsumerArgs, settle};
 use crate::failure::{CommandError, FailureKind};
+use crate::grammar::parse_duration;
 use crate::print;
 use crate::registry::{RegistryArgs, block_on, failure_kind, refused_by_provider};
 
@@ -43,7 +44,7 @@ pub(crate) struct CallCommand {
     /// Call this provider directly, without a registry
     #[arg(long, value_name = "HOST:PORT")]
     address: Option<String>,
-    /// Time-out of a call, for example 300ms or 2s; a number without a unit means milliseconds
+    /// Time-out of a call, for example 300ms or 2s
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
     timeout: Duration,
     /// Number of retries with other providers after a network error
@@ -334,19 +335,6 @@ pub(super) fn parse_arguments(text: &str) -> Result<Vec<Value>, CommandError> {
         Some(list) => list.items.clone(),
         None => vec![document],
     })
-}
-
-/// Parses a duration. Without a unit, the number means milliseconds.
-pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    let number: u64 = digits
-        .parse()
-        .map_err(|_| "expected a duration such as 300ms or 2s, or a number of milliseconds".to_owned())?;
-    match text.get(digits.len()..) {
-        Some("" | "ms") => Ok(Duration::from_millis(number)),
-        Some("s") => Ok(Duration::from_secs(number)),
-        _ => Err("unknown unit; use ms or s".to_owned()),
-    }
 }
 
 fn micros_since(started: Instant) -> u64 {

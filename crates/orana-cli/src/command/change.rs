@@ -1,4 +1,4 @@
-//! `orana change` and `orana undo`.
+//! `orana rule set` and `orana undo`.
 
 use std::fmt::Display;
 
@@ -7,6 +7,7 @@ use orana_api::changes::{ApplyIntent, ChangeResult, IntentKind, UndoChange};
 use orana_api::{TextList, TimeSpan, parse_term};
 
 use super::operations::one_of;
+use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::operator_args::OperatorArgs;
 use crate::print;
@@ -18,20 +19,20 @@ const INTENTS: &[&str] = &[
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
-  orana change timeout 2000 --service org.example.Greeter --revert-after 30m
-  orana change weight 0 --application shop --address 10.0.0.9
-  orana change share 10 --application shop --where revision=1.5
-  orana change route region=east --when application=web --service org.example.Greeter --dry-run")]
-pub(crate) struct ChangeCommand {
+  orana rule set timeout 2s --service org.example.Greeter --revert-after 30m
+  orana rule set weight 0 --application shop --address 10.0.0.9
+  orana rule set share 10 --application shop --where revision=1.5
+  orana rule set route region=east --when application=web --service org.example.Greeter --dry-run")]
+pub(super) struct IntentCommand {
     /// The setting
     #[arg(value_parser = one_of::<IntentKind>(INTENTS))]
     intent: IntentKind,
-    /// Milliseconds, retries, load balancer, weight, percent, allowed hosts, tag, or the providers of a route
+    /// Duration, retries, load balancer, weight, percent, allowed hosts, tag, or the providers of a route
     value: Option<String>,
     #[command(flatten)]
     fields: IntentFields,
     #[command(flatten)]
-    client: OperatorArgs,
+    confirmation: ConfirmationArgs,
 }
 
 #[derive(Args)]
@@ -42,9 +43,6 @@ struct IntentFields {
     /// All services of this application
     #[arg(long, conflicts_with = "service")]
     application: Option<String>,
-    /// The namespace of the service or application [default: public]
-    #[arg(long)]
-    namespace: Option<String>,
     /// The instances at this host or address
     #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',')]
     address: Vec<String>,
@@ -79,7 +77,7 @@ struct IntentFields {
 
 #[derive(Args)]
 pub(crate) struct UndoCommand {
-    /// The id that `orana change` or `orana audit` has printed
+    /// The id that a change or `orana audit` has printed
     id: String,
     /// Only show the effect on the live instances
     #[arg(long)]
@@ -88,16 +86,26 @@ pub(crate) struct UndoCommand {
     #[arg(long)]
     reason: Option<String>,
     #[command(flatten)]
+    confirmation: ConfirmationArgs,
+    #[command(flatten)]
     client: OperatorArgs,
 }
 
-impl ChangeCommand {
-    pub(crate) fn run(self) -> Result<(), CommandError> {
+impl IntentCommand {
+    pub(super) fn run(self, client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandError> {
         let mut request = self.fields.into_request(self.intent);
+        request.namespace = namespace;
         if let Some(value) = &self.value {
             set_value(&mut request, value)?;
         }
-        report(&self.client, &self.client.send(&request)?)
+        if !request.dry_run {
+            let dry_run = ApplyIntent {
+                dry_run: true,
+                ..request.clone()
+            };
+            self.confirmation.ask_if_risky(|| client.send(&dry_run))?;
+        }
+        report(client, &client.send(&request)?)
     }
 }
 
@@ -107,7 +115,6 @@ impl IntentFields {
         ApplyIntent {
             service: list(self.service),
             application: self.application,
-            namespace: self.namespace,
             address: list(self.address),
             condition: self.condition,
             method: self.method,
@@ -130,6 +137,13 @@ impl UndoCommand {
             dry_run: self.dry_run,
             reason: self.reason,
         };
+        if !request.dry_run {
+            let dry_run = UndoChange {
+                dry_run: true,
+                ..request.clone()
+            };
+            self.confirmation.ask_if_risky(|| self.client.send(&dry_run))?;
+        }
         report(&self.client, &self.client.send(&request)?)
     }
 }
@@ -154,18 +168,22 @@ fn set_value(request: &mut ApplyIntent, value: &str) -> Result<(), CommandError>
     Ok(())
 }
 
-fn report(client: &OperatorArgs, change: &ChangeResult) -> Result<(), CommandError> {
+/// Prints the warnings and the differences of a change, its effect, and how to undo it.
+pub(super) fn report(client: &OperatorArgs, change: &ChangeResult) -> Result<(), CommandError> {
     for warning in &change.warnings {
         print::note(format_args!("warning: {warning}"));
     }
-    client.report(change, &describe(change))
+    if client.is_json() {
+        return print::json(change);
+    }
+    for write in &change.writes {
+        print::diff(&format!("--- {}\n{}", write.name.key, write.diff))?;
+    }
+    print::text(&describe(change))
 }
 
 fn describe(change: &ChangeResult) -> String {
     let mut lines = Vec::new();
-    for write in &change.writes {
-        lines.push(format!("--- {}\n{}", write.name.key, write.diff));
-    }
     if let Some(effect) = &change.effect {
         let consumers = &effect.consumers;
         lines.push(format!(

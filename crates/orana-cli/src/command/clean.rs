@@ -7,8 +7,8 @@ use clap::Args;
 use orana::ServiceUrl;
 use orana::registry::backend::clean_redis;
 
-use super::call::parse_duration;
 use crate::failure::{CommandError, FailureKind};
+use crate::grammar::parse_duration;
 use crate::registry::{block_on, parse_registry};
 
 #[derive(Args, Debug)]

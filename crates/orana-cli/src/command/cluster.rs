@@ -14,7 +14,7 @@ use crate::command::status::format_size;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::or_dash;
 use crate::print;
-use crate::server_args::{CHANGE_TIMEOUT, QUESTION_TIMEOUT, ServerArgs};
+use crate::server_args::ServerArgs;
 
 /// The arguments of `orana cluster`.
 #[derive(Args)]
@@ -73,7 +73,7 @@ impl ClusterCommand {
             Some(ClusterChange::Skip(command)) => return command.run(),
             _ => {}
         }
-        let cluster = self.server.send(&GetCluster {}, QUESTION_TIMEOUT)?;
+        let cluster = self.server.send(&GetCluster {})?;
         match &self.change {
             None | Some(ClusterChange::Recover(_) | ClusterChange::Skip(_)) => self.print_members(&cluster),
             Some(ClusterChange::Add { address }) => self.add(address),
@@ -119,7 +119,7 @@ impl ClusterCommand {
 
     /// Sends a change, and prints the changed cluster or the sentence `result`.
     fn apply(&self, change: &impl Endpoint, result: &str) -> Result<(), CommandError> {
-        let changed = self.server.send(change, CHANGE_TIMEOUT)?;
+        let changed = self.server.send(change)?;
         if self.json {
             print::json(&changed)
         } else {
@@ -128,12 +128,9 @@ impl ClusterCommand {
     }
 
     fn add(&self, address: &str) -> Result<(), CommandError> {
-        let added = self.server.send(
-            &AddMember {
-                address: address.to_owned(),
-            },
-            CHANGE_TIMEOUT,
-        )?;
+        let added = self.server.send(&AddMember {
+            address: address.to_owned(),
+        })?;
         match &added {
             _ if self.json => print::json(&added),
             MemberAddition::NotRunning(join) => print::text(&format!(

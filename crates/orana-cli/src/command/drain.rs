@@ -33,7 +33,7 @@ pub(crate) struct DrainCommand {
     #[arg(long, requires = "address")]
     wait: bool,
     /// Fail if it is not safe after this time
-    #[arg(long, value_name = "TIME", default_value = "300s", value_parser = super::call::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "300s", value_parser = crate::grammar::parse_duration)]
     timeout: Duration,
     /// Also drain the last instance of a service, or an address without instances
     #[arg(long)]

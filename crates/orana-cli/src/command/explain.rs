@@ -118,7 +118,8 @@ mod tests {
             registry,
         ];
         let explain = Line::parse_from(line).explain;
-        let (_application, reference) = explain.reference().await.unwrap();
+        let registries = explain.source.other_products().unwrap();
+        let (_application, reference) = explain.reference(&registries).await.unwrap();
         let explanation = reference.explain("m", &[]).unwrap();
         assert_eq!(explanation.timeout.value, 4321, "{explanation}");
         assert_eq!(explanation.retries.value, 7, "{explanation}");

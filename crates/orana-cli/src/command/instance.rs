@@ -12,13 +12,13 @@ use orana_core::escape_control;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::command::call::parse_duration;
 use crate::command::stat::utc;
 use crate::failure::{CommandError, FailureKind};
+use crate::grammar::parse_duration;
 use crate::instance::or_dash;
 use crate::print;
 use crate::registry::block_on;
-use crate::server_args::{CHANGE_TIMEOUT, QUESTION_TIMEOUT, ServerArgs};
+use crate::server_args::{CHANGE_TIMEOUT, SILENCE_TIMEOUT, ServerArgs};
 
 /// Time to wait after a failed request.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -108,8 +108,8 @@ impl InstanceCommand {
                 }
                 InstanceAction::Renew(name) => Ok(api.renew_instance(&name.service, &name.id).await?),
                 InstanceAction::Deregister(name) => Ok(deregister(&api, &name.service, &name.id).await?),
-                InstanceAction::List(arguments) => arguments.list(&api.with_timeout(QUESTION_TIMEOUT)).await,
-                InstanceAction::Watch(arguments) => arguments.watch(&api.with_timeout(QUESTION_TIMEOUT)).await,
+                InstanceAction::List(arguments) => arguments.list(&api.with_timeout(SILENCE_TIMEOUT)).await,
+                InstanceAction::Watch(arguments) => arguments.watch(&api.with_timeout(SILENCE_TIMEOUT)).await,
             }
         })
     }
@@ -156,7 +156,7 @@ impl HeldRegistration {
         let (Some(lease), Some(ttl)) = (&registered.lease, &registered.ttl) else {
             return Err(failed("the server has not answered with a lease".to_owned()));
         };
-        let ttl = parse_duration(ttl).map_err(failed)?;
+        let ttl = parse_duration(ttl).map_err(|error| failed(error.to_string()))?;
         let service = &self.request.service;
         print::note(format_args!(
             "registered `{}` of service `{service}`; press Ctrl-C to remove it",
@@ -240,7 +240,7 @@ impl ListArgs {
             ));
         }
         let mut is_lost = false;
-        let patient = api.clone().with_timeout(WATCH_TIME + QUESTION_TIMEOUT);
+        let patient = api.clone().with_timeout(WATCH_TIME + SILENCE_TIMEOUT);
         loop {
             match patient
                 .changed_instances(&self.service, known.revision, WATCH_TIME)

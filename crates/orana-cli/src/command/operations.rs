@@ -1,7 +1,7 @@
 //! The commands that show one list of the API for operators.
 
+use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{Args, Subcommand};
 use orana_api::applications::{GetAddress, ListApplications};
 use orana_api::changes::ListAudit;
 use orana_api::configs::{ConfigSummary, ListConfigs, ListRules};
@@ -12,41 +12,15 @@ use orana_api::services::ListNamespaces;
 use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
 
 use crate::failure::{CommandError, FailureKind};
+use crate::namespace_args::NamespaceArgs;
 use crate::operator_args::OperatorArgs;
 use crate::server_service::health;
 use crate::table_cell::{Time, row};
 
-#[derive(Subcommand)]
-pub(crate) enum OperationsCommand {
-    /// List the problems that need an operator
-    Now(NamespaceArgs),
-    /// Find services, applications, addresses, rules and configurations
-    Search(SearchArgs),
-    /// List the namespaces with their numbers
-    Namespaces(OperatorArgs),
-    /// List the applications with their Dubbo versions
-    Applications(SearchArgs),
-    /// List everything that is registered at HOST or HOST:PORT
-    Address(SearchArgs),
-    /// List the rules
-    Rules(SearchArgs),
-    /// Find configurations by name or content
-    Configs(SearchArgs),
-    /// Show when and why the instances of an address or service came, changed and went
-    Journal(HistoryArgs),
-    /// Show which user or client has made changes, and the refused requests
-    Audit(AuditArgs),
-    /// Show calls, errors and times, of all services or of one
-    Monitor(MonitorArgs),
-    /// Show open ports, defaults in use, and clients that bypass the API; fails if strangers can write rules
-    SelfCheck(OperatorArgs),
-}
-
 #[derive(Args)]
-pub(crate) struct NamespaceArgs {
-    /// Only this namespace
-    #[arg(long)]
-    namespace: Option<String>,
+pub(crate) struct ScopeArgs {
+    #[command(flatten)]
+    namespace: NamespaceArgs,
     #[command(flatten)]
     client: OperatorArgs,
 }
@@ -56,7 +30,7 @@ pub(crate) struct SearchArgs {
     /// The name, address or words to look for
     subject: Option<String>,
     #[command(flatten)]
-    scope: NamespaceArgs,
+    scope: ScopeArgs,
 }
 
 #[derive(Args)]
@@ -113,26 +87,25 @@ where
     PossibleValuesParser::new(names).try_map(|name| parse_term(&name))
 }
 
-impl OperationsCommand {
-    pub(crate) fn run(self) -> Result<(), CommandError> {
-        match self {
-            Self::Now(arguments) => now(arguments),
-            Self::Search(arguments) => search(arguments),
-            Self::Namespaces(client) => namespaces(&client),
-            Self::Applications(arguments) => applications(arguments),
-            Self::Address(arguments) => address(arguments),
-            Self::Rules(arguments) => rules(arguments),
-            Self::Configs(arguments) => configurations(arguments),
-            Self::Journal(arguments) => journal(arguments),
-            Self::Audit(arguments) if arguments.follow => follow_audit(&arguments),
-            Self::Audit(arguments) => audit(arguments.history),
-            Self::Monitor(arguments) => monitor(arguments),
-            Self::SelfCheck(client) => self_check(&client),
+impl ScopeArgs {
+    /// The id of the namespace, if the command names one.
+    fn namespace(&self) -> Result<Option<String>, CommandError> {
+        self.namespace.resolve(&self.client)
+    }
+}
+
+impl AuditArgs {
+    pub(super) fn run(self) -> Result<(), CommandError> {
+        if self.follow {
+            follow_audit(&self)
+        } else {
+            audit(self.history)
         }
     }
 }
 
-fn now(NamespaceArgs { namespace, client }: NamespaceArgs) -> Result<(), CommandError> {
+pub(super) fn now(ScopeArgs { namespace, client }: ScopeArgs) -> Result<(), CommandError> {
+    let namespace = namespace.resolve(&client)?;
     let overview = client.send(&GetOverview { namespace })?;
     let rows = overview.problems.iter().map(|problem| {
         let kind = problem.kind.to_string();
@@ -154,11 +127,11 @@ fn now(NamespaceArgs { namespace, client }: NamespaceArgs) -> Result<(), Command
     )
 }
 
-fn search(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+pub(super) fn search(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
     let q = subject.ok_or_else(|| CommandError::new(FailureKind::Usage, "name the words to look for"))?;
     let found = scope.client.send(&Search {
         q,
-        namespace: scope.namespace,
+        namespace: scope.namespace()?,
     })?;
     let rows = found.hits.iter().map(|hit| {
         let state = hit.state.map(|state| state.to_string());
@@ -169,7 +142,7 @@ fn search(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError>
         .print_rows(&found, ["KIND", "ID", "STATE", "COUNT", "NAMESPACE"], rows, None)
 }
 
-fn namespaces(client: &OperatorArgs) -> Result<(), CommandError> {
+pub(super) fn namespaces(client: OperatorArgs) -> Result<(), CommandError> {
     let list = client.send(&ListNamespaces {})?;
     let rows = list
         .namespaces
@@ -183,10 +156,10 @@ fn namespaces(client: &OperatorArgs) -> Result<(), CommandError> {
     )
 }
 
-fn applications(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+pub(super) fn applications(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
     let list = scope.client.send(&ListApplications {
         q: subject,
-        namespace: scope.namespace,
+        namespace: scope.namespace()?,
         size: Some(MAX_PAGE_SIZE),
         ..ListApplications::default()
     })?;
@@ -211,10 +184,10 @@ fn applications(SearchArgs { subject, scope }: SearchArgs) -> Result<(), Command
     scope.client.print_rows(&list, headings, rows, Some(list.page.total))
 }
 
-fn address(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+pub(super) fn address(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
     let found = scope.client.send(&GetAddress {
         host: subject.ok_or_else(|| CommandError::new(FailureKind::Usage, "name a HOST or HOST:PORT"))?,
-        namespace: scope.namespace,
+        namespace: scope.namespace()?,
         size: Some(MAX_PAGE_SIZE),
         ..GetAddress::default()
     })?;
@@ -232,10 +205,14 @@ fn address(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError
     scope.client.print_rows(&found, headings, rows, Some(found.page.total))
 }
 
-fn rules(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
-    let list = scope.client.send(&ListRules {
-        q: subject,
-        namespace: scope.namespace,
+pub(super) fn rules(
+    client: &OperatorArgs,
+    namespace: Option<String>,
+    words: Option<String>,
+) -> Result<(), CommandError> {
+    let list = client.send(&ListRules {
+        q: words,
+        namespace,
         size: Some(MAX_PAGE_SIZE),
         ..ListRules::default()
     })?;
@@ -262,13 +239,13 @@ fn rules(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> 
         "CLIENT",
         "NAMESPACE",
     ];
-    scope.client.print_rows(&list, headings, rows, Some(list.page.total))
+    client.print_rows(&list, headings, rows, Some(list.page.total))
 }
 
-fn configurations(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+pub(super) fn configurations(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
     let list = scope.client.send(&ListConfigs {
         q: subject,
-        namespace: scope.namespace,
+        namespace: scope.namespace()?,
         size: Some(MAX_PAGE_SIZE),
         ..ListConfigs::default()
     })?;
@@ -287,8 +264,9 @@ fn configurations(SearchArgs { subject, scope }: SearchArgs) -> Result<(), Comma
     scope.client.print_rows(&list, headings, rows, Some(list.page.total))
 }
 
-fn journal(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {
-    let NamespaceArgs { namespace, client } = search.scope;
+pub(super) fn journal(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {
+    let namespace = search.scope.namespace()?;
+    let client = search.scope.client;
     let journal = client.send(&ListJournal {
         subject: search.subject,
         namespace,
@@ -347,7 +325,8 @@ fn follow_audit(arguments: &AuditArgs) -> Result<(), CommandError> {
 }
 
 fn audit(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {
-    let NamespaceArgs { namespace, client } = search.scope;
+    let namespace = search.scope.namespace()?;
+    let client = search.scope.client;
     let log = client.send(&ListAudit {
         q: search.subject,
         namespace,
@@ -386,7 +365,7 @@ fn audit(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError
     client.print_rows(&log, headings, rows, None)
 }
 
-fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
+pub(super) fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
     let top = arguments.client.send(&ListTop {
         by: Some(arguments.by),
         side: arguments.side,
@@ -408,7 +387,7 @@ fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
     arguments.client.print_rows(&top, headings, rows, Some(top.page.total))
 }
 
-fn self_check(client: &OperatorArgs) -> Result<(), CommandError> {
+pub(super) fn self_check(client: OperatorArgs) -> Result<(), CommandError> {
     let report = client.send(&GetSelfCheck {})?;
     let rows = report
         .findings

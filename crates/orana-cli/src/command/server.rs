@@ -3,6 +3,7 @@
 use std::env;
 use std::future::Future;
 use std::io::{self, Write};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process;
 
@@ -13,7 +14,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
 use crate::failure::{CommandError, FailureKind};
-use crate::{logging, print};
+use crate::{local_member, logging, print};
 
 /// The configuration file that is read by default, if it exists.
 const DEFAULT_FILE: &str = "orana.toml";
@@ -66,10 +67,32 @@ impl ServerCommand {
                     format_args!("cannot install signal handlers: {error}"),
                 )
             })?;
-            orana_server::run(config, ending, print_ready_line)
+            let settings = config.clone();
+            let on_ready = |line: &str| {
+                announce_ports(line, &settings);
+                print_ready_line(line);
+            };
+            orana_server::run(config, ending, on_ready)
                 .await
                 .map_err(|error| CommandError::new(FailureKind::Failed, error))
         })
+    }
+}
+
+/// The address of a front-end in the line `ready …`, if it is switched on.
+pub(super) fn ready_address(line: &str, frontend: &str) -> Option<SocketAddr> {
+    let mut ports = line.split(' ').filter_map(|word| word.split_once('='));
+    let (_, address) = ports.find(|(name, _)| *name == frontend)?;
+    address.parse().ok()
+}
+
+fn announce_ports(ready_line: &str, config: &ServerConfig) {
+    for (frontend, mode) in [("http", config.http_tls), ("zookeeper", config.zookeeper_tls)] {
+        if let Some(address) = ready_address(ready_line, frontend)
+            && let Err(error) = local_member::announce(address, mode, config)
+        {
+            tracing::warn!(%error, frontend, "commands on this machine need `--ca` for this port");
+        }
     }
 }
 
@@ -95,7 +118,7 @@ fn read_file(named: Option<&Path>) -> Result<Option<ConfigFile>, CommandError> {
 }
 
 /// Completes at the first SIGTERM or SIGINT. A second signal exits the process immediately.
-fn shutdown_signal() -> io::Result<impl Future<Output = ()> + Send + 'static> {
+pub(super) fn shutdown_signal() -> io::Result<impl Future<Output = ()> + Send + 'static> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (first, heard) = oneshot::channel();

@@ -12,12 +12,13 @@ use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::or_dash;
+use crate::namespace_args::NamespaceArgs;
 use crate::print;
 use crate::query_results::{
     RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all,
 };
 use crate::registry::{RegistryArgs, block_on, query_url};
-use crate::server_args::{CHANGE_TIMEOUT, QUESTION_TIMEOUT, ServerArgs};
+use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
 use crate::server_service::{all_pages, service_notes, service_state};
 
 /// Page size for fetching the whole list, the maximum of the server.
@@ -30,11 +31,11 @@ pub(crate) struct ServicesCommand {
     server: ServerArgs,
     /// List the services of this registry instead of a server's HTTP address. Repeat the option for
     /// several registries
-    #[arg(long, value_name = "URL", conflicts_with_all = ["http", "page", "namespace", "remove"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["server", "context", "page", "namespace", "remove"])]
     registry: Vec<String>,
     /// List the applications that are registered as a whole, as Dubbo 3 does it, instead of the services.
     /// Without --registry, the registry is ORANA_REGISTRY or zookeeper://127.0.0.1:2181
-    #[arg(long, conflicts_with_all = ["http", "page", "namespace", "remove"])]
+    #[arg(long, conflicts_with_all = ["server", "context", "page", "namespace", "remove"])]
     applications: bool,
     /// Show only this page, counted from 1
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
@@ -42,9 +43,8 @@ pub(crate) struct ServicesCommand {
     /// Services per page
     #[arg(long, value_name = "N", default_value_t = 50, requires = "page", value_parser = clap::value_parser!(u32).range(1..=1000))]
     size: u32,
-    /// Only this namespace of the server
-    #[arg(long)]
-    namespace: Option<String>,
+    #[command(flatten)]
+    namespace: NamespaceArgs,
     /// Remove this service from the server, if it has no instances and no consumers. It is NAME, or
     /// NAME@GROUP@NAMESPACE
     #[arg(long, value_name = "SERVICE", conflicts_with = "page")]
@@ -135,10 +135,10 @@ impl ServicesCommand {
     fn remove_service(&self, service: &str) -> Result<(), CommandError> {
         let request = RemoveService {
             id: service.to_owned(),
-            namespace: self.namespace.clone(),
+            namespace: self.namespace.resolve(&self.server)?,
             ..RemoveService::default()
         };
-        let written = self.server.send(&request, CHANGE_TIMEOUT)?;
+        let written = self.server.send(&request)?;
         if self.json {
             print::json(&written)
         } else {
@@ -238,26 +238,27 @@ impl ServicesCommand {
 
     /// Reads the requested page, or else all pages.
     fn fetch(&self) -> Result<ServiceList<Vec<Service>>, CommandError> {
+        let namespace = self.namespace.resolve(&self.server)?;
         let query = |page, size| ListServices {
-            namespace: self.namespace.clone(),
+            namespace: namespace.clone(),
             page: Some(page),
             size: Some(size),
             ..ListServices::default()
         };
         if let Some(page) = self.page {
-            let list = self.server.send(&query(page, self.size), QUESTION_TIMEOUT)?;
+            let list = self.server.send(&query(page, self.size))?;
             return Ok(ServiceList {
                 total: list.page.total,
                 services: list.services,
             });
         }
-        let api = self.server.api(QUESTION_TIMEOUT)?;
+        let api = self.server.api(ANSWER_TIMEOUT)?;
         let pages = all_pages(
             &api,
             |page| query(page, FETCH_PAGE_SIZE),
             |list| (list.page, list.services),
         );
-        let services = block_on(async { Ok(pages.await?) })?;
+        let services = self.server.wait(async { Ok(pages.await?) })?;
         Ok(ServiceList {
             total: services.len(),
             services,

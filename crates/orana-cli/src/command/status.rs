@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::CommandError;
 use crate::print;
-use crate::registry::block_on;
-use crate::server_args::{QUESTION_TIMEOUT, ServerArgs};
+use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
 
 /// The arguments of `orana status`.
 #[derive(Args)]
@@ -60,8 +59,8 @@ impl StatusCommand {
             };
             return self.server.download(path, |_| Ok(()));
         }
-        let api = self.server.api(QUESTION_TIMEOUT)?;
-        let status: StatusPart = block_on(async { Ok(api.get(&GetStatus {}.path()).await?) })?;
+        let api = self.server.api(ANSWER_TIMEOUT)?;
+        let status: StatusPart = self.server.wait(async { Ok(api.get(&GetStatus {}.path()).await?) })?;
         if self.json {
             return print::json(&status);
         }

@@ -5,6 +5,7 @@ use orana_api::MAX_PAGE_SIZE;
 use orana_api::suspects::{ListSuspects, ReleaseSuspects};
 
 use crate::failure::CommandError;
+use crate::namespace_args::NamespaceArgs;
 use crate::operator_args::OperatorArgs;
 use crate::table_cell::{Time, row};
 
@@ -19,9 +20,8 @@ pub(crate) struct SuspectsCommand {
 
 #[derive(Args)]
 struct SuspectsScope {
-    /// Only this namespace
-    #[arg(long)]
-    namespace: Option<String>,
+    #[command(flatten)]
+    namespace: NamespaceArgs,
     #[command(flatten)]
     client: OperatorArgs,
 }
@@ -47,7 +47,7 @@ impl SuspectsCommand {
         };
         let answer = scope.client.send(&ReleaseSuspects {
             service,
-            namespace: scope.namespace,
+            namespace: scope.namespace.resolve(&scope.client)?,
             reason,
         })?;
         let summary = match answer.released {
@@ -61,7 +61,7 @@ impl SuspectsCommand {
 
 fn list(scope: SuspectsScope) -> Result<(), CommandError> {
     let list = scope.client.send(&ListSuspects {
-        namespace: scope.namespace,
+        namespace: scope.namespace.resolve(&scope.client)?,
         size: Some(MAX_PAGE_SIZE),
         ..ListSuspects::default()
     })?;

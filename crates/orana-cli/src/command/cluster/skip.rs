@@ -19,7 +19,7 @@ pub(super) struct SkipCommand {
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]
     data: PathBuf,
     /// A command that takes longer is faulty
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::super::call::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = crate::grammar::parse_duration)]
     patience: Duration,
     /// Skip the command even if it does not stop this member
     #[arg(long, requires = "position")]

@@ -84,7 +84,7 @@ impl ServerEndpoints {
     ) -> Result<ServerEndpoints, CommandError> {
         Ok(ServerEndpoints {
             addresses: vec![address.to_owned()],
-            tls: tls.is_on().then(|| tls.client()).transpose()?,
+            tls: tls.client_for(address)?,
             credentials: source.credentials.clone(),
         })
     }

@@ -62,6 +62,8 @@ pub(super) struct GivenSetting {
 /// Variables of the client commands. The shell that starts the server may have set them.
 const OTHER_VARIABLES: &[&str] = &[
     "ORANA_CONFIG",
+    "ORANA_SERVER",
+    "ORANA_CONTEXT",
     "ORANA_REGISTRY",
     "ORANA_CONFIG_CENTER",
     "ORANA_TOKEN",

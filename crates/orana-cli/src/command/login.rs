@@ -1,0 +1,139 @@
+//! `orana login`: checks a server and an account, and saves both as the current context.
+
+use std::io::{self, IsTerminal};
+use std::path::PathBuf;
+
+use clap::Args;
+use dialoguer::Input;
+use orana_api::Endpoint;
+use orana_api::accounts::{GetSession, LogIn};
+
+use crate::contexts::{SavedContext, SavedContexts};
+use crate::failure::{CommandError, FailureKind};
+use crate::registry::block_on;
+use crate::server_args::{ServerArgs, check_privacy, connect, unless_silent};
+use crate::server_target::{Credentials, ServerTarget};
+use crate::{password, print};
+
+#[derive(Args)]
+#[command(after_help = "\
+The password is not saved, but the ticket of a session, which lasts 12 hours. A token lasts until it is revoked.
+
+Examples:
+  orana login registry.example.com --ca ca.pem --user ada --name production
+  ORANA_TOKEN=… orana login https://test.example.com:7710")]
+pub(crate) struct LoginCommand {
+    /// The server, as for --server [default: that of the current context]
+    #[arg(conflicts_with_all = ["server", "context"])]
+    address: Option<String>,
+    /// The name of the context [default: HOST:PORT]
+    #[arg(long)]
+    name: Option<String>,
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+impl LoginCommand {
+    pub(crate) fn run(mut self) -> Result<(), CommandError> {
+        if let Some(address) = self.address {
+            self.server.set_server(address);
+        }
+        let mut target = self.server.target()?.clone();
+        let mut saved = SavedContexts::load()?;
+        let earlier = earlier_context(&saved, &target);
+        let mut user = None;
+        if let Some((_, context)) = &earlier
+            && matches!(&target.credentials, Credentials::Token(token) if Some(token) == context.token.as_ref())
+            && let Some(name) = &context.user
+        {
+            // The user of the saved session gets a new one.
+            target.credentials = ask_password(&target, name.clone())?;
+        }
+        if matches!(target.credentials, Credentials::Anonymous)
+            && send(&target, &GetSession { ticket: None })?.role.is_none()
+        {
+            target.credentials = ask_password(&target, ask_user()?)?;
+        }
+        if let Credentials::Password { user: name, password } = target.credentials.clone() {
+            target.credentials = Credentials::Anonymous;
+            user = Some(name.clone());
+            target.credentials = Credentials::Token(send(&target, &LogIn { name, password })?.ticket);
+        }
+        let session = send(&target, &GetSession { ticket: None })?;
+        let has_token = matches!(target.credentials, Credentials::Token(_));
+        let account = match (session.name, session.role) {
+            (Some(name), Some(role)) => format!("as {name} ({role})"),
+            (None, Some(role)) if !has_token => format!("without a user ({role})"),
+            _ => {
+                return Err(CommandError::new(
+                    FailureKind::Forbidden,
+                    "the server does not know the token",
+                ));
+            }
+        };
+
+        let name = self.name.or(earlier.map(|(name, _)| name));
+        let name = name.unwrap_or_else(|| target.server.address.to_string());
+        saved.contexts.insert(name.clone(), to_context(&target, user));
+        saved.current = Some(name.clone());
+        saved.save()?;
+        let server = target.origin();
+        print::text(&format!("commands now use {server} {account}; the context is `{name}`"))
+    }
+}
+
+/// The context of this server from an earlier login, with its name.
+fn earlier_context(saved: &SavedContexts, target: &ServerTarget) -> Option<(String, SavedContext)> {
+    let of_server = || {
+        saved
+            .contexts
+            .iter()
+            .filter(|(_, context)| context.server == target.origin())
+    };
+    let token = match &target.credentials {
+        Credentials::Token(token) => Some(token),
+        _ => None,
+    };
+    let in_use = of_server().find(|(_, context)| context.token.as_ref() == token);
+    let (name, context) = in_use.or_else(|| of_server().next())?;
+    Some((name.clone(), context.clone()))
+}
+
+/// Sends a request with other credentials than those of the command line.
+pub(super) fn send<E: Endpoint>(target: &ServerTarget, request: &E) -> Result<E::Response, CommandError> {
+    let api = connect(target)?;
+    block_on(unless_silent(&api, async { Ok(api.send(request).await?) }))
+}
+
+fn ask_user() -> Result<String, CommandError> {
+    if !io::stdin().is_terminal() {
+        let message = "the server needs an account; use `--user NAME` or ORANA_TOKEN";
+        return Err(CommandError::new(FailureKind::Forbidden, message));
+    }
+    let name = Input::<String>::new().with_prompt("User").interact_text();
+    name.map_err(|error| CommandError::new(FailureKind::Failed, format!("cannot read the user: {error}")))
+}
+
+fn ask_password(target: &ServerTarget, user: String) -> Result<Credentials, CommandError> {
+    check_privacy(target)?;
+    let password = password::of_user(&user)?;
+    Ok(Credentials::Password { user, password })
+}
+
+fn to_context(target: &ServerTarget, user: Option<String>) -> SavedContext {
+    // Later commands run in other directories.
+    let absolute = |file: PathBuf| std::path::absolute(&file).unwrap_or(file);
+    let files = target.tls.clone().unwrap_or_default();
+    SavedContext {
+        server: target.origin(),
+        ca: files.authority.map(absolute),
+        certificate: files.certificate.map(absolute),
+        key: files.key.map(absolute),
+        token: match &target.credentials {
+            Credentials::Token(token) => Some(token.clone()),
+            Credentials::Anonymous | Credentials::Password { .. } => None,
+        },
+        user,
+        allow_plain: target.allows_plain,
+    }
+}

@@ -1,0 +1,69 @@
+//! Asks before a change that is hard to notice or to take back.
+
+use std::io::{self, IsTerminal};
+
+use clap::Args;
+use dialoguer::Confirm;
+use orana_api::changes::ChangeResult;
+use orana_core::escape_control;
+
+use crate::failure::{CommandError, FailureKind};
+
+/// The option `--yes`. Subcommands inherit it.
+#[derive(Args, Default)]
+pub(crate) struct ConfirmationArgs {
+    /// Do not ask before a risky change
+    #[arg(short = 'y', long, global = true)]
+    yes: bool,
+}
+
+impl ConfirmationArgs {
+    /// Asks whether to go on despite the `risk`, a statement such as "this deletes 3 configurations". Fails if the
+    /// user declines, and if there is neither a terminal nor `--yes`.
+    pub(crate) fn ask(&self, risk: &str) -> Result<(), CommandError> {
+        if self.yes {
+            return Ok(());
+        }
+        if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+            let message = format!("{risk}; nothing was changed, because there is no terminal to ask: add `--yes`");
+            return Err(CommandError::new(FailureKind::Failed, message));
+        }
+        let question = format!("{}. Go on?", escape_control(risk));
+        let answer = Confirm::new().with_prompt(question).default(false);
+        match answer.wait_for_newline(true).interact() {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(CommandError::new(FailureKind::Failed, "nothing was changed")),
+            Err(error) => Err(CommandError::new(FailureKind::Failed, format!("cannot ask: {error}"))),
+        }
+    }
+
+    /// Asks if the change cuts off consumers, or names a method that no provider has. `dry_run` plans the change;
+    /// with `--yes` it is not called.
+    pub(crate) fn ask_if_risky(
+        &self,
+        dry_run: impl FnOnce() -> Result<ChangeResult, CommandError>,
+    ) -> Result<(), CommandError> {
+        if self.yes {
+            return Ok(());
+        }
+        let risks = risks(&dry_run()?);
+        if risks.is_empty() {
+            return Ok(());
+        }
+        self.ask(&risks.join("; "))
+    }
+}
+
+fn risks(plan: &ChangeResult) -> Vec<String> {
+    let mut risks = Vec::new();
+    if let Some(effect) = &plan.effect
+        && effect.consumers.without_provider > 0
+    {
+        let names = effect.consumers.names.join(", ");
+        risks.push(match effect.consumers.without_provider {
+            1 => format!("this leaves 1 consumer without a provider: {names}"),
+            count => format!("this leaves {count} consumers without a provider: {names}"),
+        });
+    }
+    risks
+}

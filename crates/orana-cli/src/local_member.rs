@@ -1,0 +1,99 @@
+//! Lets commands on the machine of a member find its certificates, so that they need no options for TLS.
+//!
+//! For each port with TLS, `orana server` listens on an abstract Unix socket that is named after the address of
+//! the port. Such a socket needs no directory that server and user share, and ends with the process. It tells only
+//! the path of the certificates; the rights of these files decide who can use them.
+
+use std::io::{self, Read, Write};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::os::unix::net::{SocketAddr as UnixAddress, UnixListener, UnixStream};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use orana_server::config::{ServerConfig, TlsMode};
+use orana_tls::{ClientAuthentication, TlsClientFiles};
+use serde::{Deserialize, Serialize};
+
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
+const MAX_ANSWER_BYTES: u64 = 16 << 10;
+
+/// A port with TLS of a member on this machine.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LocalPort {
+    certificates: PathBuf,
+    needs_client_certificate: bool,
+    /// Whether the port refuses plain text.
+    pub(crate) needs_tls: bool,
+}
+
+impl LocalPort {
+    /// The port at `HOST:PORT`, if it has TLS and belongs to a member on this machine.
+    pub(crate) fn find(address: &str) -> Option<LocalPort> {
+        let addresses = address.to_socket_addrs().ok()?;
+        // Only an address of this machine can be bound.
+        let mut own = addresses.filter(|address| UdpSocket::bind((address.ip(), 0)).is_ok());
+        own.find_map(|address| {
+            let bound: [IpAddr; 3] = [address.ip(), Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()];
+            bound.into_iter().find_map(|ip| ask((ip, address.port()).into()).ok())
+        })
+    }
+
+    /// The files with which a client connects.
+    pub(crate) fn files(&self) -> TlsClientFiles {
+        let of_member = |name| self.needs_client_certificate.then(|| self.certificates.join(name));
+        TlsClientFiles {
+            authority: Some(self.certificates.join("ca.pem")),
+            certificate: of_member("certificate.pem"),
+            key: of_member("key.pem"),
+        }
+    }
+}
+
+/// Answers for the port at `address` until the process ends. Does nothing for a port without TLS.
+pub(crate) fn announce(address: SocketAddr, mode: TlsMode, config: &ServerConfig) -> io::Result<()> {
+    let Some(certificates) = &config.certificates else {
+        return Ok(());
+    };
+    if mode == TlsMode::Off {
+        return Ok(());
+    }
+    let needs_client_certificate = config.client_certificates == ClientAuthentication::Required;
+    let answer = serde_json::to_vec(&LocalPort {
+        certificates: std::path::absolute(certificates)?,
+        needs_client_certificate,
+        needs_tls: mode == TlsMode::Required || needs_client_certificate,
+    })?;
+    let listener = UnixListener::bind_addr(&socket_of(address)?)?;
+    std::thread::Builder::new()
+        .name("local-port".to_owned())
+        .spawn(move || {
+            loop {
+                match listener.accept() {
+                    // The answer fits into the buffer of the socket, so no client can block this thread.
+                    Ok((mut client, _)) => drop(client.write_all(&answer)),
+                    // The process is out of file descriptors.
+                    Err(_) => std::thread::sleep(READ_TIMEOUT),
+                }
+            }
+        })?;
+    Ok(())
+}
+
+fn ask(address: SocketAddr) -> io::Result<LocalPort> {
+    let member = UnixStream::connect_addr(&socket_of(address)?)?;
+    member.set_read_timeout(Some(READ_TIMEOUT))?;
+    let mut answer = Vec::new();
+    member.take(MAX_ANSWER_BYTES).read_to_end(&mut answer)?;
+    Ok(serde_json::from_slice(&answer)?)
+}
+
+#[cfg(target_os = "linux")]
+fn socket_of(address: SocketAddr) -> io::Result<UnixAddress> {
+    use std::os::linux::net::SocketAddrExt;
+    UnixAddress::from_abstract_name(format!("orana/{address}"))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn socket_of(_: SocketAddr) -> io::Result<UnixAddress> {
+    Err(io::ErrorKind::Unsupported.into())
+}
