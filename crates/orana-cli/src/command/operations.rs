@@ -217,7 +217,7 @@ pub(super) fn rules(
         ..ListRules::default()
     })?;
     let rows = list.rules.iter().map(|rule| {
-        let ConfigSummary { name, current } = &rule.config;
+        let ConfigSummary { name, current, .. } = &rule.config;
         row([
             &name.key,
             &rule.state.to_string(),
@@ -249,7 +249,7 @@ pub(super) fn configurations(SearchArgs { subject, scope }: SearchArgs) -> Resul
         size: Some(MAX_PAGE_SIZE),
         ..ListConfigs::default()
     })?;
-    let rows = list.configs.iter().map(|ConfigSummary { name, current }| {
+    let rows = list.configs.iter().map(|ConfigSummary { name, current, .. }| {
         row([
             &name.namespace,
             &name.group,

@@ -79,8 +79,10 @@ pub struct ConfigListener {
     pub address: SocketAddr,
     /// What it has said about itself.
     pub label: ClientLabel,
-    /// Whether it was told of the latest change.
+    /// Whether it has the latest change. A ZooKeeper client has it when it watches again.
     pub is_current: bool,
+    /// What decides which release it gets; `None` if its protocol has no gray releases.
+    pub client: Option<crate::ConfigClient>,
 }
 
 /// A front-end whose clients keep a connection. Both functions may block.

@@ -51,6 +51,12 @@ impl OperationError {
         self.0.code
     }
 
+    /// The same as a finding that does not stop a change.
+    pub(crate) fn into_message(self) -> Message {
+        let Problem { cause, detail, .. } = *self.0;
+        cause.map_or_else(|| detail.into(), |cause| *cause)
+    }
+
     /// The problem as the client gets it.
     pub fn into_problem(self) -> Box<Problem> {
         self.0
@@ -99,7 +105,22 @@ impl From<CatalogError> for OperationError {
                 ProblemCode::Unavailable
             }
         };
-        OperationError::new(code, error.to_string())
+        OperationError::new(code, translatable(&error))
+    }
+}
+
+/// The text of the error, with a code if a user of the console can meet it.
+fn translatable(error: &CatalogError) -> Message {
+    let coded = match error {
+        CatalogError::Protected(key) => message!("config-protected", "{key}", key = key),
+        CatalogError::Replaced(key) => message!("config-replaced", "{key}", key = key),
+        CatalogError::Contested(key) => message!("config-contested", "{key}", key = key),
+        CatalogError::TooLarge(bytes) => message!("config-too-large", "{count}", count = bytes),
+        _ => Message::default(),
+    };
+    Message {
+        text: error.to_string(),
+        ..coded
     }
 }
 

@@ -47,6 +47,9 @@ pub(crate) fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
     let has_password = |word: &str| word.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
     let mut secret_depth = None;
     let mask = |line: &str| {
+        if line.trim().is_empty() {
+            return line.to_owned();
+        }
         let depth = line.len() - line.trim_start().len();
         if secret_depth.is_some_and(|outer| depth > outer || (depth == outer && line.trim_start().starts_with("- "))) {
             return format!("{}{MASK}\n", line.split_at(depth).0);

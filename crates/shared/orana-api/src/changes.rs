@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::configs::ConfigName;
-use crate::{ExportFormat, ListOptions, ListRequest, PointInTime, TextList, TimeSpan};
+use crate::{ExportFormat, ListOptions, ListRequest, Message, PointInTime, TextList, TimeSpan};
 
 /// What an operator wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -180,6 +180,9 @@ pub struct ChangeResult {
     pub effect: Option<ChangeEffect>,
     /// What may surprise the operator.
     pub warnings: Vec<String>,
+    /// The same with codes and arguments.
+    #[serde(default)]
+    pub findings: Vec<Message>,
 }
 
 /// The change of one configuration.
@@ -285,7 +288,7 @@ pub struct AuditEntry {
     pub result: AuditResult,
     /// The configurations that it has written.
     pub texts: Vec<ConfigName>,
-    /// The changed values, as `OLD -> NEW`.
+    /// The changed values, as `OLD -> NEW`. Secrets are masked for all users.
     pub change: Option<String>,
 }
 

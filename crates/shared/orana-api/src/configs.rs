@@ -1,12 +1,18 @@
 //! Configurations with their versions, gray releases and drafts. A rule is a configuration that Dubbo reads,
 //! so each request for one configuration also has a path below `/v1/rules`.
 
-use std::net::SocketAddr;
+mod drafts;
+mod gray;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::drafts::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
+pub use self::gray::{
+    ConfigListener, EndGrayRelease, GrayRelease, GrayResult, ListListeners, ListenerCounts, ListenerList,
+    StartGrayRelease,
+};
 use crate::changes::ChangeResult;
-use crate::{Page, PathField, PathValues, Problem, Protocol, TimeSpan, Written};
+use crate::{Message, Page, PathField, PathValues, Problem, TimeSpan};
 
 /// The largest text of a configuration, for all protocols.
 pub const MAX_CONFIG_BYTES: usize = 10 << 20;
@@ -40,6 +46,12 @@ impl ConfigPath {
             group: group.to_owned(),
             key: key.to_owned(),
         })
+    }
+}
+
+impl From<ConfigName> for ConfigPath {
+    fn from(name: ConfigName) -> ConfigPath {
+        ConfigPath::Config(name)
     }
 }
 
@@ -109,6 +121,8 @@ pub struct VersionSummary {
     pub client: Option<String>,
     /// The reason that the author has given.
     pub reason: Option<String>,
+    /// The changed values, as `OLD -> NEW` with masked secrets. Only the list of versions has them.
+    pub change: Option<String>,
 }
 
 /// A configuration with its present version.
@@ -121,6 +135,8 @@ pub struct ConfigSummary {
     /// Its present version.
     #[serde(flatten)]
     pub current: VersionSummary,
+    /// The start of its open gray release, in milliseconds since 1970.
+    pub gray_since: Option<i64>,
 }
 
 list_request! {
@@ -130,6 +146,17 @@ list_request! {
         pub namespace: Option<String>,
         /// Only this group.
         pub group: Option<String>,
+        /// Only this format, such as `yaml`.
+        #[serde(rename = "type")]
+        pub config_type: Option<String>,
+        /// Only those of this application.
+        pub application: Option<String>,
+        /// Only those with this tag.
+        pub tag: Option<String>,
+        /// Lists the deleted configurations and rules that can be restored instead.
+        pub deleted: Option<bool>,
+        /// Adds `details` to a page of at most 200 rows.
+        pub details: Option<bool>,
     }
 }
 endpoint!(ListConfigs => ConfigList, GET "/v1/configs", Query);
@@ -145,6 +172,39 @@ pub struct ConfigList {
     pub configs: Vec<ConfigSummary>,
     /// False if the search had no time for all texts.
     pub complete: bool,
+    /// Only if the request asks for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<ConfigListDetails>,
+}
+
+/// The values that the filters of a list can have, and what is going on with its rows.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigListDetails {
+    /// The groups in the namespace, whatever the other filters are.
+    pub groups: Vec<String>,
+    /// Likewise, the formats.
+    pub types: Vec<String>,
+    /// Likewise, the applications.
+    pub applications: Vec<String>,
+    /// Likewise, the tags.
+    pub tags: Vec<String>,
+    /// The number of deleted configurations that can be restored.
+    pub deleted: usize,
+    /// The number of open gray releases.
+    pub gray_releases: usize,
+    /// One for each row, in the same order.
+    pub activity: Vec<ConfigActivity>,
+}
+
+/// Who follows and edits a configuration.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigActivity {
+    /// Its listeners.
+    pub listeners: ListenerCounts,
+    /// Whether the client has a draft of it.
+    pub has_draft: bool,
 }
 
 /// Whether a rule has an effect.
@@ -226,35 +286,28 @@ pub struct Config {
     pub summary: ConfigSummary,
     /// Its text. Viewers see no secrets.
     pub text: String,
+    /// The text as viewers see it, if it differs from `text`.
+    pub masked_text: Option<String>,
+    /// The syntax that is checked: its format, or else the end of its key. That of a rule is `yaml`.
+    #[serde(default)]
+    pub syntax: String,
     /// The value for `If-Match`.
     pub etag: String,
     /// The number of the command that has written it.
     pub revision: i64,
     /// Findings about its syntax.
     pub warnings: Vec<String>,
+    /// The same with codes and arguments.
+    #[serde(default)]
+    pub findings: Vec<Message>,
     /// The clients of all members that follow it.
     pub listeners: Vec<ConfigListener>,
-    /// The clients that get the text of a gray release.
+    /// Its open gray release.
+    pub gray: Option<GrayRelease>,
+    /// The clients that get the text of a gray release by address.
     pub gray_addresses: Option<Vec<String>>,
-    /// The text that these clients get.
+    /// The text of the gray release.
     pub gray_text: Option<String>,
-}
-
-/// A client that follows a configuration.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct ConfigListener {
-    /// Its protocol.
-    pub frontend: Protocol,
-    /// Its connection.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub address: SocketAddr,
-    /// Whether it was told of the latest change.
-    pub current: bool,
-    /// Its application, if it has sent one.
-    pub application: Option<String>,
-    /// The name and version of its client library, if it has sent them.
-    pub client_version: Option<String>,
 }
 
 /// Checks and writes a configuration. Absent attributes stay as they are.
@@ -329,52 +382,47 @@ endpoint!(
     path(config), dry_run(dry_run)
 );
 
-/// Shows a text to the Nacos clients at some addresses first.
+/// Deletes several configurations of one namespace as one change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct StartGrayRelease {
+pub struct DeleteConfigs {
+    /// Their namespace.
+    pub namespace: String,
+    /// From 1 to 1,000 names, as `GROUP/KEY`.
+    pub configs: Vec<String>,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(DeleteConfigs => ChangeResult, POST "/v1/configs/delete", Json, dry_run(dry_run));
+
+/// Publishes an earlier version again, with its attributes. This also restores a deleted configuration.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RestoreVersion {
     /// The configuration.
     #[serde(skip)]
     pub config: ConfigPath,
-    /// The text for those clients.
+    /// The version.
     #[serde(skip)]
-    pub text: String,
-    /// Their IP addresses, with commas between them.
-    pub addresses: String,
+    pub number: u64,
+    /// The `etag` that the configuration must have.
+    pub if_match: Option<String>,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
     /// For the audit log.
     pub reason: Option<String>,
 }
 endpoint!(
-    StartGrayRelease => GrayResult, PUT "/v1/configs/{namespace}/{group}/{key}/gray" | "/v1/rules/{key}/gray", Text,
-    path(config), text(text)
+    RestoreVersion => ChangeResult,
+    POST "/v1/configs/{namespace}/{group}/{key}/versions/{number}/restore" | "/v1/rules/{key}/versions/{number}/restore",
+    Json, path(config, number), dry_run(dry_run)
 );
-
-/// Ends a gray release.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct EndGrayRelease {
-    /// The configuration.
-    #[serde(skip)]
-    pub config: ConfigPath,
-    /// For the audit log.
-    pub reason: Option<String>,
-}
-endpoint!(
-    EndGrayRelease => GrayResult, DELETE "/v1/configs/{namespace}/{group}/{key}/gray" | "/v1/rules/{key}/gray", Query,
-    path(config)
-);
-
-/// The start or the end of a gray release.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct GrayResult {
-    /// The number of the command.
-    pub revision: i64,
-    /// Findings about the syntax of the text.
-    pub warnings: Vec<String>,
-}
 
 list_request! {
     /// Lists the history of a configuration, the newest version first.
@@ -460,72 +508,3 @@ pub struct VersionDiff {
     /// In the unified format.
     pub diff: String,
 }
-
-/// Shows the client's draft of a configuration, and its other editors.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct GetDraft {
-    /// The configuration.
-    #[serde(skip)]
-    pub config: ConfigPath,
-}
-endpoint!(
-    GetDraft => DraftStatus, GET "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Query,
-    path(config)
-);
-
-/// The drafts of a configuration.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct DraftStatus {
-    /// The client's own draft.
-    pub draft: Option<Draft>,
-    /// The other users that have saved a draft in the last minutes.
-    pub editors: Vec<String>,
-}
-
-/// An unpublished text.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct Draft {
-    /// The text.
-    pub text: String,
-    /// The `etag` of the text that the author started from.
-    pub based_on: Option<String>,
-    /// When it was saved, in milliseconds since 1970.
-    pub at: i64,
-}
-
-/// Saves a draft.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PutDraft {
-    /// The configuration.
-    #[serde(skip)]
-    pub config: ConfigPath,
-    /// The text, of at most 128 KiB.
-    #[serde(skip)]
-    pub text: String,
-    /// The `etag` of the text that the author started from.
-    pub based_on: Option<String>,
-}
-endpoint!(
-    PutDraft => Written, PUT "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Text,
-    path(config), text(text)
-);
-
-/// Discards the client's draft.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct DeleteDraft {
-    /// The configuration.
-    #[serde(skip)]
-    pub config: ConfigPath,
-}
-endpoint!(
-    DeleteDraft => Written, DELETE "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Query,
-    path(config)
-);

@@ -332,7 +332,7 @@ impl OperationDriver {
             config: config.config_path(),
             text,
             addresses: addresses.to_owned(),
-            reason: None,
+            ..StartGrayRelease::default()
         };
         self.member().operate(&request).map(drop)
     }

@@ -243,7 +243,8 @@ impl ConfigId {
         ids
     }
 
-    pub(crate) fn with_gray_release(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
+    /// The configurations that have a gray release, in one namespace or in all.
+    pub fn with_gray_release(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let mut ids = Vec::new();
         let is_wanted = |name: &&str| namespace.is_none_or(|wanted| wanted == *name);
         for namespace in state.record_names(&[GRAY_AREA]).filter(is_wanted) {
@@ -256,6 +257,13 @@ impl ConfigId {
             }
         }
         ids
+    }
+
+    /// The deleted configurations of which the history still has a text, sorted.
+    pub fn deleted(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
+        let ids = state.deleted_texts().filter_map(|(path, _)| ConfigId::of_path(path));
+        let wanted = ids.filter(|id| namespace.is_none_or(|wanted| *id.namespace == *wanted));
+        wanted.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// The mappings and metadata documents in the tree. Dubbo applications write them, and Nacos clients list

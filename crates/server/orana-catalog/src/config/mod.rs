@@ -17,6 +17,8 @@ mod stored;
 mod tests;
 mod watches;
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 pub(crate) use dubbo::{mapped_applications, provided_services};
@@ -78,17 +80,41 @@ pub struct ConfigAttributes {
 pub enum Audience {
     /// Those with one of these IP addresses. A configuration has one such release.
     Addresses(Vec<String>),
+    /// Those with this label, as `KEY=VALUE`. A configuration has one such release.
+    Label(String),
     /// Those with this tag.
     Tag(String),
 }
 
 /// A client, as far as it decides which version it gets.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigClient {
-    /// Its IP address.
+    /// The IP address that it has reported, or else that of its connection.
     pub address: String,
     /// The tag from its settings; empty for none.
     pub tag: String,
+    /// The labels from its settings, as `KEY=VALUE`.
+    pub labels: Arc<[String]>,
+}
+
+impl Audience {
+    /// Whether the client is one of them.
+    pub fn includes(&self, client: &ConfigClient) -> bool {
+        match self {
+            Audience::Addresses(addresses) => addresses.contains(&client.address),
+            Audience::Label(label) => client.labels.contains(label),
+            Audience::Tag(tag) => *tag == client.tag,
+        }
+    }
+
+    /// A client of several audiences gets the release with the lowest number.
+    fn rank(&self) -> u8 {
+        match self {
+            Audience::Addresses(_) => 0,
+            Audience::Label(_) => 1,
+            Audience::Tag(_) => 2,
+        }
+    }
 }
 
 impl Version {
@@ -102,13 +128,12 @@ impl Version {
     }
 }
 
-/// The entry that a client gets: the one for its address, else the one for its tag, else the one without an
-/// audience.
+/// The entry that a client gets: the one for its address, else for its label, else for its tag, else the one
+/// without an audience.
 fn select<'a, T>(entries: impl Iterator<Item = (Option<&'a Audience>, T)>, client: &ConfigClient) -> Option<T> {
     let ranked = entries.filter_map(|(audience, entry)| match audience {
-        Some(Audience::Addresses(addresses)) => addresses.contains(&client.address).then_some((0, entry)),
-        Some(Audience::Tag(tag)) => (*tag == client.tag).then_some((1, entry)),
-        None => Some((2, entry)),
+        Some(audience) => audience.includes(client).then(|| (audience.rank(), entry)),
+        None => Some((u8::MAX, entry)),
     });
     ranked.min_by_key(|(rank, _)| *rank).map(|(_, entry)| entry)
 }

@@ -10,6 +10,7 @@ use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version,
 use crate::{Catalog, CatalogError, DamagedRecord, record};
 
 const BY_ADDRESS: &str = "beta";
+const BY_LABEL: &str = "label";
 const BY_TAG: &str = "tag:";
 
 /// A configuration at one revision. It may not exist.
@@ -73,6 +74,9 @@ pub(crate) struct VersionRecord {
     /// Of a gray release by address.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) addresses: Vec<String>,
+    /// Of a gray release by label.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) label: String,
     #[serde(flatten)]
     pub(crate) attributes: ConfigAttributes,
 }
@@ -84,6 +88,10 @@ impl VersionRecord {
             addresses: match audience {
                 Some(Audience::Addresses(addresses)) => addresses.clone(),
                 _ => Vec::new(),
+            },
+            label: match audience {
+                Some(Audience::Label(label)) => label.clone(),
+                _ => String::new(),
             },
             attributes: version.attributes.clone(),
         })
@@ -101,6 +109,7 @@ impl Audience {
     pub(super) fn record_name(&self) -> String {
         match self {
             Audience::Addresses(_) => BY_ADDRESS.to_owned(),
+            Audience::Label(_) => BY_LABEL.to_owned(),
             Audience::Tag(tag) => format!("{BY_TAG}{tag}"),
         }
     }
@@ -209,7 +218,7 @@ impl Config {
         select(self.releases().map(|release| (release.audience, release)), client)
     }
 
-    /// The gray release by address, or the one for the same tag.
+    /// The gray release by address, the one by label, or the one for the same tag.
     pub fn gray_like(&self, audience: &Audience) -> Option<&GrayRelease> {
         let name = audience.record_name();
         self.gray.iter().find(|gray| gray.audience.record_name() == name)
@@ -241,6 +250,7 @@ fn read_gray(state: &State, id: &ConfigId) -> Result<Vec<GrayRelease>, DamagedRe
         };
         let audience = match name.strip_prefix(BY_TAG) {
             Some(tag) => Audience::Tag(tag.to_owned()),
+            None if name == BY_LABEL => Audience::Label(std::mem::take(&mut stored.value.label)),
             None => Audience::Addresses(std::mem::take(&mut stored.value.addresses)),
         };
         releases.push(GrayRelease {

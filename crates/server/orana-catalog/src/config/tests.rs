@@ -110,15 +110,18 @@ fn a_client_gets_the_most_special_release() {
         Some(Audience::Addresses(vec!["10.0.0.1".into()])),
         version("address", "yaml"),
     );
+    fixture.write(&id, Some(Audience::Label("zone=a/1".into())), version("label", ""));
     let config = fixture.config(&id);
-    for (address, tag, expected) in [
-        ("10.0.0.1", "beta", "address"),
-        ("10.0.0.2", "beta", "tag"),
-        ("10.0.0.2", "", "all"),
+    for (address, label, tag, expected) in [
+        ("10.0.0.1", "zone=a/1", "beta", "address"),
+        ("10.0.0.2", "zone=a/1", "beta", "label"),
+        ("10.0.0.2", "zone=b", "beta", "tag"),
+        ("10.0.0.2", "zone=b", "", "all"),
     ] {
         let client = ConfigClient {
             address: address.into(),
             tag: tag.into(),
+            labels: [label.to_owned()].into(),
         };
         assert_eq!(
             config.release_for(&client).expect("a release").stored.version.text,

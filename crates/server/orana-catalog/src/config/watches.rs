@@ -19,6 +19,8 @@ use tokio::sync::Notify;
 use super::{Audience, Config, ConfigClient, ConfigId, select};
 use crate::{Catalog, CatalogError, ConfigListener};
 
+const MD5_DIGITS: usize = 32;
+
 /// The checksum of each version that clients can get.
 type Checksums = Vec<(Option<Audience>, String)>;
 
@@ -68,6 +70,8 @@ pub struct ConfigSubscription {
     catalog: Arc<Catalog>,
     config: Arc<WatchedConfig>,
     number: u64,
+    /// The checksum of the text that the client has named or read last.
+    known_md5: String,
     _reservation: Reservation,
 }
 
@@ -140,6 +144,7 @@ impl Catalog {
             catalog: self.clone(),
             config,
             number,
+            known_md5: String::new(),
             _reservation: reservation,
         })
     }
@@ -243,6 +248,18 @@ impl ConfigSubscription {
         let checksums = self.config.checksums(&self.catalog.member);
         let entries = checksums.iter().map(|(audience, md5)| (audience.as_ref(), md5));
         select(entries, client).cloned().unwrap_or_default()
+    }
+
+    /// The client has said that it has the text with this checksum, or has just read it.
+    pub fn note_md5(&mut self, md5: &str) {
+        // A longer one is no checksum, and must not be kept.
+        let md5 = if md5.len() <= MD5_DIGITS { md5 } else { "?" };
+        md5.clone_into(&mut self.known_md5);
+    }
+
+    /// Whether the client has the text that it would get now.
+    pub fn is_current(&self, client: &ConfigClient) -> bool {
+        self.known_md5 == self.md5(client)
     }
 }
 

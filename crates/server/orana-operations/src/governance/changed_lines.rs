@@ -1,14 +1,15 @@
 //! The lines that a change has removed and added, for searches and lists. Their order does not count.
+//! Secrets are masked for all users, because lists are seen over a shoulder and exported.
 
 use std::collections::HashMap;
 
 use orana_access::Caller;
-use orana_catalog::{DamagedRecord, recorded_writes};
+use orana_catalog::{ConfigId, DamagedRecord, recorded_writes};
 use orana_state::State;
 use orana_state::audit::AuditEntry;
 
 use super::versions::text_of;
-use crate::masking::{mask_text, sees_secrets};
+use crate::masking::mask_text;
 
 const MAX_SHOWN_BYTES: usize = 80;
 /// The beginnings of the lines that say nothing about a new or deleted rule.
@@ -20,43 +21,41 @@ pub(crate) struct ChangedLines {
     added: Vec<String>,
 }
 
-/// The lines that `text` has more often than `other`, without indentation and list marks.
-fn surplus<'a>(text: &'a str, other: &str) -> Vec<&'a str> {
+/// The lines that `text` has more often than `other`, without secrets, indentation and list marks.
+fn surplus(text: &str, other: &str) -> Vec<String> {
     let mut counts = HashMap::<&str, usize>::new();
     for line in other.lines() {
         *counts.entry(line.trim()).or_default() += 1;
     }
     let mut lines = Vec::new();
-    for line in text.lines().map(str::trim) {
-        match counts.get_mut(line) {
+    for (line, masked) in text.lines().zip(mask_text(text, false).lines()) {
+        match counts.get_mut(line.trim()) {
             Some(count) if *count > 0 => *count -= 1,
-            _ => lines.push(line.trim_start_matches("- ")),
+            _ => lines.push(masked.trim().trim_start_matches("- ").to_owned()),
         }
     }
     lines
 }
 
 impl ChangedLines {
-    /// Reads the kept versions, without the texts and secrets that the client may not see. The entry must be
-    /// visible to the client.
+    /// Reads the kept versions, without the texts that the client may not see. The entry must be visible to the
+    /// client.
     pub(crate) fn read(state: &State, entry: &AuditEntry, caller: &Caller) -> Result<ChangedLines, DamagedRecord> {
         let mut changed = ChangedLines::default();
         for write in recorded_writes(state, entry)? {
-            if !caller.overrides_access_lists() && write.id.is_protected(state) {
-                continue;
-            }
-            let [before, after] =
-                [&write.before, &write.after].map(|version| mask_text(text_of(version.as_ref()), sees_secrets(caller)));
-            let has_frame = write.id.is_rule() && (before.is_empty() || after.is_empty());
-            let is_content = |line: &&str| !has_frame || !RULE_FRAME.iter().any(|start| line.starts_with(start));
-            for (lines, text, other) in [
-                (&mut changed.removed, &before, &after),
-                (&mut changed.added, &after, &before),
-            ] {
-                lines.extend(surplus(text, other).into_iter().filter(is_content).map(str::to_owned));
+            if caller.overrides_access_lists() || !write.id.is_protected(state) {
+                changed.add(&write.id, text_of(write.before.as_ref()), text_of(write.after.as_ref()));
             }
         }
         Ok(changed)
+    }
+
+    pub(super) fn add(&mut self, id: &ConfigId, before: &str, after: &str) {
+        let has_frame = id.is_rule() && (before.is_empty() || after.is_empty());
+        let is_content = |line: &String| !has_frame || !RULE_FRAME.iter().any(|start| line.starts_with(start));
+        self.removed
+            .extend(surplus(before, after).into_iter().filter(is_content));
+        self.added.extend(surplus(after, before).into_iter().filter(is_content));
     }
 
     pub(crate) fn search_text(&self) -> String {
@@ -85,5 +84,23 @@ impl ChangedLines {
                 .map(|side| side.unwrap_or_else(|| "(none)".to_owned()))
                 .join(" -> ")
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_summary_says_that_a_secret_has_changed_but_not_how() {
+        let mut lines = ChangedLines::default();
+        let id = ConfigId::new("public", "G", "a.yaml").unwrap();
+        lines.add(
+            &id,
+            "password: old\nsize: 1\nsame: 1",
+            "password: new\nsize: 2\nsame: 1",
+        );
+        let expected = "password:******, size: 1 -> password:******, size: 2";
+        assert_eq!(lines.summary().as_deref(), Some(expected));
     }
 }

@@ -134,7 +134,7 @@ impl IntentScope {
             writes.push(PlannedWrite::new(&present, after));
         }
         let mut change = PlannedChange::new(&request.intent.to_string(), &self.subject, writes);
-        change.warnings = plan.warnings;
+        change.warnings = plan.warnings.into_iter().map(Into::into).collect();
         Ok(change)
     }
 }
@@ -204,6 +204,7 @@ impl Operations {
                     writes: details.writes,
                     effect: None,
                     warnings: Vec::new(),
+                    findings: Vec::new(),
                 });
             }
             let scope = IntentScope::find(&snapshot, caller, &request)?;

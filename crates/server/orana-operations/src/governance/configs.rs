@@ -1,39 +1,29 @@
-//! Lists, shows, writes and deletes configurations, and starts and ends their gray releases.
+//! Shows, writes and deletes configurations.
 
-use std::net::IpAddr;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::{
-    self as api, ConfigList, ConfigListener, ConfigPath, ConfigSummary, DeleteConfig, EndGrayRelease, GetConfig,
-    GrayResult, ListConfigs, PutConfig, StartGrayRelease, WrittenConfig,
+    self as api, ConfigPath, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
 };
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_api::{CurrentText, Problem, ProblemCode, TextList};
-use orana_catalog::{
-    Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot, Version, check_rights,
-};
+use orana_api::{CurrentText, Message, Problem, ProblemCode, TextList, message};
+use orana_catalog::{Access, CatalogError, Config, ConfigId, Snapshot, Version, check_rights};
 
+use super::gray::{self, gray_write};
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
-use super::versions::{describe_current, etag, summarize_config, text_of, unified_diff};
+use super::versions::{describe_current, etag, text_of, unified_diff};
 use super::{describe_config_id, validation};
-use crate::inventory::describe_frontend;
 use crate::masking::{mask_text, sees_secrets};
-use crate::operations::audit_note;
-use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
-/// After this time, a search looks at names only.
-const CONTENT_SEARCH_TIME: Duration = Duration::from_millis(200);
-const MAX_GRAY_ADDRESSES: usize = 1_000;
-/// Stands for the gray release by address, whichever addresses it has.
-const BY_ADDRESS: Audience = Audience::Addresses(Vec::new());
+const MAX_DELETIONS: usize = 1_000;
 
 /// What a writer expects of the present version.
 #[derive(Clone, Copy)]
-enum Precondition<'a> {
+pub(super) enum Precondition<'a> {
     /// It has this entity tag; `*` stands for any.
     Matches(&'a str),
     IsNew,
@@ -51,7 +41,7 @@ impl Precondition<'_> {
     }
 
     /// Refuses a write that is not based on the present text.
-    fn check(self, write: &PlannedWrite, caller: &Caller) -> OperationResult<()> {
+    pub(super) fn check(self, write: &PlannedWrite, caller: &Caller) -> OperationResult<()> {
         let tag = write.before.as_ref().map(|_| etag(write.changed));
         // A configuration with only a gray release has a tag, but no version for all clients.
         let has_own_tag = matches!(self, Precondition::Matches(known) if known == etag(write.changed));
@@ -59,10 +49,7 @@ impl Precondition<'_> {
             return Ok(());
         }
         let present = text_of(write.before.as_ref());
-        let detail = format!(
-            "another client has changed `{}` since it was read",
-            write.id.shown_key()
-        );
+        let replaced = OperationError::from(CatalogError::Replaced(write.id.shown_key()));
         Err(Problem {
             current: Some(CurrentText {
                 text: mask_text(present, sees_secrets(caller)).into_owned(),
@@ -73,7 +60,7 @@ impl Precondition<'_> {
                 text_of(write.after.as_ref()),
                 sees_secrets(caller),
             )),
-            ..Problem::new(ProblemCode::PreconditionFailed, detail)
+            ..*replaced.into_problem()
         }
         .into())
     }
@@ -93,11 +80,12 @@ fn config_id(path: &ConfigPath) -> OperationResult<ConfigId> {
 }
 
 fn missing(id: &ConfigId) -> OperationError {
-    OperationError::not_found(format!(
-        "there is no configuration `{}` in the group `{}` of the namespace `{}`",
-        id.shown_key(),
-        id.group,
-        id.namespace
+    OperationError::not_found(message!(
+        "unknown-config",
+        "there is no configuration `{key}` in the group `{group}` of the namespace `{namespace}`",
+        key = id.shown_key(),
+        group = id.group,
+        namespace = id.namespace
     ))
 }
 
@@ -126,56 +114,20 @@ fn requested_version(present: Option<&Version>, request: &mut PutConfig) -> Vers
     version
 }
 
-fn gray_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> ConfigWrite {
-    ConfigWrite {
-        id: id.clone(),
-        audience: Some(audience),
-        version,
-        expected: None,
+/// Adds the deletion of a configuration and of all its releases.
+fn add_deletion(change: &mut PlannedChange, config: &Config) -> OperationResult<()> {
+    if !config.exists() {
+        return Err(missing(&config.id));
     }
+    change.writes.push(PlannedWrite::new(config, None));
+    for release in &config.gray {
+        let ending = gray_write(&config.id, release.audience.clone(), None);
+        change.gray_writes.push(ending);
+    }
+    Ok(())
 }
 
 impl Operations {
-    /// Lists the configurations that are no rules.
-    pub async fn list_configs(self: &Arc<Self>, caller: &Caller, request: ListConfigs) -> OperationResult<ConfigList> {
-        let caller = caller.clone();
-        self.blocking(move |operations| {
-            let state = operations.member.clone_state();
-            let words = SearchWords::new(request.q.as_deref());
-            let deadline = Instant::now() + CONTENT_SEARCH_TIME;
-            let mut complete = true;
-            let mut has_words = |id: &ConfigId| {
-                if words.occur_in(&format!("{} {} {}", id.namespace, id.group, id.key)) {
-                    return true;
-                }
-                complete &= Instant::now() < deadline;
-                if !complete || id.is_protected(&state) {
-                    return false;
-                }
-                let Ok(Some(current)) = Config::read(&state, id).map(|config| config.current) else {
-                    return false;
-                };
-                let Version { text, attributes } = &current.version;
-                let text = mask_text(text, sees_secrets(&caller));
-                words.occur_in(&format!("{} {} {text}", attributes.tags, attributes.description))
-            };
-            let mut ids = ConfigId::all_in_use(&state, request.namespace.as_deref());
-            ids.retain(|id| {
-                let is_in_group = request.group.as_ref().is_none_or(|group| *id.group == **group);
-                is_in_group && !id.is_rule() && id.is_visible(&[], &caller) && has_words(id)
-            });
-            let selected = operations
-                .pages(&request)
-                .describing(&ids, |id| summarize_config(&state, id, &caller))?;
-            Ok(ConfigList {
-                page: selected.page,
-                configs: selected.rows,
-                complete,
-            })
-        })
-        .await
-    }
-
     /// Shows a configuration with its listeners.
     pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> OperationResult<api::Config> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
@@ -183,43 +135,39 @@ impl Operations {
         if !config.exists() {
             return Err(missing(&id));
         }
-        let warnings = match config.version() {
-            Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.to_string()]),
-            None => vec!["only the clients of a gray release get this configuration".to_owned()],
+        let findings = match config.version() {
+            Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.into_message()]),
+            None => vec![message!(
+                "config-only-gray",
+                "only the clients of a gray release get this configuration"
+            )],
         };
-        let masked = |version: Option<&Version>| mask_text(text_of(version), sees_secrets(caller)).into_owned();
+        let shown = |version: Option<&Version>| mask_text(text_of(version), sees_secrets(caller)).into_owned();
         let current = describe_current(&snapshot.state, &config)?;
+        let release = gray::open_release(&config);
+        let gray = release.map(|release| gray::describe_release(&snapshot.state, release));
         drop(snapshot);
-        let listeners = self
-            .catalog
-            .config_listeners(&id)
-            .await
-            .into_iter()
-            .map(|listener| ConfigListener {
-                frontend: describe_frontend(listener.frontend),
-                address: listener.address,
-                current: listener.is_current,
-                application: listener.label.application,
-                client_version: listener.label.version,
-            });
-        let gray_addresses = config.gray.iter().find_map(|gray| match &gray.audience {
-            Audience::Addresses(addresses) => Some(addresses.clone()),
-            Audience::Tag(_) => None,
-        });
+        let text = shown(config.version());
+        let masked_text = mask_text(text_of(config.version()), false).into_owned();
+        let format = config.version().map_or("", |version| &version.attributes.format);
+        let addresses = gray.as_ref().map(|gray| gray.addresses.clone());
         Ok(api::Config {
             summary: ConfigSummary {
                 name: describe_config_id(&id),
                 current,
+                gray_since: gray::open_since(&config),
             },
-            text: masked(config.version()),
+            masked_text: (masked_text != text).then_some(masked_text),
+            text,
+            syntax: validation::syntax_of(&id.shown_key(), format).to_owned(),
             etag: etag(config.changed),
             revision: config.changed.0,
-            warnings,
-            listeners: listeners.collect(),
-            gray_addresses,
-            gray_text: config
-                .gray_like(&BY_ADDRESS)
-                .map(|gray| masked(Some(&gray.stored.version))),
+            warnings: findings.iter().map(Message::to_string).collect(),
+            findings,
+            listeners: self.describe_listeners(&config).await,
+            gray,
+            gray_addresses: addresses.filter(|addresses| !addresses.is_empty()),
+            gray_text: release.map(|release| shown(Some(&release.stored.version))),
         })
     }
 
@@ -245,10 +193,7 @@ impl Operations {
             }
         }
         let mut change = PlannedChange::new("write", &id.shown_key(), vec![write]);
-        // The clients of a gray release would otherwise keep its text.
-        if config.gray_like(&BY_ADDRESS).is_some() {
-            change.gray_writes.push(gray_write(&id, BY_ADDRESS, None));
-        }
+        change.end_gray_release(&config);
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
         let change = self.publish(snapshot, caller, change, &options).await?;
         if !request.dry_run
@@ -275,86 +220,45 @@ impl Operations {
     ) -> OperationResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = Config::read(&snapshot.state, &id)?;
-        if !config.exists() {
-            return Err(missing(&id));
-        }
-        let write = PlannedWrite::new(&config, None);
+        let mut change = PlannedChange::new("delete", &id.shown_key(), Vec::new());
+        add_deletion(&mut change, &config)?;
         if let Some(known) = &request.if_match {
-            Precondition::Matches(known).check(&write, caller)?;
+            Precondition::Matches(known).check(&PlannedWrite::new(&config, None), caller)?;
         }
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
-        let mut change = PlannedChange::new("delete", &id.shown_key(), vec![write]);
-        let ends = config
-            .gray
-            .iter()
-            .map(|gray| gray_write(&id, gray.audience.clone(), None));
-        change.gray_writes.extend(ends);
         self.publish(snapshot, caller, change, &options).await
     }
 
-    /// Shows a text to the Nacos clients at some addresses first.
-    pub async fn start_gray_release(
+    /// Deletes several configurations as one change, which one undo reverses.
+    pub async fn delete_configs(
         self: &Arc<Self>,
         caller: &Caller,
-        request: StartGrayRelease,
-    ) -> OperationResult<GrayResult> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        let TextList(addresses) = TextList::split(&request.addresses);
-        let are_addresses = addresses.iter().all(|address| address.parse::<IpAddr>().is_ok());
-        if !are_addresses || !(1..=MAX_GRAY_ADDRESSES).contains(&addresses.len()) {
-            return Err(OperationError::field(
-                "addresses",
-                format_args!("expected 1 to {MAX_GRAY_ADDRESSES} IP addresses"),
-            ));
+        request: DeleteConfigs,
+    ) -> OperationResult<ChangeResult> {
+        if !(1..=MAX_DELETIONS).contains(&request.configs.len()) {
+            let cause = message!(
+                "configs-not-selected",
+                "expected 1 to {count} configurations",
+                count = MAX_DELETIONS
+            );
+            return Err(OperationError::invalid("configs", cause));
         }
-        if request.text.is_empty() {
-            return Err(OperationError::missing("text"));
+        let mut ids = BTreeSet::new();
+        for name in &request.configs {
+            let Some((group, key)) = name.split_once('/') else {
+                return Err(OperationError::field("configs", "expected `GROUP/KEY`"));
+            };
+            ids.insert(ConfigId::new(&request.namespace, group, key)?);
         }
-        let version = next_version(Config::read(&snapshot.state, &id)?.version(), request.text);
-        let warnings = validation::check_version(&id, &version)?;
-        let write = gray_write(&id, Audience::Addresses(addresses), Some(version));
-        let revision = self
-            .write_gray(snapshot, caller, "gray release", write, request.reason)
-            .await?;
-        Ok(GrayResult { revision, warnings })
-    }
-
-    /// Ends the gray release by address.
-    pub async fn end_gray_release(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: EndGrayRelease,
-    ) -> OperationResult<GrayResult> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        if Config::read(&snapshot.state, &id)?.gray_like(&BY_ADDRESS).is_none() {
-            return Err(OperationError::not_found(format!(
-                "`{}` has no gray release",
-                id.shown_key()
-            )));
+        let snapshot = self.catalog.snapshot().await?;
+        let keys: Vec<String> = ids.iter().map(ConfigId::shown_key).collect();
+        let mut change = PlannedChange::new("delete", &keys.join(", "), Vec::new());
+        for id in &ids {
+            check_rights(&snapshot.state, &snapshot.services, caller, id, Access::Read)?;
+            add_deletion(&mut change, &Config::read(&snapshot.state, id)?)?;
         }
-        let write = gray_write(&id, BY_ADDRESS, None);
-        let revision = self
-            .write_gray(snapshot, caller, "end gray release", write, request.reason)
-            .await?;
-        Ok(GrayResult {
-            revision,
-            warnings: Vec::new(),
-        })
-    }
-
-    async fn write_gray(
-        &self,
-        snapshot: Snapshot,
-        caller: &Caller,
-        action: &str,
-        write: ConfigWrite,
-        reason: Option<String>,
-    ) -> OperationResult<i64> {
-        let mut plan = ConfigPlan::default();
-        plan.add(&snapshot.state, &snapshot.services, Author::Client(caller), &write)?;
-        drop(snapshot);
-        let note = audit_note(action, &write.id.to_string(), reason.as_deref());
-        Ok(self.catalog.commit(Author::Client(caller), note, plan).await?.0)
+        let options = ChangeOptions::new(request.dry_run, None, request.reason);
+        self.publish(snapshot, caller, change, &options).await
     }
 
     /// Finds the configuration of a request, and checks the rights of the caller.

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::Written;
 use orana_api::configs::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
+use orana_api::{Written, message};
 use orana_catalog::{Access, ConfigId, DamagedRecord};
 use orana_member::unix_ms;
 use orana_state::system::RecordRef;
@@ -69,12 +69,19 @@ fn check_room(state: &State, name: &str) -> OperationResult<()> {
         .filter(|other| other.lines().last() == name.lines().last())
         .count();
     if others.len() >= MAX_DRAFTS || own >= MAX_DRAFTS_OF_AUTHOR {
-        return Err(OperationError::conflict(format!(
-            "you have {own} of {} drafts; publish or discard some",
-            others.len()
+        return Err(OperationError::conflict(message!(
+            "too-many-drafts",
+            "you have {own} of {all} drafts; publish or discard some",
+            own = own,
+            all = others.len()
         )));
     }
     Ok(())
+}
+
+pub(super) fn has_draft(state: &State, id: &ConfigId, caller: &Caller) -> bool {
+    let name = record_name(state, id, &author_of(caller));
+    state.record(&[AREA, &name]).is_some()
 }
 
 /// The removals of the drafts that were left alone for too long.
@@ -118,9 +125,13 @@ impl Operations {
         };
         let data = serde_json::to_vec(&draft).map_err(OperationError::internal)?;
         if data.len() > MAX_DRAFT_BYTES {
-            return Err(OperationError::field(
+            return Err(OperationError::invalid(
                 "text",
-                format_args!("a draft has at most {MAX_DRAFT_BYTES} bytes"),
+                message!(
+                    "draft-too-large",
+                    "a draft has at most {count} bytes",
+                    count = MAX_DRAFT_BYTES
+                ),
             ));
         }
         let _permit = SAVES.acquire().await.map_err(OperationError::internal)?;

@@ -8,10 +8,12 @@
 
 mod changed_lines;
 mod changes;
+mod config_list;
 mod configs;
 pub(crate) mod drafts;
 pub(crate) mod dry_run;
 mod explain;
+pub(crate) mod gray;
 mod intents;
 mod legacy_rules;
 mod planned_change;
@@ -20,6 +22,7 @@ mod rule_book;
 mod rule_editor;
 pub(crate) mod rule_list;
 mod rule_value;
+mod syntax;
 pub(crate) mod test_calls;
 mod tried_methods;
 pub(crate) mod undo;

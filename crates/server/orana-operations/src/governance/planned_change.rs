@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use orana_access::{Caller, random_text};
 use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWrite};
-use orana_api::{ProblemCode, TimeSpan};
+use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
     Access, Author, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Snapshot, Version,
     check_rights,
@@ -41,7 +41,7 @@ pub(crate) struct PlannedChange {
     pub(super) gray_writes: Vec<ConfigWrite>,
     /// Timers that start or end with the change.
     pub(super) records: Vec<RecordWrite>,
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<Message>,
     /// Whether it brings back earlier versions. Client protocols store any text, so findings do not stop it.
     pub(super) restores_versions: bool,
 }
@@ -148,19 +148,21 @@ impl PlannedChange {
         if self.writes.len() > 1 && bytes > MAX_CONFIG_BYTES {
             return Err(OperationError::new(
                 ProblemCode::PayloadTooLarge,
-                "the change has too many texts; make it in parts",
+                message!("change-too-large", "the change has too many texts; make it in parts"),
             ));
         }
         for write in &self.writes {
             let Some(version) = &write.after else { continue };
             match validation::check_version(&write.id, version) {
                 Ok(warnings) => self.warnings.extend(warnings),
-                Err(error) if self.restores_versions => self.warnings.push(error.to_string()),
+                Err(error) if self.restores_versions => self.warnings.push(error.into_message()),
                 Err(error) => return Err(error),
             }
             if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.text) {
-                self.warnings
-                    .push("Dubbo 2.6 does not get this rule, because it names too many addresses".to_owned());
+                self.warnings.push(message!(
+                    "rule-not-for-dubbo-2-6",
+                    "Dubbo 2.6 does not get this rule, because it names too many addresses"
+                ));
             }
         }
         Ok(())
@@ -200,7 +202,7 @@ impl Operations {
             let note = audit_note(&change.action, &change.subject, options.reason.as_deref());
             written = Some(self.catalog.commit(Author::Client(caller), note, plan).await?);
         }
-        change.warnings.sort();
+        change.warnings.sort_by(|one, other| one.text.cmp(&other.text));
         change.warnings.dedup();
         Ok(ChangeResult {
             id: written.map(|zxid| zxid.0.to_string()),
@@ -213,7 +215,8 @@ impl Operations {
                 .map(|write| write.describe(written, caller))
                 .collect(),
             effect,
-            warnings: change.warnings,
+            warnings: change.warnings.iter().map(Message::to_string).collect(),
+            findings: change.warnings,
         })
     }
 
@@ -256,13 +259,16 @@ impl Operations {
             .iter()
             .all(|rule| text_of(rule.after.as_ref()).len() < text_of(rule.before.as_ref()).len());
         if !comparison.has_effect && !only_removes {
-            let warning = "the providers, weights, time-outs and retries of all registered consumers stay the same";
-            change.warnings.push(warning.to_owned());
+            change.warnings.push(message!(
+                "change-without-effect",
+                "the providers, weights, time-outs and retries of all registered consumers stay the same"
+            ));
         }
         if comparison.ignores_weights && options.sets_weights {
-            change
-                .warnings
-                .push("some consumers use `consistenthash`, which ignores weights".to_owned());
+            change.warnings.push(message!(
+                "change-weights-ignored",
+                "some consumers use `consistenthash`, which ignores weights"
+            ));
         }
         Ok(Some(comparison.into_effect()))
     }

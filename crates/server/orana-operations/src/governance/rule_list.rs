@@ -85,6 +85,7 @@ pub(crate) fn summarize_rules(
                 config: ConfigSummary {
                     name: describe_config_id(&id),
                     current: VersionSummary::default(),
+                    gray_since: None,
                 },
                 kind: kind.to_owned(),
                 subject: subject.to_owned(),

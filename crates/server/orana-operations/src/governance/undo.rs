@@ -1,5 +1,6 @@
 //! Decides what the undo of a change writes. The id of a change is the revision of its command.
 
+use orana_api::message;
 use orana_catalog::{Config, RecordedWrite, Version, recorded_writes};
 use orana_state::audit::AuditEntry;
 use orana_state::{State, Zxid};
@@ -16,7 +17,7 @@ use crate::{OperationError, OperationResult};
 struct ChangedAgain;
 
 pub(super) fn unknown_change(id: impl std::fmt::Display) -> OperationError {
-    OperationError::not_found(format!("there is no change {id}"))
+    OperationError::not_found(message!("unknown-change", "there is no change {id}", id = id))
 }
 
 pub(super) fn find_change(state: &State, id: Zxid) -> OperationResult<AuditEntry> {
@@ -49,23 +50,26 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
     let entry = find_change(state, id)?;
     let recorded = recorded_writes(state, &entry)?;
     if recorded.is_empty() || recorded.len() < entry.texts.len() {
-        return Err(OperationError::conflict(
-            "this change has written no text, or its versions are no longer kept",
-        ));
+        return Err(OperationError::conflict(message!(
+            "undo-without-versions",
+            "this change has written no text, or its versions are no longer kept"
+        )));
     }
     let mut writes = Vec::new();
     for made in &recorded {
         if made.was_binary {
-            return Err(OperationError::conflict(format!(
-                "the previous version of `{}` is no UTF-8 text; write it again with a ZooKeeper client",
-                made.id.shown_key()
+            return Err(OperationError::conflict(message!(
+                "undo-binary",
+                "the previous version of `{key}` is no UTF-8 text; write it again with a ZooKeeper client",
+                key = made.id.shown_key()
             )));
         }
         let present = Config::read(state, &made.id)?;
         let Ok(after) = reverse(made, present.version()) else {
-            let key = made.id.shown_key();
-            return Err(OperationError::conflict(format!(
-                "`{key}` was changed again; undo the later changes first, or edit the text"
+            return Err(OperationError::conflict(message!(
+                "undo-changed-again",
+                "`{key}` was changed again; undo the later changes first, or edit the text",
+                key = made.id.shown_key()
             )));
         };
         writes.push(PlannedWrite::new(&present, after));

@@ -4,14 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_access::Caller;
-use orana_api::TextList;
+use orana_api::changes::ChangeResult;
 use orana_api::configs::{
     ConfigAttributes, ConfigName, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions, GetVersion, ListVersions,
-    VersionDiff, VersionList, VersionSummary,
+    RestoreVersion, VersionDiff, VersionList, VersionSummary,
 };
+use orana_api::{TextList, message};
 use orana_catalog::{Access, Config, ConfigId, DamagedRecord, HistoryEntry, Version, history, latest_change};
 use orana_state::{State, Zxid};
 
+use super::configs::Precondition;
+use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
+use super::{ChangedLines, gray};
 use crate::audit::unless_empty;
 use crate::masking::{mask_text, sees_secrets};
 use crate::{OperationError, OperationResult, Operations};
@@ -69,6 +73,7 @@ fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
         frontend: audit.and_then(|audit| unless_empty(&audit.frontend)),
         client: audit.and_then(|audit| unless_empty(&audit.address)),
         reason: audit.and_then(|audit| unless_empty(&audit.note.reason)),
+        change: None,
     }
 }
 
@@ -89,7 +94,9 @@ pub(super) fn describe_current(state: &State, config: &Config) -> Result<Version
 /// A row of a list. A record that cannot be read must not hide the other rows, so its row reports it.
 pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) -> ConfigSummary {
     let mut current = VersionSummary::default();
-    match Config::read(state, id).and_then(|config| describe_current(state, &config)) {
+    let config = Config::read(state, id);
+    let gray_since = config.as_ref().ok().and_then(gray::open_since);
+    match config.and_then(|config| describe_current(state, &config)) {
         Ok(summary) => current = summary,
         Err(damaged) => current.attributes.description = damaged.to_string(),
     }
@@ -99,6 +106,7 @@ pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) ->
     ConfigSummary {
         name: describe_config_id(id),
         current,
+        gray_since,
     }
 }
 
@@ -109,9 +117,11 @@ fn find_version<'h>(
     number: u64,
 ) -> OperationResult<Option<&'h HistoryEntry>> {
     match history.iter().find(|entry| entry.number == number) {
-        None if number > 0 => Err(OperationError::not_found(format!(
-            "version {number} of `{}` is not kept",
-            id.shown_key()
+        None if number > 0 => Err(OperationError::not_found(message!(
+            "unknown-version",
+            "version {number} of `{key}` is not kept",
+            number = number,
+            key = id.shown_key()
         ))),
         entry => Ok(entry),
     }
@@ -121,6 +131,15 @@ fn text_of_entry(entry: Option<&HistoryEntry>) -> &str {
     text_of(entry.and_then(|entry| entry.version.as_ref()))
 }
 
+/// `None` if the previous version is no longer kept.
+fn summarize_change(history: &[HistoryEntry], id: &ConfigId, number: u64) -> Option<String> {
+    let before = find_version(history, id, number.checked_sub(1)?).ok()?;
+    let after = find_version(history, id, number).ok()?;
+    let mut lines = ChangedLines::default();
+    lines.add(id, text_of_entry(before), text_of_entry(after));
+    lines.summary()
+}
+
 impl Operations {
     /// Lists the history of a configuration.
     pub async fn list_versions(
@@ -128,8 +147,11 @@ impl Operations {
         caller: &Caller,
         request: ListVersions,
     ) -> OperationResult<VersionList> {
-        let (_, history) = self.read_history(caller, &request.config).await?;
-        let selected = self.pages(&request).describing(&history, describe_entry)?;
+        let (id, history) = self.read_history(caller, &request.config).await?;
+        let mut selected = self.pages(&request).describing(&history, describe_entry)?;
+        for row in &mut selected.rows {
+            row.change = row.version.and_then(|number| summarize_change(&history, &id, number));
+        }
         Ok(VersionList {
             page: selected.page,
             versions: selected.rows,
@@ -161,6 +183,49 @@ impl Operations {
             with,
             diff: unified_diff(before, after, sees_secrets(caller)),
         })
+    }
+
+    /// Publishes an earlier version again, with its attributes.
+    pub async fn restore_version(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: RestoreVersion,
+    ) -> OperationResult<ChangeResult> {
+        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let history = history(&snapshot.state, &id)?;
+        let entry = find_version(&history, &id, request.number)?;
+        let Some(version) = entry.and_then(|entry| entry.version.clone()) else {
+            let cause = message!(
+                "version-without-text",
+                "version {number} has no text",
+                number = request.number
+            );
+            return Err(OperationError::conflict(cause));
+        };
+        // The history shows bytes that are no UTF-8 as this character.
+        if version.text.contains(char::REPLACEMENT_CHARACTER) {
+            let cause = message!(
+                "version-binary",
+                "version {number} is no UTF-8 text",
+                number = request.number
+            );
+            return Err(OperationError::conflict(cause));
+        }
+        let config = Config::read(&snapshot.state, &id)?;
+        let write = PlannedWrite::new(&config, Some(version));
+        if let Some(known) = &request.if_match {
+            Precondition::Matches(known).check(&write, caller)?;
+        }
+        let action = if config.current.is_some() {
+            "roll back"
+        } else {
+            "restore"
+        };
+        let mut change = PlannedChange::new(action, &id.shown_key(), vec![write]);
+        change.restores_versions = true;
+        change.end_gray_release(&config);
+        let options = ChangeOptions::new(request.dry_run, None, request.reason);
+        self.publish(snapshot, caller, change, &options).await
     }
 
     async fn read_history(&self, caller: &Caller, path: &ConfigPath) -> OperationResult<(ConfigId, Vec<HistoryEntry>)> {

@@ -211,6 +211,7 @@ fn show_as_listener(
         address: server.client,
         label: server.label(),
         is_current: true,
+        client: None,
     });
     Ok(Some(server.catalog().listen(
         &server.caller,

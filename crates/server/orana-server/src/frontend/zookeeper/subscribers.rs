@@ -126,6 +126,7 @@ impl SubscriberSource for ZooKeeperFrontend {
             address: connection.peer,
             label: ClientLabel::default(),
             is_current: true,
+            client: None,
         });
         listeners.collect()
     }

@@ -95,6 +95,9 @@ fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, get)
         .add(on, put)
         .add(on, route(Operator, Operations::delete_config))
+        .add(on, route(Operator, Operations::delete_configs))
+        .add(on, route(Operator, Operations::restore_version))
+        .add(on, route(ViewerButNoGuest, Operations::list_listeners))
         .add(on, route(Operator, Operations::start_gray_release))
         .add(on, route(Operator, Operations::end_gray_release))
         .add(

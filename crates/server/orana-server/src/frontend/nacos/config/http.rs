@@ -122,7 +122,7 @@ fn get_text(request: &ConfigRequest) -> Response {
     }
     match release.audience {
         None => {}
-        Some(Audience::Addresses(_)) => set("isbeta", "true"),
+        Some(Audience::Addresses(_) | Audience::Label(_)) => set("isbeta", "true"),
         Some(Audience::Tag(tag)) => set("vipserver-tag", tag),
     }
     // Nacos names this type for all texts.

@@ -72,6 +72,7 @@ impl ConfigRequest {
         ConfigClient {
             address: self.caller.origin().address.to_canonical().to_string(),
             tag: self.header("Vipserver-Tag").unwrap_or_default().to_owned(),
+            ..ConfigClient::default()
         }
     }
 }

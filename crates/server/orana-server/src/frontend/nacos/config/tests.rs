@@ -201,6 +201,7 @@ async fn attributes_releases_and_history_belong_to_a_configuration() {
             let client = ConfigClient {
                 address: address.into(),
                 tag: tag.into(),
+                ..ConfigClient::default()
             };
             let config = service
                 .catalog

@@ -1,13 +1,13 @@
 //! One client: what it has told about itself, its subscriptions, and the lease of its instances.
 
 use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
-use orana_catalog::{ClientLabel, ConfigId, ConfigSubscription};
+use orana_catalog::{ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, ClientStay, LeaseHolder, MemberHandle, PendingWakeups};
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
@@ -23,6 +23,10 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(20);
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time in which a client that was asked to move closes its connection.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The labels from the settings of an application start like this.
+const LABEL_PREFIX: &str = "app_";
+/// Of a key with its value.
+const MAX_LABEL_BYTES: usize = 256;
 
 /// An open connection after its set-up.
 pub(super) struct ClientConnection {
@@ -30,6 +34,10 @@ pub(super) struct ClientConnection {
     /// The address that the client has named, or else that of the connection.
     pub(super) address: String,
     pub(super) setup: ConnectionSetup,
+    /// The labels that a gray release can select, as `KEY=VALUE`.
+    gray_labels: Arc<[String]>,
+    /// The tag of the latest request to listen to configurations.
+    pub(super) config_tag: Mutex<String>,
     pub(super) pushes: Arc<PushQueue>,
     /// Dropping an entry ends the interest.
     pub(super) configs: Mutex<HashMap<ConfigId, ConfigSubscription, RandomState>>,
@@ -87,6 +95,8 @@ impl ClientConnection {
                 "" => peer.ip().to_canonical().to_string(),
                 address => address.to_owned(),
             },
+            gray_labels: gray_labels(&setup),
+            config_tag: Mutex::default(),
             setup,
             pushes,
             configs: Mutex::default(),
@@ -106,6 +116,15 @@ impl ClientConnection {
     pub(super) fn label(&self) -> ClientLabel {
         let application = self.setup.labels.get("AppName").map_or("", String::as_str);
         ClientLabel::new(application, &self.setup.client_version)
+    }
+
+    /// The client, as far as it decides which release of a configuration it gets.
+    pub(super) fn config_client(&self, tag: String) -> ConfigClient {
+        ConfigClient {
+            address: canonical(&self.address),
+            tag,
+            labels: self.gray_labels.clone(),
+        }
     }
 
     /// The client has sent a message.
@@ -171,6 +190,22 @@ impl ClientConnection {
         self.lease
             .close(server_stops || has_moved || self.keeps_instances.load(Ordering::Acquire));
     }
+}
+
+/// Java spells an IPv6 address in full and in brackets. Operators do not.
+fn canonical(address: &str) -> String {
+    match address.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(parsed) if parsed.is_ipv6() => parsed.to_canonical().to_string(),
+        _ => address.to_owned(),
+    }
+}
+
+fn gray_labels(setup: &ConnectionSetup) -> Arc<[String]> {
+    let own = setup.labels.iter().filter_map(|(key, value)| {
+        let key = key.strip_prefix(LABEL_PREFIX)?;
+        (key.len() + value.len() <= MAX_LABEL_BYTES).then(|| format!("{key}={value}"))
+    });
+    own.collect()
 }
 
 fn begin_stay(member: &MemberHandle, client: impl std::hash::Hash, connection: Weak<ClientConnection>) -> ClientStay {

@@ -65,17 +65,22 @@ fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Paylo
         Ok(config) => config,
         Err(error) => return failure(QUERIED, &error),
     };
-    let Some(release) = find_release(&config, &context.client, tag.trim()) else {
+    let release = find_release(&config, &context.client, tag.trim());
+    let md5 = release.map_or_else(String::new, |release| content_md5(&release.stored.version.text));
+    if let Some(subscription) = context.connection.configs.lock().get_mut(&config.id) {
+        subscription.note_md5(&md5);
+    }
+    let Some(release) = release else {
         return encode_failure(QUERIED, FAILURE, NOT_FOUND, "config data not exist");
     };
     let version = &release.stored.version;
     let response = QueriedConfig {
         content: &version.text,
         content_type: format_of(version),
-        md5: &content_md5(&version.text),
+        md5: &md5,
         last_modified: release.stored.modified_at,
         encrypted_data_key: Some(&*version.attributes.encrypted_data_key).filter(|key| !key.is_empty()),
-        is_beta: matches!(release.audience, Some(Audience::Addresses(_))),
+        is_beta: matches!(release.audience, Some(Audience::Addresses(_) | Audience::Label(_))),
         tag: match release.audience {
             Some(Audience::Tag(tag)) => Some(tag),
             _ => None,
@@ -98,6 +103,7 @@ async fn remove(context: &RequestContext<'_>, key: &NacosConfigKey, tag: String)
 
 /// The client hears of each change from now on. The response has the keys whose text it does not have yet.
 fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> Payload {
+    context.connection.config_tag.lock().clone_from(&context.client.tag);
     let mut changed = Vec::new();
     for ConfigListenContext { key, md5 } in contexts {
         let id = match config_id_of_key(&key) {
@@ -126,9 +132,11 @@ fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> P
                 Err(error) => return failure(LISTENED, &error.into()),
             };
         }
-        let current = configs.get(&id).map(|subscription| subscription.md5(&context.client));
-        if current.is_some_and(|current| current != md5) {
-            changed.push(key);
+        if let Some(subscription) = configs.get_mut(&id) {
+            subscription.note_md5(&md5);
+            if !subscription.is_current(&context.client) {
+                changed.push(key);
+            }
         }
     }
     encode_success(

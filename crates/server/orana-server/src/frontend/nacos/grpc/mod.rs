@@ -167,14 +167,18 @@ impl SubscriberSource for NacosGrpcFrontend {
     }
 
     fn listeners(&self, id: &ConfigId) -> Vec<ConfigListener> {
-        let is_wanted = |push: &Push| matches!(push, Push::Config(key) if *key.data_id == *id.key);
-        let mut connections = self.connections.all();
-        connections.retain(|connection| connection.configs.lock().contains_key(id));
-        let listeners = connections.iter().map(|connection| ConfigListener {
-            frontend: Frontend::Nacos,
-            address: connection.peer,
-            label: connection.label(),
-            is_current: !connection.pushes.has_unacknowledged(is_wanted),
+        let connections = self.connections.all();
+        let listeners = connections.iter().filter_map(|connection| {
+            let configs = connection.configs.lock();
+            let subscription = configs.get(id)?;
+            let client = connection.config_client(connection.config_tag.lock().clone());
+            Some(ConfigListener {
+                frontend: Frontend::Nacos,
+                address: connection.peer,
+                label: connection.label(),
+                is_current: subscription.is_current(&client),
+                client: Some(client),
+            })
         });
         listeners.collect()
     }

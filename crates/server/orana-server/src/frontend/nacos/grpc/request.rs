@@ -85,10 +85,7 @@ pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, 
         frontend,
         connection: &connection,
         caller,
-        client: ConfigClient {
-            address: connection.address.clone(),
-            tag: header(payload, "Vipserver-Tag"),
-        },
+        client: connection.config_client(header(payload, "Vipserver-Tag")),
     };
     if !only_reads(&request) {
         let answer = dispatch(&context, request).await;

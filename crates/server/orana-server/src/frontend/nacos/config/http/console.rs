@@ -29,10 +29,10 @@ pub(super) async fn listeners(request: ConfigRequest) -> Response {
     let listeners = request.catalog().config_listeners(&config.id).await;
     let mut checksums = BTreeMap::<String, String>::new();
     for listener in listeners {
-        let client = ConfigClient {
+        let client = listener.client.unwrap_or_else(|| ConfigClient {
             address: listener.address.ip().to_canonical().to_string(),
-            tag: String::new(),
-        };
+            ..ConfigClient::default()
+        });
         let release = config.release_for(&client).filter(|_| listener.is_current);
         let known = checksums.entry(client.address.clone());
         match release {

@@ -86,6 +86,7 @@ fn subscribe(request: &ConfigRequest, changed: &Arc<Notify>) -> Result<Vec<Polle
             request.header("Client-Version").unwrap_or_default(),
         ),
         is_current: true,
+        client: Some(request.client()),
     });
     let budget = request.catalog().member().subscription_budget();
     let share = budget.share(request.caller.origin().address);

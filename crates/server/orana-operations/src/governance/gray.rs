@@ -1,0 +1,346 @@
+//! The listeners of a configuration, and its gray release: a text for the Nacos clients with some addresses or
+//! with a label.
+//!
+//! A gray release selects the address that a client has reported, as in Nacos, because many clients share the
+//! address of a proxy. Operators also see the address of the connection, so that one is translated here.
+//! A text for a tag is no gray release in this sense: Nacos clients publish it, and it is meant to stay.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::configs::{
+    self as api, ConfigListener, ConfigName, EndGrayRelease, GrayResult, ListListeners, ListenerList, StartGrayRelease,
+};
+use orana_api::{Message, TextList, message};
+use orana_catalog::{
+    Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, GrayRelease, Snapshot, Version,
+};
+use orana_state::State;
+
+use super::configs::next_version;
+use super::planned_change::PlannedChange;
+use super::versions::describe_current;
+use super::{describe_config_id, validation};
+use crate::audit::unless_empty;
+use crate::inventory::describe_frontend;
+use crate::operations::audit_note;
+use crate::{OperationError, OperationResult, Operations};
+
+const MAX_ADDRESSES: usize = 1_000;
+const MAX_LABEL_BYTES: usize = 256;
+
+fn is_gray(audience: &Audience) -> bool {
+    !matches!(audience, Audience::Tag(_))
+}
+
+/// Operators keep one. There are two if a Nacos client has added one by address, which wins.
+pub(super) fn open_release(config: &Config) -> Option<&GrayRelease> {
+    let by_address = config.gray_like(&Audience::Addresses(Vec::new()));
+    by_address.or_else(|| config.gray_like(&Audience::Label(String::new())))
+}
+
+/// In milliseconds since 1970.
+pub(super) fn open_since(config: &Config) -> Option<i64> {
+    open_release(config).map(|release| release.stored.modified_at)
+}
+
+/// The gray releases that the caller may see, each with its start in milliseconds since 1970.
+pub(crate) fn open_gray_releases(state: &State, caller: &Caller, namespace: Option<&str>) -> Vec<(ConfigName, i64)> {
+    let ids = ConfigId::with_gray_release(state, namespace);
+    let visible = ids.iter().filter(|id| id.is_visible(&[], caller));
+    // The list of configurations reports a record that cannot be read.
+    let configs = visible.filter_map(|id| Config::read(state, id).ok());
+    configs
+        .filter_map(|config| Some((describe_config_id(&config.id), open_since(&config)?)))
+        .collect()
+}
+
+pub(super) fn describe_release(state: &State, release: &GrayRelease) -> api::GrayRelease {
+    let entry = state.audit_entry(release.changed);
+    let mut described = api::GrayRelease {
+        since: release.stored.modified_at,
+        user: entry.as_ref().and_then(|entry| unless_empty(&entry.user)),
+        reason: entry.as_ref().and_then(|entry| unless_empty(&entry.note.reason)),
+        ..api::GrayRelease::default()
+    };
+    match &release.audience {
+        Audience::Addresses(addresses) => described.addresses.clone_from(addresses),
+        Audience::Label(label) => described.label = Some(label.clone()),
+        Audience::Tag(_) => {}
+    }
+    described
+}
+
+pub(super) fn gray_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> ConfigWrite {
+    ConfigWrite {
+        id: id.clone(),
+        audience: Some(audience),
+        version,
+        expected: None,
+    }
+}
+
+/// The writes that end the gray releases by address and by label.
+fn endings(config: &Config) -> Vec<ConfigWrite> {
+    let open = config.gray.iter().filter(|release| is_gray(&release.audience));
+    open.map(|release| gray_write(&config.id, release.audience.clone(), None))
+        .collect()
+}
+
+impl PlannedChange {
+    /// The clients of a gray release would otherwise keep its text.
+    pub(super) fn end_gray_release(&mut self, config: &Config) {
+        self.gray_writes.extend(endings(config));
+    }
+}
+
+/// The reported addresses that an operator means with `named`.
+fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult<Vec<String>> {
+    let reported_by = |is_meant: &dyn Fn(&ConfigListener) -> bool| -> Vec<String> {
+        let meant = listeners.iter().filter(|listener| is_meant(listener));
+        meant.filter_map(|listener| listener.reported_address.clone()).collect()
+    };
+    let is_reported = |address: &str| {
+        let mut reported = listeners
+            .iter()
+            .filter_map(|listener| listener.reported_address.as_deref());
+        reported.any(|other| other == address)
+    };
+    if is_reported(named) {
+        return Ok(vec![named.to_owned()]);
+    }
+    let socket = named.parse::<SocketAddr>().ok();
+    let Some(host) = socket.map(|socket| socket.ip()).or(named.parse::<IpAddr>().ok()) else {
+        let cause = message!("gray-not-an-address", "`{address}` is no IP address", address = named);
+        return Err(OperationError::invalid("addresses", cause));
+    };
+    let host = host.to_canonical();
+    let is_at_host = |listener: &ConfigListener| listener.address.ip().to_canonical() == host;
+    let port = socket.map(|socket| socket.port());
+    let mut found = reported_by(&|listener| is_at_host(listener) && Some(listener.address.port()) == port);
+    // A connection that has ended must not stand for all other clients behind its proxy.
+    if port.is_none() && !is_reported(&host.to_string()) {
+        found = reported_by(&is_at_host);
+    }
+    if found.is_empty() {
+        found.push(host.to_string());
+    }
+    Ok(found)
+}
+
+fn requested_audience(request: &StartGrayRelease, listeners: &[ConfigListener]) -> OperationResult<Audience> {
+    let TextList(named) = TextList::split(&request.addresses);
+    match request.label.as_deref().map(str::trim) {
+        None if (1..=MAX_ADDRESSES).contains(&named.len()) => {
+            let mut addresses = Vec::new();
+            for address in &named {
+                addresses.extend(resolve_address(address, listeners)?);
+            }
+            let mut seen = std::collections::HashSet::new();
+            addresses.retain(|address| seen.insert(address.clone()));
+            Ok(Audience::Addresses(addresses))
+        }
+        Some(label) if named.is_empty() => match label.split_once('=') {
+            Some((key, value)) if !key.is_empty() && label.len() <= MAX_LABEL_BYTES => {
+                Ok(Audience::Label(format!("{}={}", key.trim(), value.trim())))
+            }
+            _ => Err(OperationError::invalid(
+                "label",
+                message!("gray-not-a-label", "expected a label such as `zone=canary`"),
+            )),
+        },
+        _ => Err(OperationError::invalid(
+            "addresses",
+            message!(
+                "gray-no-audience",
+                "expected either 1 to {count} IP addresses or a label",
+                count = MAX_ADDRESSES
+            ),
+        )),
+    }
+}
+
+fn is_selected(audience: &Audience, listener: &ConfigListener) -> bool {
+    match (audience, &listener.reported_address) {
+        (Audience::Addresses(addresses), Some(address)) => addresses.contains(address),
+        (Audience::Label(label), _) => listener.labels.contains(label),
+        _ => false,
+    }
+}
+
+/// A client may start later, so a selector without a listener is no error.
+fn unmatched_selectors(audience: &Audience, receivers: &[ConfigListener]) -> Option<Message> {
+    let unmatched = match audience {
+        Audience::Addresses(addresses) => {
+            let mut addresses = addresses.clone();
+            addresses.retain(|address| {
+                let mut reported = receivers.iter().map(|listener| listener.reported_address.as_ref());
+                !reported.any(|other| other == Some(address))
+            });
+            addresses.join(", ")
+        }
+        Audience::Label(label) if receivers.is_empty() => label.clone(),
+        _ => String::new(),
+    };
+    (!unmatched.is_empty()).then(|| {
+        message!(
+            "gray-unmatched",
+            "no Nacos client that listens now has `{selector}`",
+            selector = unmatched
+        )
+    })
+}
+
+impl Operations {
+    /// Lists the clients of all members that follow a configuration.
+    pub async fn list_listeners(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListListeners,
+    ) -> OperationResult<ListenerList> {
+        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let config = Config::read(&snapshot.state, &id)?;
+        let latest = describe_current(&snapshot.state, &config)?;
+        drop(snapshot);
+        Ok(ListenerList {
+            latest,
+            listeners: self.describe_listeners(&config).await,
+        })
+    }
+
+    pub(super) async fn describe_listeners(&self, config: &Config) -> Vec<ConfigListener> {
+        let mut described = Vec::new();
+        for listener in self.catalog.config_listeners(&config.id).await {
+            let client = listener.client.as_ref();
+            let audience = client.and_then(|client| config.release_for(client)?.audience);
+            described.push(ConfigListener {
+                frontend: describe_frontend(listener.frontend),
+                address: listener.address,
+                reported_address: client.map(|client| client.address.clone()),
+                labels: client.map(|client| client.labels.to_vec()).unwrap_or_default(),
+                current: listener.is_current,
+                gray: audience.is_some_and(is_gray),
+                tag: match audience {
+                    Some(Audience::Tag(tag)) => Some(tag.clone()),
+                    _ => None,
+                },
+                application: listener.label.application,
+                client_version: listener.label.version,
+            });
+        }
+        described
+    }
+
+    /// Shows a text to some Nacos clients first.
+    pub async fn start_gray_release(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: StartGrayRelease,
+    ) -> OperationResult<GrayResult> {
+        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        let config = Config::read(&snapshot.state, &id)?;
+        let mut receivers = self.describe_listeners(&config).await;
+        let audience = requested_audience(&request, &receivers)?;
+        receivers.retain(|listener| is_selected(&audience, listener));
+        if request.text.is_empty() {
+            return Err(OperationError::missing("text"));
+        }
+        let version = next_version(config.version(), request.text);
+        let mut findings = validation::check_version(&id, &version)?;
+        findings.extend(unmatched_selectors(&audience, &receivers));
+
+        let replaced = config.gray_like(&audience).map(|release| &release.audience);
+        let mut writes = endings(&config);
+        writes.retain(|ending| ending.audience.as_ref() != replaced);
+        writes.push(gray_write(&id, audience, Some(version)));
+        let mut revision = snapshot.state.zxid().0;
+        let plan = plan_writes(snapshot, caller, &writes)?;
+        if !request.dry_run {
+            let note = audit_note("gray release", &id.to_string(), request.reason.as_deref());
+            revision = self.catalog.commit(Author::Client(caller), note, plan).await?.0;
+        }
+        Ok(GrayResult {
+            revision,
+            warnings: findings.iter().map(Message::to_string).collect(),
+            findings,
+            receivers,
+        })
+    }
+
+    /// Ends the gray release. Its clients get the present version again.
+    pub async fn end_gray_release(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: EndGrayRelease,
+    ) -> OperationResult<GrayResult> {
+        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        let config = Config::read(&snapshot.state, &id)?;
+        if open_release(&config).is_none() {
+            let cause = message!("gray-not-open", "`{key}` has no gray release", key = id.shown_key());
+            return Err(OperationError::not_found(cause));
+        }
+        let plan = plan_writes(snapshot, caller, &endings(&config))?;
+        let mut receivers = self.describe_listeners(&config).await;
+        receivers.retain(|listener| listener.gray);
+        let note = audit_note("end gray release", &id.to_string(), request.reason.as_deref());
+        Ok(GrayResult {
+            revision: self.catalog.commit(Author::Client(caller), note, plan).await?.0,
+            warnings: Vec::new(),
+            findings: Vec::new(),
+            receivers,
+        })
+    }
+}
+
+fn plan_writes(snapshot: Snapshot, caller: &Caller, writes: &[ConfigWrite]) -> OperationResult<ConfigPlan> {
+    let mut plan = ConfigPlan::default();
+    for write in writes {
+        plan.add(&snapshot.state, &snapshot.services, Author::Client(caller), write)?;
+    }
+    Ok(plan)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn listener(connection: &str, reported: &str) -> ConfigListener {
+        ConfigListener {
+            frontend: orana_api::Protocol::Nacos,
+            address: connection.parse().unwrap(),
+            reported_address: Some(reported.to_owned()),
+            labels: Vec::new(),
+            current: true,
+            gray: false,
+            tag: None,
+            application: None,
+            client_version: None,
+        }
+    }
+
+    #[test]
+    fn each_address_that_an_operator_sees_selects_its_client() {
+        let listeners = [
+            listener("10.0.0.1:5001", "172.16.0.1"),
+            listener("10.0.0.1:5002", "172.16.0.2"),
+            listener("[::ffff:10.0.0.2]:5003", "10.0.0.2"),
+        ];
+        for (named, expected) in [
+            ("172.16.0.2", "172.16.0.2"),
+            ("10.0.0.1:5001", "172.16.0.1"),
+            ("10.0.0.1", "172.16.0.1 172.16.0.2"),
+            ("10.0.0.1:9", "10.0.0.1"),
+            ("[::ffff:10.0.0.2]:5003", "10.0.0.2"),
+            ("::ffff:10.0.0.2", "10.0.0.2"),
+            ("10.9.9.9", "10.9.9.9"),
+        ] {
+            assert_eq!(
+                resolve_address(named, &listeners).unwrap().join(" "),
+                expected,
+                "{named}"
+            );
+        }
+        assert!(resolve_address("nonsense", &listeners).is_err());
+    }
+}

@@ -1,0 +1,75 @@
+//! Unpublished texts, one for each author and configuration.
+
+use serde::{Deserialize, Serialize};
+
+use super::ConfigPath;
+use crate::Written;
+
+/// Shows the client's draft of a configuration, and its other editors.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetDraft {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+}
+endpoint!(
+    GetDraft => DraftStatus, GET "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Query,
+    path(config)
+);
+
+/// The drafts of a configuration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DraftStatus {
+    /// The client's own draft.
+    pub draft: Option<Draft>,
+    /// The other users that have saved a draft in the last minutes.
+    pub editors: Vec<String>,
+}
+
+/// An unpublished text.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Draft {
+    /// The text.
+    pub text: String,
+    /// The `etag` of the text that the author started from.
+    pub based_on: Option<String>,
+    /// When it was saved, in milliseconds since 1970.
+    pub at: i64,
+}
+
+/// Saves a draft.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PutDraft {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The text, of at most 128 KiB.
+    #[serde(skip)]
+    pub text: String,
+    /// The `etag` of the text that the author started from.
+    pub based_on: Option<String>,
+}
+endpoint!(
+    PutDraft => Written, PUT "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Text,
+    path(config), text(text)
+);
+
+/// Discards the client's draft.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DeleteDraft {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+}
+endpoint!(
+    DeleteDraft => Written, DELETE "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Query,
+    path(config)
+);

@@ -1,0 +1,168 @@
+//! The clients that follow a configuration, and releases for some of them.
+
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::{ConfigPath, VersionSummary};
+use crate::{Message, Protocol};
+
+/// A client that follows a configuration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConfigListener {
+    /// Its protocol.
+    pub frontend: Protocol,
+    /// Its connection.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub address: SocketAddr,
+    /// The address that a Nacos client has reported for itself, which a gray release selects. It differs from that
+    /// of the connection behind a proxy. `null` for clients that cannot get a gray release.
+    pub reported_address: Option<String>,
+    /// The labels of a Nacos client, as `KEY=VALUE`.
+    #[serde(default)]
+    pub labels: Vec<String>,
+    /// Whether it has the latest text that is meant for it.
+    pub current: bool,
+    /// Whether that is the text of the gray release.
+    #[serde(default)]
+    pub gray: bool,
+    /// Its tag, if a Nacos client has published a text for that tag. It gets this text.
+    pub tag: Option<String>,
+    /// Its application, if it has sent one.
+    pub application: Option<String>,
+    /// The name and version of its client library, if it has sent them.
+    pub client_version: Option<String>,
+}
+
+/// Lists the clients of all members that follow a configuration. It need not exist.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ListListeners {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+}
+endpoint!(
+    ListListeners => ListenerList, GET "/v1/configs/{namespace}/{group}/{key}/listeners" | "/v1/rules/{key}/listeners",
+    Query, path(config)
+);
+
+/// The listeners of a configuration.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ListenerList {
+    /// The latest version, which may be a deletion.
+    pub latest: VersionSummary,
+    /// Sorted by protocol and address.
+    pub listeners: Vec<ConfigListener>,
+}
+
+/// The listeners of a configuration by the text that they have.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ListenerCounts {
+    /// Those with the present version.
+    pub current: usize,
+    /// Those with the text of the gray release.
+    pub gray: usize,
+    /// Those that have not read their latest text yet.
+    pub behind: usize,
+}
+
+impl ListenerCounts {
+    /// Counts each listener once.
+    pub fn of(listeners: &[ConfigListener]) -> ListenerCounts {
+        let mut counts = ListenerCounts::default();
+        for listener in listeners {
+            match (listener.current, listener.gray) {
+                (false, _) => counts.behind += 1,
+                (true, true) => counts.gray += 1,
+                (true, false) => counts.current += 1,
+            }
+        }
+        counts
+    }
+
+    /// All listeners.
+    pub fn total(&self) -> usize {
+        self.current + self.gray + self.behind
+    }
+}
+
+/// An open gray release.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct GrayRelease {
+    /// The addresses of its clients; empty if it selects them by label.
+    pub addresses: Vec<String>,
+    /// The label of its clients, as `KEY=VALUE`.
+    pub label: Option<String>,
+    /// When it was started or last changed, in milliseconds since 1970.
+    pub since: i64,
+    /// Its author.
+    pub user: Option<String>,
+    /// The reason that the author has given.
+    pub reason: Option<String>,
+}
+
+/// Shows a text to some Nacos clients first. It replaces an open gray release. Name `addresses` or `label`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct StartGrayRelease {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The text for those clients.
+    #[serde(skip)]
+    pub text: String,
+    /// Their reported IP addresses, with commas between them. The address of a listener's connection, also with
+    /// its port, stands for the address that this listener has reported.
+    #[serde(default)]
+    pub addresses: String,
+    /// Their label, as `KEY=VALUE`.
+    pub label: Option<String>,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(
+    StartGrayRelease => GrayResult, PUT "/v1/configs/{namespace}/{group}/{key}/gray" | "/v1/rules/{key}/gray", Text,
+    path(config), text(text), dry_run(dry_run)
+);
+
+/// Ends a gray release.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct EndGrayRelease {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(
+    EndGrayRelease => GrayResult, DELETE "/v1/configs/{namespace}/{group}/{key}/gray" | "/v1/rules/{key}/gray", Query,
+    path(config)
+);
+
+/// The start or the end of a gray release.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct GrayResult {
+    /// The number of the command, or of the latest one after a dry run.
+    pub revision: i64,
+    /// Findings about the syntax of the text, and about addresses or a label that no listener has.
+    pub warnings: Vec<String>,
+    /// The same with codes and arguments.
+    #[serde(default)]
+    pub findings: Vec<Message>,
+    /// The listeners that get the gray text; at the end of a release, those that had it.
+    #[serde(default)]
+    pub receivers: Vec<ConfigListener>,
+}
