@@ -53,13 +53,18 @@ impl DrainCommand {
         };
         let reason = self.reason.clone();
         if self.end {
-            let ended = self.client.send(&EndDrain { address, reason })?;
+            let ended = self.client.send(&EndDrain {
+                address,
+                namespace: None,
+                reason,
+            })?;
             return self
                 .client
                 .report(&ended, &format!("the drain of {} has ended", ended.address));
         }
         let mut status = self.client.send(&StartDrain {
             address,
+            namespace: None,
             duration: self.duration,
             until_exit: self.until_exit,
             force: self.force,
@@ -105,7 +110,8 @@ impl DrainCommand {
     /// Prints each change of the progress.
     fn wait_until_safe(&self, mut status: DrainStatus, started: Instant) -> Result<DrainStatus, CommandError> {
         let question = GetDrain {
-            address: status.drain.address.clone(),
+            address: status.drain.id.clone(),
+            namespace: None,
             wait: Some(POLL_TIME),
         };
         let mut shown = String::new();

@@ -68,6 +68,8 @@ fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
         "switch off" | "switch on" | "change instance" | "remove service" | "change service" | "create service" => {
             Some(of_service(subject))
         }
+        "add instance" | "remove instance" => Some(of_service(subject)),
+        "drain" | "end drain" => orana_state::drain::split_name(subject).1,
         "call" => subject.split(' ').next().map(of_service),
         _ => None,
     }
@@ -158,11 +160,11 @@ impl AuditQuery {
             let lines = ChangedLines::read(state, entry, caller);
             lines.is_ok_and(|lines| words.occur_in(&format!("{text} {}", lines.search_text()).replace('-', "")))
         };
-        // A drain holds in all namespaces.
+        // A drain without a namespace holds in all.
         let is_in_namespace = |entry: &AuditEntry| {
-            self.namespace
-                .as_ref()
-                .is_none_or(|name| is_drain(entry) || namespaces_of(entry).contains(name))
+            self.namespace.as_ref().is_none_or(|name| {
+                (is_drain(entry) && namespaces_of(entry).is_empty()) || namespaces_of(entry).contains(name)
+            })
         };
         let matches = |entry: &AuditEntry| {
             self.before.is_none_or(|before| entry.zxid.0 < before)

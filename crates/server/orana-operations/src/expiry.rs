@@ -98,9 +98,9 @@ impl Operations {
     async fn end_changes(&self, drains: &[DrainRecord], now: i64) -> OperationResult<()> {
         for drain in drains {
             if let Some(reason) = self.drain_end_reason(drain, now).await? {
-                let removal = DrainRecord::removal(&drain.address).expecting(drain.changed);
-                let mut change = drain_change(&self.catalog.snapshot().await?, &drain.address, vec![removal]);
-                change.note = audit_note("end drain", &drain.address, Some(reason));
+                let removal = DrainRecord::removal(&drain.id()).expecting(drain.changed);
+                let mut change = drain_change(&self.catalog.snapshot().await?, &drain.id(), vec![removal]);
+                change.note = audit_note("end drain", &drain.id(), Some(reason));
                 // A refusal means that an operator has just changed or ended the drain.
                 self.member
                     .propose(Command::of_server(CommandAction::Audited(change.into())))

@@ -2,7 +2,8 @@
 //! not work, because Dubbo does not notice it and never registers again.
 //!
 //! A drain is a record below [`AREA`], named `HOST` or `HOST:PORT` and written by an
-//! [`AuditedChange`](crate::audit::AuditedChange). It also hides instances that register later.
+//! [`AuditedChange`](crate::audit::AuditedChange). It also hides instances that register later. It holds in all
+//! namespaces, unless its name ends with `@NAMESPACE`.
 
 use std::collections::BTreeSet;
 
@@ -15,6 +16,7 @@ use crate::instance::{InstanceAddress, has_two_levels};
 use crate::node::NodeSlot;
 use crate::path;
 use crate::query::NodeRef;
+use crate::registration::PUBLIC_NAMESPACE;
 use crate::state::State;
 use crate::suspect::ServiceDirectory;
 use crate::system::{RecordRef, RecordWrite};
@@ -37,7 +39,28 @@ pub fn applies_to(directory: &str) -> bool {
     directory.ends_with("/providers") || has_two_levels(directory)
 }
 
-/// The address of the drain that a write starts or ends.
+/// The name of the drain of an address in one namespace, or in all.
+pub fn name(address: &str, namespace: Option<&str>) -> String {
+    match namespace {
+        Some(namespace) => [address, "@", namespace].concat(),
+        None => address.to_owned(),
+    }
+}
+
+/// The address in the name of a drain, and its namespace if it holds in only one.
+pub fn split_name(name: &str) -> (&str, Option<&str>) {
+    match name.split_once('@') {
+        Some((address, namespace)) => (address, Some(namespace)),
+        None => (name, None),
+    }
+}
+
+/// The stored namespace of a directory can have a suffix after `@`, which clients do not know.
+fn client_namespace(stored: &str) -> &str {
+    stored.split_once('@').map_or(stored, |(namespace, _)| namespace)
+}
+
+/// The name of the drain that a write starts or ends.
 pub(crate) fn target(write: &RecordWrite) -> Option<&str> {
     match &write.names[..] {
         [area, target] if **area == *AREA => Some(target),
@@ -65,12 +88,18 @@ impl State {
             .is_some_and(|area| self.tree.node(area).children > 0)
     }
 
-    /// The drain of an address or of its host.
-    pub fn drain_of(&self, address: &InstanceAddress<'_>) -> Option<RecordRef<'_>> {
+    /// The drain of an address or of its host that holds in the namespace of a directory.
+    pub fn drain_of(&self, namespace: &str, address: &InstanceAddress<'_>) -> Option<RecordRef<'_>> {
         let area = self
             .system_node(&[AREA])
             .filter(|area| self.tree.node(*area).children > 0)?;
-        let find = |name: &str| self.tree.child(area, name.as_bytes());
+        let find = |address: &str| {
+            let everywhere = self.tree.child(area, address.as_bytes());
+            everywhere.or_else(|| {
+                self.tree
+                    .child(area, name(address, Some(client_namespace(namespace))).as_bytes())
+            })
+        };
         self.record_ref(find(&address.host).or_else(|| find(&address.to_string()))?)
     }
 
@@ -86,12 +115,13 @@ impl State {
             return false;
         };
         // A registration with such a setting is no node at all.
-        self.drain_of(&address).is_some()
+        self.drain_of(PUBLIC_NAMESPACE, &address).is_some()
             || (registration.is_none() && self.is_node_switched_off(directory, node, &address))
     }
 
     /// Reports a change of the listed instances at `target`: called before a drain starts, and after its end.
     pub(crate) fn touch_listed(&mut self, target: &str, scope: &DrainScope, changes: &mut Vec<TreeChange>) {
+        let (target, namespace) = split_name(target);
         let target = InstanceAddress::parse(target);
         let is_newer = |directory: &ServiceDirectory| {
             let in_tree = self.tree.find(&directory.path).map(|slot| {
@@ -104,10 +134,12 @@ impl State {
             in_tree.max(self.registrations_changed(&directory.namespace, &directory.path)) > scope.searched
         };
         let mut directories = self.service_directories();
+        directories.retain(|one| namespace.is_none_or(|namespace| client_namespace(&one.namespace) == namespace));
         directories.retain(|one| applies_to(&one.path) && (scope.directories.contains(one) || is_newer(one)));
         for directory in directories {
-            let is_affected =
-                |address: InstanceAddress<'_>| target.covers(&address) && self.drain_of(&address).is_none();
+            let is_affected = |address: InstanceAddress<'_>| {
+                target.covers(&address) && self.drain_of(&directory.namespace, &address).is_none()
+            };
             let instances = self
                 .instances(&directory)
                 .filter(|instance| instance.address(&directory.path).is_some_and(is_affected));

@@ -8,11 +8,13 @@ use crate::{Page, Protocol, TimeSpan};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Drain {
-    /// The same as `address`.
+    /// The address, followed by `@NAMESPACE` if the drain holds in only one. Requests accept it as their address.
     pub id: String,
     /// `HOST` or `HOST:PORT`.
     pub address: String,
-    /// The namespaces of its services. The drain itself holds in all namespaces.
+    /// The only namespace in which it holds; `null` if it holds in all.
+    pub namespace: Option<String>,
+    /// The namespaces of its services.
     pub namespaces: Vec<String>,
     /// The number of the command that has started it.
     pub revision: i64,
@@ -63,6 +65,9 @@ pub struct DrainStatus {
     pub silent_members: Vec<String>,
     /// The calls that it has reported; `null` if it sends no statistics.
     pub calls_last_minute: Option<u64>,
+    /// The other namespaces in which the address still takes calls. `safe` says nothing about their consumers.
+    #[serde(default)]
+    pub serves_elsewhere: Vec<String>,
 }
 
 /// The subscribers of the services of a drained address.
@@ -116,6 +121,8 @@ pub struct DrainList {
 pub struct StartDrain {
     /// `HOST` or `HOST:PORT`.
     pub address: String,
+    /// The drain holds only in this namespace; in all if absent.
+    pub namespace: Option<String>,
     /// The drain ends after this time.
     #[serde(rename = "for")]
     pub duration: Option<TimeSpan>,
@@ -140,6 +147,8 @@ pub struct GetDrain {
     /// `HOST` or `HOST:PORT`.
     #[serde(skip)]
     pub address: String,
+    /// The namespace of the drain. If absent: the drain in all namespaces, or else the only one of the address.
+    pub namespace: Option<String>,
     /// Waits this long, at most 2 minutes, until it is safe.
     pub wait: Option<TimeSpan>,
 }
@@ -153,6 +162,8 @@ pub struct EndDrain {
     /// `HOST` or `HOST:PORT`.
     #[serde(skip)]
     pub address: String,
+    /// The namespace of the drain. If absent: the drain in all namespaces, or else the only one of the address.
+    pub namespace: Option<String>,
     /// For the audit log.
     pub reason: Option<String>,
 }
@@ -166,4 +177,44 @@ pub struct EndedDrain {
     pub address: String,
     /// The number of the command.
     pub revision: i64,
+}
+
+/// Shows what a drain of these addresses would do.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PreviewDrain {
+    /// 1 to 100 of `HOST` or `HOST:PORT`, with commas between them.
+    pub addresses: String,
+    /// Only in this namespace; in all if absent.
+    pub namespace: Option<String>,
+}
+endpoint!(PreviewDrain => DrainPreview, GET "/v1/drain-preview", Query);
+
+/// The effect of a drain.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DrainPreview {
+    /// The services with an instance at one of the addresses; those that need `force` come first.
+    pub services: Vec<DrainedService>,
+    /// The addresses without an instance. Their drain needs `force`.
+    pub vacant: Vec<String>,
+    /// The other namespaces in which the addresses go on taking calls.
+    pub serves_elsewhere: Vec<String>,
+}
+
+/// The effect of a drain on one service.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DrainedService {
+    /// The id of the service.
+    pub id: String,
+    /// Its namespace.
+    pub namespace: String,
+    /// The number of its instances that take calls now.
+    pub taking_calls: usize,
+    /// Their number after the drain.
+    pub remaining: usize,
+    /// Whether consumers would have no provider. Rules are tried only for a single address.
+    pub needs_force: bool,
 }

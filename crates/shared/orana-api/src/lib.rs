@@ -24,6 +24,7 @@ pub mod configs;
 pub mod drains;
 pub mod explain;
 pub mod imports;
+pub mod instance_details;
 pub mod instances;
 pub mod journal;
 mod message;

@@ -60,6 +60,8 @@ display_as_name!(StatisticsSource);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GetSeries {
+    /// Only the calls in this namespace; that of `service`, or else all, if absent.
+    pub namespace: Option<String>,
     /// The side that has reported the calls; providers, or else consumers, if absent.
     pub side: Option<Side>,
     /// Only this service.
@@ -127,6 +129,8 @@ pub struct SeriesMark {
 list_request! {
     /// Lists calls by service, method, application or host, the most calls first.
     pub struct ListTop {
+        /// Only the calls in this namespace; that of `service`, or else all, if absent.
+        pub namespace: Option<String>,
         /// What the rows are; services if absent.
         pub by: Option<Grouping>,
         /// The side that has reported the calls; providers, or else consumers, if absent.
@@ -206,6 +210,9 @@ pub struct PrometheusTargets {
 pub struct PrometheusLabels {
     /// The application.
     pub application: String,
+    /// The namespace, unless it is `public`. The charts select by this label.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub orana_namespace: Option<String>,
     /// The path of the metrics.
     #[serde(rename = "__metrics_path__")]
     pub metrics_path: String,

@@ -258,6 +258,8 @@ pub struct ServiceMethod {
     pub types: Option<Vec<String>>,
     /// The Java type of its result, if a provider has published it.
     pub returns: Option<String>,
+    /// An array with an empty value for each parameter, with the fields of its type, if the types are known.
+    pub example: Option<serde_json::Value>,
 }
 
 /// The same interface with another version, group or namespace.
@@ -314,7 +316,7 @@ pub struct ServiceInstanceList {
     pub instances: Vec<ServiceInstance>,
 }
 
-/// Switches an instance off or on, or sets its weight or its health check. Absent fields stay as they are.
+/// Switches an instance off or on, or sets its weight, metadata or health check. Absent fields stay as they are.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -333,6 +335,8 @@ pub struct ChangeInstance {
     pub enabled: Option<bool>,
     /// Its weight, in the unit of its client.
     pub weight: Option<f64>,
+    /// Values that override or add to the registered metadata. `null` removes the override of a key.
+    pub metadata: Option<std::collections::BTreeMap<String, Option<String>>>,
     /// The active health check of a persistent instance.
     pub check: Option<HealthCheck>,
     /// For the audit log.

@@ -87,7 +87,12 @@ impl OperationDriver {
             }
             Operation::EndDrain { port } => {
                 let address = format!("{HOST}:{port}");
-                self.member().operate(&EndDrain { address, reason: None }).map(drop)
+                self.member()
+                    .operate(&EndDrain {
+                        address,
+                        ..EndDrain::default()
+                    })
+                    .map(drop)
             }
             Operation::Publish { config, channel, mark } => self.publish(config, channel, mark),
             Operation::Delete { config, channel } => self.delete(config, channel),

@@ -109,7 +109,7 @@ impl Listing {
             reader.add(state, &directory.path, is_protected, &entry);
         }
         let settings = reader.read_settings(state, directory);
-        let groups = reader.build_groups(state, &directory.path, &settings);
+        let groups = reader.build_groups(state, directory, &settings);
         let category = tree::category_of_directory(&directory.path);
         let mapped_applications = match category {
             Some(Category::Providers) => mapped_applications(state, directory),
@@ -229,15 +229,15 @@ impl<'p> ListingReader<'p> {
     fn build_groups(
         &mut self,
         state: &State,
-        directory: &str,
+        directory: &ServiceDirectory,
         settings: &BTreeMap<InstanceKey, Arc<InstanceSetting>>,
     ) -> Vec<InstanceGroup> {
-        let has_drains = state.has_drains() && drain::applies_to(directory);
+        let has_drains = state.has_drains() && drain::applies_to(&directory.path);
         let mut groups = Vec::with_capacity(self.groups.len());
         for ((role, key), entries) in std::mem::take(&mut self.groups) {
             let instances = entries.into_iter().map(|(identity, registrations)| {
                 let mut instance = Instance::new(identity.address, registrations);
-                instance.is_drained = has_drains && state.drain_of(&instance.address).is_some();
+                instance.is_drained = has_drains && state.drain_of(&directory.namespace, &instance.address).is_some();
                 if !settings.is_empty() {
                     instance.setting = settings.get(&instance.key()).cloned();
                 }

@@ -6,8 +6,10 @@
 //! ```
 
 mod plan;
+mod preview;
 mod progress;
 mod record;
+mod target;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,14 +21,14 @@ use orana_catalog::{Service, Snapshot};
 use orana_member::unix_ms;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::DrainScope;
-use orana_state::{InstanceAddress, RecordWrite, RefusalReason, State, Zxid};
+use orana_state::{InstanceAddress, RecordWrite, RefusalReason, State, Zxid, drain};
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
-use crate::inventory::parse_address;
 use crate::operations::{audit_note, record_change};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 use plan::{DrainPlan, DrainRefusal, DrainSituation, plan_drain};
+use target::{DrainTarget, not_drained};
 
 pub(crate) use progress::DrainObservations;
 pub(crate) use record::DrainRecord;
@@ -36,8 +38,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Each new drain changes this record, so that two of them cannot take the last two instances together.
 const SEQUENCE: [&str; 1] = ["drain-sequence"];
 
-/// The change with the records that start or end the drain of `address`.
-pub(crate) fn drain_change(snapshot: &Snapshot, address: &str, records: Vec<RecordWrite>) -> AuditedChange {
+/// The change with the records that start or end the drain with this id.
+pub(crate) fn drain_change(snapshot: &Snapshot, id: &str, records: Vec<RecordWrite>) -> AuditedChange {
+    let (address, _) = drain::split_name(id);
     let address = InstanceAddress::parse(address);
     let directories = snapshot
         .instances_at(&address)
@@ -51,14 +54,10 @@ pub(crate) fn drain_change(snapshot: &Snapshot, address: &str, records: Vec<Reco
     }
 }
 
-fn not_drained(address: &str) -> OperationError {
-    OperationError::not_found(format!("`{address}` is not drained"))
-}
-
 /// Audits a refusal, except that of an unknown address, and returns it.
 fn refuse(caller: &Caller, address: &str, refusal: DrainRefusal) -> OperationError {
     let detail = refusal.explain(address);
-    let audit = || caller.refuse("drain", address, AccessDenied::Forbidden(detail.clone()));
+    let audit = || caller.refuse("drain", address, AccessDenied::Forbidden(detail.text.clone()));
     match refusal {
         DrainRefusal::NoInstance => OperationError::not_found(detail),
         DrainRefusal::BeyondPatterns => audit().into(),
@@ -90,8 +89,8 @@ impl Operations {
 
     /// Takes an address out of all lists.
     pub async fn start_drain(self: &Arc<Self>, caller: &Caller, request: StartDrain) -> OperationResult<DrainStatus> {
-        let target = parse_address("address", &request.address)?;
-        let address = target.to_string();
+        let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?;
+        let address = target.id();
         // Each round is lost only to another drain that has succeeded.
         loop {
             // Before the snapshot, whose services then include all drains up to this one.
@@ -118,6 +117,7 @@ impl Operations {
             caller,
             GetDrain {
                 address,
+                namespace: None,
                 wait: request.wait,
             },
         )
@@ -126,7 +126,8 @@ impl Operations {
 
     /// Shows whether it is safe to stop a drained instance, and can wait until it is.
     pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> OperationResult<DrainStatus> {
-        let address = parse_address("address", &request.address)?.to_string();
+        let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?;
+        let address = self.member.read(|state| target.find(state, caller))?;
         let TimeSpan(wait) = request.wait.unwrap_or_default();
         let deadline = Instant::now() + wait.min(MAX_WAIT);
         loop {
@@ -136,7 +137,7 @@ impl Operations {
                 .ok_or_else(|| not_drained(&address))?;
             let progress = self.observe_drain(&drain).await;
             if progress.is_safe(unix_ms()) || Instant::now() >= deadline || *self.stopping.borrow() {
-                return self.describe_progress(&drain, progress).await;
+                return self.describe_progress(caller, &drain, progress).await;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -144,8 +145,9 @@ impl Operations {
 
     /// Lists a drained address again.
     pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> OperationResult<EndedDrain> {
-        let address = parse_address("address", &request.address)?.to_string();
+        let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?;
         let snapshot = self.catalog.snapshot().await?;
+        let address = target.find(&snapshot.state, caller)?;
         let may_end = match DrainRecord::read(&snapshot.state, &address) {
             Ok(Some(drain)) if drain.is_visible(caller) && !drain.is_writable(caller) => {
                 return Err(caller.refuse_change(&address).into());
@@ -161,22 +163,27 @@ impl Operations {
         drop(snapshot);
         let note = audit_note("end drain", &address, request.reason.as_deref());
         let Zxid(revision) = self.commit(caller, note, change).await??;
-        Ok(EndedDrain { address, revision })
+        Ok(EndedDrain {
+            address: target.address.to_string(),
+            revision,
+        })
     }
 
-    /// The drains of an address, of its host, or of the addresses of a host.
+    /// The drains of an address, of its host, or of the addresses of a host, that hold in a namespace or in any.
     pub(crate) async fn drains_at(
         &self,
         caller: &Caller,
         state: &State,
         address: &InstanceAddress<'_>,
+        namespace: Option<&str>,
     ) -> OperationResult<Vec<DrainStatus>> {
         let mut found = Vec::new();
         for drain in DrainRecord::all(state).drains {
             let drained = InstanceAddress::parse(&drain.address);
-            if drain.is_visible(caller) && (drained.covers(address) || address.covers(&drained)) {
+            let holds = namespace.is_none_or(|id| drain.holds_in(id));
+            if holds && drain.is_visible(caller) && (drained.covers(address) || address.covers(&drained)) {
                 let progress = self.observe_drain(&drain).await;
-                found.push(self.describe_progress(&drain, progress).await?);
+                found.push(self.describe_progress(caller, &drain, progress).await?);
             }
         }
         Ok(found)
@@ -186,14 +193,15 @@ impl Operations {
         self: &Arc<Self>,
         snapshot: &Snapshot,
         caller: &Caller,
-        target: &InstanceAddress<'static>,
+        target: &DrainTarget,
         request: &StartDrain,
     ) -> OperationResult<DrainRecord> {
-        let address = target.to_string();
-        if snapshot
-            .instances_at(target)
-            .any(|(service, _)| !service.is_writable(caller))
-        {
+        let address = target.id();
+        let is_foreign = target
+            .instances(snapshot)
+            .iter()
+            .any(|(service, _)| !service.is_writable(caller));
+        if is_foreign {
             return Err(caller.refuse_foreign(&address).into());
         }
         let existing = DrainRecord::read(&snapshot.state, &address)?;
@@ -209,7 +217,7 @@ impl Operations {
         let DrainPlan { record, services } =
             plan_drain(snapshot, target, request, situation).map_err(|refusal| refuse(caller, &address, refusal))?;
         if !request.force {
-            let stranded = self.stranded_by_rules(snapshot, &services, target).await?;
+            let stranded = self.stranded_by_rules(snapshot, &services, &target.address).await?;
             if !stranded.is_empty() {
                 return Err(refuse(caller, &address, DrainRefusal::last_instance(stranded)));
             }

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_api::drains::StartDrain;
+use orana_api::{Message, message};
 use orana_catalog::{Instance, Service, ServiceKind, Snapshot};
-use orana_state::InstanceAddress;
 
 use super::DrainRecord;
+use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::shorten;
 
@@ -50,18 +51,23 @@ impl DrainRefusal {
         DrainRefusal::LastInstance(services)
     }
 
-    pub(super) fn explain(&self, address: &str) -> String {
+    pub(super) fn explain(&self, address: &str) -> Message {
         match self {
-            DrainRefusal::NoInstance => format!(
-                "no instance is registered at `{address}`; check the address, or use `force` to drain it in advance"
+            DrainRefusal::NoInstance => message!(
+                "drain-no-instance",
+                "no instance is registered at `{address}`; check the address, or use `force` to drain it in advance",
+                address = address
             ),
-            DrainRefusal::BeyondPatterns => {
-                "an account with patterns can drain only its own instances, as `HOST:PORT`".to_owned()
-            }
-            DrainRefusal::LastInstance(services) => format!(
-                "`{address}` is the last instance of {} that consumers can call; start or enable another one, or use \
-                 `--force`",
-                services.join(", ")
+            DrainRefusal::BeyondPatterns => message!(
+                "drain-beyond-patterns",
+                "an account with patterns can drain only its own instances, as `HOST:PORT`"
+            ),
+            DrainRefusal::LastInstance(services) => message!(
+                "drain-last-instance",
+                "`{address}` is the last instance of {services} that consumers can call; start or enable another one, \
+                 or use `--force`",
+                address = address,
+                services = services.join(", ")
             ),
         }
     }
@@ -69,8 +75,8 @@ impl DrainRefusal {
 
 /// Whether no other provider is known to take calls. A mapping outlives the providers of an interface, so it is
 /// no proof of another instance.
-fn loses_last_provider(service: &Service, target: &InstanceAddress<'_>) -> bool {
-    let is_lost = |instance: &&Instance| target.covers(&instance.address) && instance.takes_calls();
+pub(super) fn loses_last_provider(service: &Service, is_covered: impl Fn(&Instance) -> bool) -> bool {
+    let is_lost = |instance: &&Instance| is_covered(instance) && instance.takes_calls();
     let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
     let known = service
         .instances
@@ -82,21 +88,24 @@ fn loses_last_provider(service: &Service, target: &InstanceAddress<'_>) -> bool 
 
 pub(super) fn plan_drain(
     snapshot: &Snapshot,
-    target: &InstanceAddress<'_>,
+    target: &DrainTarget,
     request: &StartDrain,
     situation: DrainSituation<'_>,
 ) -> Result<DrainPlan, DrainRefusal> {
-    let instances: Vec<(&Arc<Service>, &Instance)> = snapshot.instances_at(target).collect();
+    let instances = target.instances(snapshot);
     let may_drain_in_advance = request.force && !request.until_exit && !situation.is_limited;
     if instances.is_empty() && !may_drain_in_advance {
         return Err(DrainRefusal::NoInstance);
     }
-    if situation.is_limited && (target.port == 0 || situation.is_foreign) {
+    if situation.is_limited && (target.address.port == 0 || situation.is_foreign) {
         return Err(DrainRefusal::BeyondPatterns);
     }
     let mut services: Vec<Arc<Service>> = instances.iter().map(|(service, _)| Arc::clone(service)).collect();
     services.dedup_by(|one, other| one.id == other.id);
-    let emptied = services.iter().filter(|service| loses_last_provider(service, target));
+    let is_covered = |instance: &Instance| target.address.covers(&instance.address);
+    let emptied = services
+        .iter()
+        .filter(|service| loses_last_provider(service, is_covered));
     let emptied: Vec<String> = emptied.map(|service| service.id.to_string()).collect();
     if !emptied.is_empty() && !request.force {
         return Err(DrainRefusal::last_instance(emptied));
@@ -106,7 +115,8 @@ pub(super) fn plan_drain(
     let existing = situation.existing.unwrap_or_default();
     let mut directories = BTreeSet::from_iter(existing.directories);
     let mut record = DrainRecord {
-        address: target.to_string(),
+        address: target.address.to_string(),
+        namespace: target.namespace.clone(),
         by: situation.author.to_owned(),
         reason: shorten(&request.reason.as_deref().unwrap_or_default()),
         until: request.duration.map(|duration| situation.now + duration.millis()),
@@ -162,7 +172,13 @@ mod tests {
             now: 100,
             ..DrainSituation::default()
         };
-        plan_drain(&snapshot, &InstanceAddress::parse(address), &request, situation).map(|plan| plan.record)
+        plan_drain(
+            &snapshot,
+            &DrainTarget::parse(address, None).unwrap(),
+            &request,
+            situation,
+        )
+        .map(|plan| plan.record)
     }
 
     #[test]
@@ -172,6 +188,8 @@ mod tests {
             ("one:1", "", None),
             ("one", "", last("a.B::")),
             ("one", "force", None),
+            ("one@public", "", last("a.B::")),
+            ("one@dev", "", Some(DrainRefusal::NoInstance)),
             ("two:1", "", last("a.C::")),
             ("off:1", "", None),
             ("new:1", "", Some(DrainRefusal::NoInstance)),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use orana_access::Caller;
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_catalog::{Snapshot, Subscriber, SubscriberReport};
 use orana_member::panic_policy::Mutex;
@@ -10,6 +11,7 @@ use orana_member::unix_ms;
 use orana_state::{InstanceAddress, Zxid};
 
 use super::DrainRecord;
+use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::inventory::describe_frontend;
 use crate::{OperationResult, Operations};
@@ -151,6 +153,7 @@ impl Operations {
 
     pub(super) async fn describe_progress(
         &self,
+        caller: &Caller,
         drain: &DrainRecord,
         progress: DrainProgress,
     ) -> OperationResult<DrainStatus> {
@@ -169,6 +172,11 @@ impl Operations {
                     }),
             );
         }
+        let mut serves_elsewhere = Vec::new();
+        if drain.namespace.is_some() {
+            let snapshot = self.catalog.snapshot().await?;
+            serves_elsewhere = DrainTarget::parse(&drain.id(), None)?.serves_elsewhere(&snapshot, caller);
+        }
         let state = progress.state(unix_ms());
         Ok(DrainStatus {
             drain: drain.describe(),
@@ -181,6 +189,7 @@ impl Operations {
                 missing,
             },
             silent_members: progress.silent_members,
+            serves_elsewhere,
             calls_last_minute: self.calls_at(&drain.address).await,
         })
     }
@@ -218,6 +227,7 @@ impl Operations {
         let address = InstanceAddress::parse(&drain.address);
         let registrations = snapshot
             .instances_at(&address)
+            .filter(|(service, _)| drain.holds_in(&service.id.namespace))
             .flat_map(|(_, instance)| &instance.registrations);
         let running: Vec<i64> = registrations.map(|registration| registration.started_at).collect();
         let mut observations = self.drains.0.lock();

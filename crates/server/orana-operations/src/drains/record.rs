@@ -16,6 +16,9 @@ use crate::{OperationError, OperationResult};
 #[serde(default)]
 pub(crate) struct DrainRecord {
     pub(crate) address: String,
+    /// The only namespace in which it holds. It is a part of the name of the record.
+    #[serde(skip)]
+    pub(super) namespace: Option<String>,
     pub(super) by: String,
     pub(super) reason: String,
     pub(super) until: Option<i64>,
@@ -46,8 +49,10 @@ impl DrainRecord {
             name: format!("{}/{}", drain::AREA, record.name),
             reason: error.to_string(),
         })?;
+        let (address, namespace) = drain::split_name(record.name);
         Ok(DrainRecord {
-            address: record.name.to_owned(),
+            address: address.to_owned(),
+            namespace: namespace.map(str::to_owned),
             created: record.created,
             changed: record.changed,
             at: record.changed_at,
@@ -55,11 +60,13 @@ impl DrainRecord {
         })
     }
 
-    pub(super) fn read(state: &State, address: &str) -> Result<Option<DrainRecord>, DamagedRecord> {
-        state
-            .record(&[drain::AREA, address])
-            .map(DrainRecord::decode)
-            .transpose()
+    /// The name of its record.
+    pub(crate) fn id(&self) -> String {
+        drain::name(&self.address, self.namespace.as_deref())
+    }
+
+    pub(super) fn read(state: &State, id: &str) -> Result<Option<DrainRecord>, DamagedRecord> {
+        state.record(&[drain::AREA, id]).map(DrainRecord::decode).transpose()
     }
 
     pub(crate) fn all(state: &State) -> StoredDrains {
@@ -75,11 +82,11 @@ impl DrainRecord {
 
     pub(super) fn save(&self) -> OperationResult<RecordWrite> {
         let data = serde_json::to_vec(self).map_err(OperationError::internal)?;
-        Ok(RecordWrite::new(&[drain::AREA, &self.address], Some(data)))
+        Ok(RecordWrite::new(&[drain::AREA, &self.id()], Some(data)))
     }
 
-    pub(crate) fn removal(address: &str) -> RecordWrite {
-        RecordWrite::new(&[drain::AREA, address], None)
+    pub(crate) fn removal(id: &str) -> RecordWrite {
+        RecordWrite::new(&[drain::AREA, id], None)
     }
 
     /// An account with patterns sees a drain if it sees each of its services, or all of its applications.
@@ -101,8 +108,15 @@ impl DrainRecord {
         !self.directories.is_empty() && self.directories.iter().all(permits_service)
     }
 
-    /// A drain in advance concerns every namespace.
+    pub(super) fn holds_in(&self, namespace: &str) -> bool {
+        self.namespace.as_deref().is_none_or(|own| own == namespace)
+    }
+
+    /// A drain in advance concerns every namespace in which it holds.
     pub(crate) fn concerns(&self, namespace: Option<&str>) -> bool {
+        if namespace.is_some_and(|name| !self.holds_in(name)) {
+            return false;
+        }
         self.directories.is_empty() || namespace.is_none_or(|name| self.namespaces().contains(name))
     }
 
@@ -112,7 +126,8 @@ impl DrainRecord {
 
     pub(crate) fn describe(&self) -> Drain {
         Drain {
-            id: self.address.clone(),
+            id: self.id(),
+            namespace: self.namespace.clone(),
             address: self.address.clone(),
             namespaces: self.namespaces().into_iter().map(str::to_owned).collect(),
             revision: self.created.0,

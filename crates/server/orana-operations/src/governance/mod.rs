@@ -12,6 +12,7 @@ mod config_list;
 mod configs;
 pub(crate) mod drafts;
 pub(crate) mod dry_run;
+mod example_arguments;
 mod explain;
 pub(crate) mod gray;
 mod intents;

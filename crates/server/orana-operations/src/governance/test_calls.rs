@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use orana::{Application, json_text, json_value};
 use orana_access::Caller;
-use orana_api::ProblemCode;
 use orana_api::services::ServiceMethod;
 use orana_api::test_calls::{CallMethod, CallOutcome};
+use orana_api::{ProblemCode, message};
 use orana_catalog::{Config, ConfigId, Instance, Service};
 use orana_core::{ServiceKey, percent};
 use orana_member::unix_ms;
@@ -17,6 +17,7 @@ use orana_state::audit::AuditedChange;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::example_arguments::ExampleBuilder;
 use crate::inventory::{ServiceRef, find_service};
 use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
@@ -29,6 +30,9 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Deserialize)]
 struct ServiceDefinition {
     methods: Vec<MethodDefinition>,
+    /// Their form differs between the versions of Dubbo.
+    #[serde(default)]
+    types: Value,
 }
 
 #[derive(Deserialize)]
@@ -67,7 +71,9 @@ pub(crate) fn methods(state: &State, service: &Service) -> OperationResult<Vec<S
     };
     for application in &service.provided_by {
         if let Some(definition) = read_definition(state, service, key, application)? {
+            let mut examples = ExampleBuilder::new(&definition.types);
             let describe = |method: MethodDefinition| ServiceMethod {
+                example: method.parameter_types.as_deref().map(|types| examples.arguments(types)),
                 name: method.name,
                 types: method.parameter_types,
                 returns: method.return_type,
@@ -85,6 +91,7 @@ pub(crate) fn methods(state: &State, service: &Service) -> OperationResult<Vec<S
             name,
             types: None,
             returns: None,
+            example: None,
         })
         .collect())
 }
@@ -104,18 +111,24 @@ impl Operations {
         let wanted = ServiceRef::new(&request.service, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
         let arguments = json_value(&arguments_text(request.arguments.as_ref()), "java.lang.Object");
-        let arguments = arguments.map_err(|error| OperationError::field("arguments", error))?;
+        let arguments = arguments.map_err(|error| {
+            OperationError::invalid("arguments", message!("arguments-syntax", "{error}", error = error))
+        })?;
         let Some(arguments) = arguments.as_list().map(|list| list.items.clone()) else {
-            return Err(OperationError::field("arguments", "expected a JSON array"));
+            return Err(OperationError::invalid(
+                "arguments",
+                message!("arguments-no-array", "expected a JSON array"),
+            ));
         };
         let is_wanted = |provider: &&Instance| match &request.address {
             Some(address) => provider.address.to_string() == *address,
             None => provider.health(unix_ms()).is_listed(),
         };
         let (Some(key), Some(provider)) = (service.id.key(), service.providers().find(is_wanted)) else {
-            return Err(OperationError::not_found(format!(
-                "`{}` has no such Dubbo provider",
-                service.id
+            return Err(OperationError::not_found(message!(
+                "no-provider-to-call",
+                "`{service}` has no such Dubbo provider",
+                service = service.id
             )));
         };
         let subject = format!("{} {} at {}", service.id, request.method, provider.address);

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use orana_access::Caller;
-use orana_api::Side;
 use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
+use orana_api::{Side, message};
 use orana_catalog::{Instance, Service};
 use orana_member::unix_ms;
 use orana_state::InstanceAddress;
@@ -28,7 +28,8 @@ pub(crate) fn parse_address(field: &str, text: &str) -> OperationResult<Instance
     if (is_name && !text.ends_with(":0")) || address.host.parse::<Ipv6Addr>().is_ok() {
         Ok(address.into_owned())
     } else {
-        Err(OperationError::field(field, "expected `HOST` or `HOST:PORT`"))
+        let cause = message!("invalid-address", "expected `HOST` or `HOST:PORT`");
+        Err(OperationError::invalid(field, cause))
     }
 }
 
@@ -71,7 +72,9 @@ impl Operations {
                 && words.occur_in(&service.id.to_string())
         });
         let standings = self.standings(&self.rule_book(&snapshot).await?, services).await?;
-        let drains = self.drains_at(caller, &snapshot.state, &address).await?;
+        let drains = self
+            .drains_at(caller, &snapshot.state, &address, request.namespace.as_deref())
+            .await?;
 
         let mut found = Vec::new();
         for standing in &standings {

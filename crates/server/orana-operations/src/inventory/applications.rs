@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use ahash::RandomState;
 use orana_access::Caller;
-use orana_api::Side;
 use orana_api::applications::{
     Application, ApplicationDetails, ApplicationGraph, ApplicationInstance, ApplicationList, GetApplication,
     GetApplicationGraph, ListApplications, Neighbour,
 };
+use orana_api::{Side, message};
 use orana_catalog::{Instance, Service, ServiceKind};
 use orana_member::unix_ms;
 
@@ -124,7 +124,10 @@ fn neighbours(standings: &[ServiceStanding], name: &str, own_side: Side, rates: 
             let edge = edges.entry(neighbour).or_default();
             edge.services += 1;
             let calling = if own_side == Side::Provider { &**neighbour } else { name };
-            if let Some(calls) = rates.get(&format!("{calling} {}", standing.service.id.short_name())) {
+            if let Some(calls) = rates.get(
+                &standing.service.id.namespace,
+                &format!("{calling} {}", standing.service.id.short_name()),
+            ) {
                 edge.calls.get_or_insert_default().add(calls);
             }
         }
@@ -163,7 +166,7 @@ impl Operations {
                     services_provided: summary.services_provided,
                     services_called: summary.services_called,
                     releases: texts(summary.releases.iter().copied()),
-                    calls: rates.of(key.name),
+                    calls: rates.in_namespace(key.namespace, key.name),
                 })?;
             Ok(ApplicationList {
                 page: selected.page,
@@ -270,8 +273,10 @@ impl Operations {
             .await?;
         standings.retain(|standing| standing.involves(name));
         if standings.is_empty() {
-            return Err(OperationError::not_found(format!(
-                "no process of the application `{name}` is registered"
+            return Err(OperationError::not_found(message!(
+                "no-such-application",
+                "no process of the application `{name}` is registered",
+                name = name
             )));
         }
         Ok(standings)

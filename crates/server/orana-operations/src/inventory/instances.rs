@@ -10,7 +10,7 @@ use orana_api::services::{
     self as api, ChangeInstance, CompareInstances, Comparison, ConsumerList, ListConsumers, ListInstances,
     ParameterDifference, ServiceInstanceList,
 };
-use orana_api::{Side, TextList};
+use orana_api::{Side, TextList, message};
 use orana_catalog::{Instance, Service, ServiceId, SettingChange};
 use orana_member::unix_ms;
 use orana_state::InstanceAddress;
@@ -46,9 +46,29 @@ fn describe(
     }
 }
 
-fn provider_at<'s>(service: &'s Service, address: &InstanceAddress<'_>) -> OperationResult<&'s Instance> {
+pub(super) fn provider_at<'s>(service: &'s Service, address: &InstanceAddress<'_>) -> OperationResult<&'s Instance> {
     let provider = service.providers().find(|provider| provider.address == *address);
-    provider.ok_or_else(|| OperationError::not_found(format!("`{address}` does not provide `{}`", service.id)))
+    provider.ok_or_else(|| {
+        OperationError::not_found(message!(
+            "no-such-instance",
+            "`{address}` does not provide `{service}`",
+            address = address,
+            service = service.id
+        ))
+    })
+}
+
+/// The service that has the registration of a provider. One that Dubbo 3 maps to an interface is an instance of
+/// its application.
+pub(super) fn owner_of(service: &Service, provider: &Instance) -> ServiceId {
+    if service.instances.iter().any(|own| own.address == provider.address) {
+        return service.id.clone();
+    }
+    ServiceId::new(
+        &service.id.namespace,
+        orana_catalog::DEFAULT_GROUP,
+        provider.application(),
+    )
 }
 
 fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Comparison {
@@ -72,13 +92,15 @@ fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Compar
 }
 
 /// `weight_unit` is the weight in the catalog that the client of the instance calls 1.
-fn setting_change(request: &ChangeInstance, weight_unit: f64) -> OperationResult<SettingChange> {
+pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> OperationResult<SettingChange> {
     let weight = request.weight.map(|weight| weight * weight_unit);
     if weight.is_some_and(|weight| !(0.0..=MAX_WEIGHT).contains(&weight)) {
-        return Err(OperationError::field(
-            "weight",
-            format_args!("expected a number from 0 to {}", MAX_WEIGHT / weight_unit),
-        ));
+        let cause = message!(
+            "invalid-weight",
+            "expected a number from 0 to {limit}",
+            limit = MAX_WEIGHT / weight_unit
+        );
+        return Err(OperationError::invalid("weight", cause));
     }
     let method = match &request.check {
         None => None,
@@ -89,7 +111,8 @@ fn setting_change(request: &ChangeInstance, weight_unit: f64) -> OperationResult
                 || path.len() > MAX_CHECK_PATH_BYTES
                 || !path.bytes().all(|byte| byte.is_ascii_graphic())
             {
-                return Err(OperationError::field("check", "expected a path such as `/health`"));
+                let cause = message!("invalid-check-path", "expected a path such as `/health`");
+                return Err(OperationError::invalid("check", cause));
             }
             Some(CheckMethod::Http {
                 path: path.clone(),
@@ -97,13 +120,24 @@ fn setting_change(request: &ChangeInstance, weight_unit: f64) -> OperationResult
             })
         }
     };
-    Ok(SettingChange {
+    let mut change = SettingChange {
         enabled: request.enabled,
         weight,
         check: method.map(|method| Some(HealthCheck { method, port: None })),
         reason: shorten(&request.reason.as_deref().unwrap_or_default()),
         ..SettingChange::default()
-    })
+    };
+    for (key, value) in request.metadata.clone().unwrap_or_default() {
+        if key.is_empty() {
+            let cause = message!("empty-metadata-key", "a key of the metadata cannot be empty");
+            return Err(OperationError::invalid("metadata", cause));
+        }
+        match value {
+            Some(value) => _ = change.added_metadata.insert(key, value),
+            None => _ = change.removed_metadata.insert(key),
+        }
+    }
+    Ok(change)
 }
 
 impl Operations {
@@ -192,7 +226,7 @@ impl Operations {
         Ok(compare(addresses, &sides))
     }
 
-    /// Switches an instance off or on, or sets its weight or its health check.
+    /// Switches an instance off or on, or sets its weight, metadata or health check.
     pub async fn change_instance(
         self: &Arc<Self>,
         caller: &Caller,
@@ -202,23 +236,15 @@ impl Operations {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
-        // A provider that Dubbo 3 maps to an interface is an instance of its application.
-        let owner = if service.instances.iter().any(|own| own.address == address) {
-            service.id.clone()
-        } else {
-            ServiceId::new(
-                &service.id.namespace,
-                orana_catalog::DEFAULT_GROUP,
-                provider.application(),
-            )
-        };
+        let owner = owner_of(&service, provider);
         let change = setting_change(&request, provider.weight_unit())?;
         let sets_parameters = change.weight.is_some() || change.metadata.is_some() || !change.added_metadata.is_empty();
         if sets_parameters && service.id.key().is_some() {
-            return Err(OperationError::conflict(
+            return Err(OperationError::conflict(message!(
+                "dubbo-parameters",
                 "Dubbo consumers take weight and parameters from the URL of a provider and from rules; use \
                  `orana change weight`, or write a rule",
-            ));
+            )));
         }
         self.catalog
             .change_setting(caller, &owner, &provider.key(), &change)

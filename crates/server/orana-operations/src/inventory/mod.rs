@@ -6,9 +6,11 @@
 
 mod addresses;
 mod applications;
+mod instance_details;
 mod instances;
 mod lookup;
 mod overview;
+mod persistent_instances;
 mod problems;
 mod processes;
 mod services;

@@ -63,7 +63,7 @@ fn describe(standing: &ServiceStanding, caller: &Caller, rates: &CallRates) -> a
         blocked_by: standing.blocked_by().filter(|_| has_details),
         ignored: if has_details { ignored.collect() } else { Vec::new() },
         rules: standing.rule_keys.clone(),
-        calls: rates.of(&id.short_name()),
+        calls: rates.in_namespace(&id.namespace, &id.short_name()),
     }
 }
 

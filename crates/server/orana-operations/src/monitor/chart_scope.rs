@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use orana_catalog::{ConfigId, Service};
-use orana_state::InstanceAddress;
 use orana_state::audit::AuditEntry;
+use orana_state::{InstanceAddress, drain};
 
 use super::SeriesQuery;
 use crate::audit::{configs_of, is_drain};
@@ -41,7 +41,8 @@ impl ChartScope {
             return true;
         }
         if is_drain {
-            let drained = InstanceAddress::parse(&entry.note.subject);
+            let (address, _) = drain::split_name(&entry.note.subject);
+            let drained = InstanceAddress::parse(address);
             return match query.host.as_deref().map(InstanceAddress::parse) {
                 Some(host) => host.covers(&drained) || drained.covers(&host),
                 None => self.services.iter().any(|service| runs_at(service, &drained)),

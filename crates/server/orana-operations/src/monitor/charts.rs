@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::Side;
 use orana_api::monitor::{GetSeries, ListTop, Series, SeriesMark, SeriesPoint, StatisticsSource, TopList, TopRow};
 use orana_api::services::DEFAULT_NAMESPACE;
+use orana_api::{Side, message};
 use orana_catalog::{Snapshot, application_directory};
 use orana_member::unix_ms;
 use orana_state::InstanceEvent;
@@ -35,9 +35,12 @@ fn millis(minute: u32) -> i64 {
 fn to_query(request: &GetSeries, by: GroupBy, now: i64) -> OperationResult<SeriesQuery> {
     let is_of_hosts = by == GroupBy::Host || request.host.is_some();
     if is_of_hosts && (request.service.is_some() || request.method.is_some()) {
-        return Err(OperationError::field(
+        return Err(OperationError::invalid(
             "host",
-            "the statistics of hosts are not divided by service or method",
+            message!(
+                "statistics-of-hosts",
+                "the statistics of hosts are not divided by service or method"
+            ),
         ));
     }
     let to = minute_of(request.to.map_or(now, |to| to.resolve(now))) + 1;
@@ -46,15 +49,17 @@ fn to_query(request: &GetSeries, by: GroupBy, now: i64) -> OperationResult<Serie
         None => to.saturating_sub(DEFAULT_SPAN_MINUTES),
     };
     if from >= to || to - from > MAX_SPAN_MINUTES {
-        return Err(OperationError::field(
+        return Err(OperationError::invalid(
             "from",
-            "expected a time before `to`, by at most 31 days",
+            message!("statistics-period", "expected a time before `to`, by at most 31 days"),
         ));
     }
     let resolution = store::resolution(minute_of(now).saturating_sub(from));
     let wanted_step = request.step.map_or(0, |step| minute_of(step.millis()));
     Ok(SeriesQuery {
         by,
+        is_by_namespace: false,
+        namespace: request.namespace.clone(),
         is_consumer: request.side.map(|side| side == Side::Consumer),
         service: request.service.clone(),
         method: request.method.clone(),
@@ -71,9 +76,10 @@ fn to_query(request: &GetSeries, by: GroupBy, now: i64) -> OperationResult<Serie
 /// Checks the patterns of the caller, and names the service as the reports do.
 fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> OperationResult<()> {
     if let Some(id) = &query.service
-        && let Ok(service) = find_service(snapshot, caller, ServiceRef::new(id, &None, &None))
+        && let Ok(service) = find_service(snapshot, caller, ServiceRef::new(id, &query.namespace, &None))
     {
         query.service = Some(service.id.short_name().into_owned());
+        query.namespace = Some(service.id.namespace.to_string());
         return Ok(());
     }
     // Statistics outlive their services.
@@ -81,7 +87,10 @@ fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> O
         .application
         .as_ref()
         .map_or("/".into(), |name| application_directory(name).path);
-    Ok(caller.check_reading(DEFAULT_NAMESPACE, &path)?)
+    if caller.patterns().is_some() {
+        query.namespace.get_or_insert_with(|| DEFAULT_NAMESPACE.to_owned());
+    }
+    Ok(caller.check_reading(query.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), &path)?)
 }
 
 impl Operations {
@@ -129,6 +138,7 @@ impl Operations {
     pub async fn list_top(self: &Arc<Self>, caller: &Caller, request: ListTop) -> OperationResult<TopList> {
         let pages = self.pages(&request);
         let ListTop {
+            namespace,
             by,
             side,
             service,
@@ -142,6 +152,7 @@ impl Operations {
             ..
         } = request;
         let period = GetSeries {
+            namespace,
             side,
             service,
             method,
@@ -192,7 +203,7 @@ impl Operations {
         };
         let starts = JournalQuery {
             subjects: vec![subject.to_owned()],
-            namespace: None,
+            namespace: query.namespace.clone(),
             events: vec![InstanceEvent::Registered],
             from: Some(millis(query.from)),
             to: Some(millis(query.to)),
@@ -218,12 +229,13 @@ impl Operations {
         query: &SeriesQuery,
     ) -> OperationResult<Vec<SeriesMark>> {
         let period = AuditQuery {
+            namespace: query.namespace.clone(),
             from: Some(millis(query.from)),
             to: Some(millis(query.to)),
             limit: MAX_CHANGE_MARKS,
             ..AuditQuery::default()
         };
-        let scope = ChartScope::new(query, visible_services(&snapshot, caller, None));
+        let scope = ChartScope::new(query, visible_services(&snapshot, caller, query.namespace.as_deref()));
         let caller = caller.clone();
         self.blocking(move |_| {
             let entries = period

@@ -7,8 +7,10 @@
 
 mod chart_scope;
 mod charts;
+mod jumps;
 mod prometheus;
 mod query;
+mod report_namespace;
 mod service;
 mod store;
 mod targets;
@@ -44,6 +46,7 @@ impl CallRates {
         let now = minute_of(unix_ms());
         let query = SeriesQuery {
             by,
+            is_by_namespace: by != GroupBy::Host,
             is_consumer: (by == GroupBy::CallerAndService).then_some(true),
             from: now - INCOMPLETE_MINUTES,
             to: now + 1,
@@ -54,12 +57,22 @@ impl CallRates {
         CallRates(operations.read_points(&query, None).await.unwrap_or_default())
     }
 
-    pub(crate) fn get(&self, name: &str) -> Option<&CallTotals> {
-        self.0.get(name)?.values().next()
+    /// The calls of a service, an application, or a caller and a service.
+    pub(crate) fn get(&self, namespace: &str, name: &str) -> Option<&CallTotals> {
+        self.0.get(&format!("{namespace} {name}"))?.values().next()
     }
 
-    pub(crate) fn of(&self, name: &str) -> CallStatistics {
-        self.get(name).map(|totals| totals.describe(1)).unwrap_or_default()
+    /// Like [`CallRates::get`], for a row.
+    pub(crate) fn in_namespace(&self, namespace: &str, name: &str) -> CallStatistics {
+        self.get(namespace, name)
+            .map(|totals| totals.describe(1))
+            .unwrap_or_default()
+    }
+
+    /// The calls of an address, if the rates were read by host.
+    pub(crate) fn of(&self, address: &str) -> CallStatistics {
+        let totals = self.0.get(address).and_then(|points| points.values().next());
+        totals.map(|totals| totals.describe(1)).unwrap_or_default()
     }
 }
 

@@ -7,6 +7,7 @@ use futures_util::future::try_join_all;
 use http::Request;
 use orana_api::ProblemCode;
 use orana_api::client::{HttpClient, HttpSettings, excerpt};
+use orana_api::services::DEFAULT_NAMESPACE;
 use orana_core::percent;
 use orana_state::InstanceAddress;
 use serde::Deserialize;
@@ -82,7 +83,13 @@ fn expression(query: &SeriesQuery, (aggregation, function, metric, _): MetricCol
     let service = ["interface", "version", "group"]
         .into_iter()
         .zip(query.service.iter().flat_map(|id| id.split(':')));
+    // An empty value also selects the metrics without this label.
+    let namespace = query
+        .namespace
+        .as_deref()
+        .map(|id| if id == DEFAULT_NAMESPACE { "" } else { id });
     let others = [
+        ("orana_namespace", namespace),
         ("method", query.method.as_deref()),
         ("application_name", query.application.as_deref()),
     ];

@@ -24,6 +24,10 @@ pub(crate) enum GroupBy {
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct SeriesQuery {
     pub(super) by: GroupBy,
+    /// Whether the names of the groups begin with their namespace and a space.
+    #[serde(default)]
+    pub(super) is_by_namespace: bool,
+    pub(super) namespace: Option<String>,
     /// The side that has reported the calls.
     pub(super) is_consumer: Option<bool>,
     pub(super) service: Option<String>,

@@ -12,6 +12,7 @@ use orana_rpc::{MethodDefinition, Service, ServiceDefinition, decode_arguments};
 use orana_state::{AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, WriteOp};
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage};
 
+use super::report_namespace::ReportNamespaces;
 use crate::{OperationError, Operations};
 
 const INTERFACES: [(JavaPackage, &str); 2] = [
@@ -24,6 +25,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 struct MonitorService {
     definition: ServiceDefinition,
     operations: Arc<Operations>,
+    namespaces: ReportNamespaces,
 }
 
 impl Service for MonitorService {
@@ -34,7 +36,8 @@ impl Service for MonitorService {
     fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(async move {
             let DecodedUrl { url, .. } = decode_arguments(arguments, self.definition.methods.first()).next()?;
-            self.operations.statistics.collect(&url, unix_ms());
+            let namespace = self.namespaces.of(&self.operations.catalog, &url).await;
+            self.operations.statistics.collect(&url, &namespace, unix_ms());
             Ok(RpcReply::null())
         })
     }
@@ -89,6 +92,7 @@ pub fn serve_monitor(
                     Arc::new(MonitorService {
                         definition,
                         operations: operations.clone(),
+                        namespaces: ReportNamespaces::default(),
                     }),
                 )
                 .map_err(io::Error::other)?,

@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use orana_api::services::DEFAULT_NAMESPACE;
 use orana_core::ServiceUrl;
 use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
 use orana_state::InstanceAddress;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::query::{CallTotals, GroupBy, SeriesPoint, SeriesQuery, minute_of};
@@ -24,6 +26,8 @@ const OTHERS: &str = "others";
 const MAX_NAME_BYTES: usize = 200;
 const RETAINED_HOURS: u32 = 30 * 24;
 const RECENT_FILE: &str = "recent";
+/// Begins each file. Those of earlier versions lack it, and their keys have no namespace.
+const FORMAT: &[u8] = b"orana-series-2";
 
 /// The minutes per cell of data with this age in minutes.
 pub(super) fn resolution(age: u32) -> u32 {
@@ -41,6 +45,8 @@ struct SeriesKey {
     service: String,
     method: String,
     host: String,
+    /// Empty if it is not known.
+    namespace: String,
 }
 
 /// For each tier, the first minute and the totals of the cells with calls, sorted.
@@ -50,6 +56,31 @@ struct SeriesCells([Vec<(u32, CallTotals)>; 2]);
 pub(crate) struct SeriesStore {
     directory: PathBuf,
     series: Mutex<BTreeMap<SeriesKey, SeriesCells>>,
+}
+
+/// The series in a file; none if it is missing or damaged.
+fn read_file<T: DeserializeOwned>(path: &Path) -> Vec<(SeriesKey, T)> {
+    type EarlierKey = (bool, String, String, String, String);
+    let bytes = fs::read(path).unwrap_or_default();
+    if let Some(rows) = bytes.strip_prefix(FORMAT) {
+        return postcard::from_bytes(rows).unwrap_or_default();
+    }
+    let convert = |((is_consumer, application, service, method, host), value): (EarlierKey, T)| {
+        let namespace = DEFAULT_NAMESPACE.to_owned();
+        (
+            SeriesKey {
+                is_consumer,
+                application,
+                service,
+                method,
+                host,
+                namespace,
+            },
+            value,
+        )
+    };
+    let rows: Vec<(EarlierKey, T)> = postcard::from_bytes(&bytes).unwrap_or_default();
+    rows.into_iter().map(convert).collect()
 }
 
 impl SeriesKey {
@@ -70,6 +101,7 @@ impl SeriesKey {
         } else {
             SeriesKey {
                 service: hide(&of_service.service),
+                namespace: String::new(),
                 ..of_service
             }
         }
@@ -77,6 +109,7 @@ impl SeriesKey {
 
     fn matches(&self, query: &SeriesQuery) -> bool {
         let filters = [
+            (&query.namespace, &self.namespace),
             (&query.service, &self.service),
             (&query.method, &self.method),
             (&query.application, &self.application),
@@ -117,18 +150,16 @@ impl SeriesCells {
 
 impl SeriesStore {
     pub(crate) fn open(directory: PathBuf) -> SeriesStore {
-        let saved = fs::read(directory.join(RECENT_FILE))
-            .ok()
-            .and_then(|bytes| postcard::from_bytes(&bytes).ok());
+        let saved = read_file(&directory.join(RECENT_FILE));
         SeriesStore {
             directory,
-            series: Mutex::new(saved.unwrap_or_default()),
+            series: Mutex::new(BTreeMap::from_iter(saved)),
         }
     }
 
     /// Adds a `count://` URL of `DubboMonitor` that has arrived at the time `now`, in milliseconds since
     /// 1970.
-    pub(super) fn collect(&self, report: &ServiceUrl, now: i64) {
+    pub(super) fn collect(&self, report: &ServiceUrl, namespace: &str, now: i64) {
         // Dubbo subtracts after each report, so some numbers can be negative.
         let number = |key| report.number_or::<i64>(key, 0).clamp(0, u32::MAX.into()) as u32;
         let calls = u64::from(number("success")) + u64::from(number("failure"));
@@ -157,6 +188,7 @@ impl SeriesStore {
             service,
             method: text("method"),
             host: String::new(),
+            namespace: namespace.to_owned(),
         };
         let (application, host) = if is_consumer {
             (String::new(), text("provider"))
@@ -170,6 +202,7 @@ impl SeriesStore {
                 is_consumer,
                 application,
                 host,
+                namespace: namespace.to_owned(),
                 ..SeriesKey::default()
             },
         ] {
@@ -189,9 +222,11 @@ impl SeriesStore {
         let mut add = |key: &SeriesKey, cells: &[(u32, CallTotals)], from: u32| {
             let cells = &cells[cells.partition_point(|(start, _)| *start < from)..];
             if !cells.is_empty() && key.matches(query) {
-                let points = points
-                    .entry(query.by.name([&key.service, &key.method, &key.application, &key.host]))
-                    .or_default();
+                let mut name = query.by.name([&key.service, &key.method, &key.application, &key.host]);
+                if query.is_by_namespace {
+                    name = format!("{} {name}", key.namespace);
+                }
+                let points = points.entry(name).or_default();
                 for (start, totals) in cells.iter().take_while(|(start, _)| *start < query.to) {
                     points
                         .entry(start - (start - query.from) % query.step.max(1))
@@ -204,8 +239,7 @@ impl SeriesStore {
         if step == 60 {
             in_memory = (now / 60 - 24) * 60;
             for hour in query.from / 60..query.to.min(in_memory).div_ceil(60) {
-                let bytes = fs::read(self.directory.join(hour.to_string())).unwrap_or_default();
-                for (key, totals) in postcard::from_bytes::<Vec<(SeriesKey, CallTotals)>>(&bytes).unwrap_or_default() {
+                for (key, totals) in read_file::<CallTotals>(&self.directory.join(hour.to_string())) {
                     add(&key, &[(hour * 60, totals)], query.from);
                 }
             }
@@ -287,8 +321,10 @@ impl SeriesStore {
     }
 
     fn write(&self, name: &str, encoded: postcard::Result<Vec<u8>>) {
-        let written = fs::create_dir_all(&self.directory)
-            .and_then(|()| fs::write(self.directory.join(name), encoded.map_err(std::io::Error::other)?));
+        let written = fs::create_dir_all(&self.directory).and_then(|()| {
+            let rows = encoded.map_err(std::io::Error::other)?;
+            fs::write(self.directory.join(name), [FORMAT, rows.as_slice()].concat())
+        });
         if let Err(error) = written {
             tracing::warn!(%error, directory = %self.directory.display(), "cannot write the statistics of calls");
         }
@@ -306,7 +342,7 @@ mod tests {
             "count://h:1/a.B/m?application=shop&success=2&failure=1&{parameters}"
         ))
         .unwrap();
-        store.collect(&url, i64::from(minute) * 60_000 + 40_000);
+        store.collect(&url, DEFAULT_NAMESPACE, i64::from(minute) * 60_000 + 40_000);
     }
 
     fn calls(store: &SeriesStore, by: GroupBy, now: u32) -> u64 {
@@ -347,6 +383,15 @@ mod tests {
             ),
             3 * 192
         );
+    }
+
+    #[test]
+    fn the_series_of_an_earlier_version_belong_to_the_default_namespace() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let rows = vec![((false, "shop", "a.B::", "m", ""), CallTotals::default())];
+        fs::write(file.path(), postcard::to_allocvec(&rows).unwrap()).unwrap();
+        let (key, _) = read_file::<CallTotals>(file.path()).pop().unwrap();
+        assert_eq!([key.namespace, key.service], ["public", "a.B::"]);
     }
 
     #[test]

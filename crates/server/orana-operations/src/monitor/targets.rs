@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ahash::RandomState;
 use orana_access::Caller;
 use orana_api::monitor::{ListPrometheusTargets, PrometheusLabels, PrometheusTargetList, PrometheusTargets};
+use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::Service;
 use orana_state::InstanceAddress;
 
@@ -14,9 +15,9 @@ use crate::{OperationResult, Operations};
 
 const DEFAULT_QOS_PORT: u16 = 22_222;
 
-/// The targets of each application.
-fn find_targets(services: &[Arc<Service>], default_port: u16) -> BTreeMap<&str, BTreeSet<String>> {
-    let mut by_application: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+/// The targets of each namespace and application.
+fn find_targets(services: &[Arc<Service>], default_port: u16) -> BTreeMap<(&str, &str), BTreeSet<String>> {
+    let mut by_application: BTreeMap<(&str, &str), BTreeSet<String>> = BTreeMap::new();
     // Most services of an application have the same processes, so few URLs are parsed.
     let mut seen = HashSet::with_hasher(RandomState::new());
     for service in services.iter().filter(|service| !service.is_protected) {
@@ -30,7 +31,7 @@ fn find_targets(services: &[Arc<Service>], default_port: u16) -> BTreeMap<&str, 
                     ..address.clone()
                 };
                 by_application
-                    .entry(process.application())
+                    .entry((&*service.id.namespace, &**process.application()))
                     .or_default()
                     .insert(target.to_string());
             }
@@ -52,10 +53,11 @@ impl Operations {
             let by_application = find_targets(&services, request.port.unwrap_or(DEFAULT_QOS_PORT));
             let groups = by_application
                 .into_iter()
-                .map(|(application, targets)| PrometheusTargets {
+                .map(|((namespace, application), targets)| PrometheusTargets {
                     targets: Vec::from_iter(targets),
                     labels: PrometheusLabels {
                         application: application.to_owned(),
+                        orana_namespace: (namespace != DEFAULT_NAMESPACE).then(|| namespace.to_owned()),
                         metrics_path: path.clone(),
                     },
                 });

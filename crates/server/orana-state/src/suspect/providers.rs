@@ -77,6 +77,7 @@ impl State {
             return self.service_of(slot).is_some() && !self.is_node_hidden(&directory.path, &NodeRef::new(self, slot));
         }
         let address = entry.address(&directory.path);
-        self.is_in_service(slot) && address.is_none_or(|address| self.drain_of(&address).is_none())
+        self.is_in_service(slot)
+            && address.is_none_or(|address| self.drain_of(&directory.namespace, &address).is_none())
     }
 }

@@ -214,6 +214,7 @@ mod tests {
 
     fn end_drain(address: &str) -> EndDrain {
         EndDrain {
+            namespace: None,
             address: address.to_owned(),
             reason: Some("secret".to_owned()),
         }

@@ -94,9 +94,17 @@ impl Topic {
                 };
                 TopicAnswer::Service(operations.get_service(caller, request).await?.into())
             }
-            Topic::Drain(address) => {
-                TopicAnswer::Drain(operations.get_drain(caller, GetDrain { address, wait: None }).await?)
-            }
+            Topic::Drain(address) => TopicAnswer::Drain(
+                operations
+                    .get_drain(
+                        caller,
+                        GetDrain {
+                            address,
+                            ..GetDrain::default()
+                        },
+                    )
+                    .await?,
+            ),
         })
     }
 }

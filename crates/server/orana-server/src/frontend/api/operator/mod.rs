@@ -41,7 +41,10 @@ fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
             on,
             route(Viewer, Operations::list_instances).rows(|list| list.instances),
         )
+        .add(on, route(Viewer, Operations::get_instance))
+        .add(on, route(Operator, Operations::add_instance).creates())
         .add(on, route(Operator, Operations::change_instance))
+        .add(on, route(Operator, Operations::remove_instance))
         .add(
             on,
             route(Viewer, Operations::list_consumers).rows(|list| list.consumers),
@@ -68,6 +71,7 @@ fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
     router
         .add(on, route(Viewer, Operations::list_drains).rows(|list| list.drains))
         .add(on, route(Operator, Operations::start_drain).creates())
+        .add(on, route(Viewer, Operations::preview_drain))
         .add(on, route(Viewer, Operations::get_drain))
         .add(on, route(Operator, Operations::end_drain))
         .add(on, route(Viewer, Operations::list_suspects).rows(|list| list.suspects))

@@ -1,0 +1,180 @@
+//! All facts of one instance: what its client has registered, and what operators, checks and drains lay over it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use orana_access::Caller;
+use orana_api::Side;
+use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
+use orana_api::services as api;
+use orana_catalog::{Health, Instance, Service, StartPhase, SwitchCause, UnhealthyCause};
+use orana_member::unix_ms;
+use orana_state::InstanceRecord;
+use orana_state::setting::{CheckMethod, HealthCheck, ServingStatus};
+
+use super::instances::{owner_of, provider_at};
+use super::processes::{describe_process, parameters};
+use super::{ServiceRef, find_service, parse_address};
+use crate::masking::{MASK, is_secret_name, sees_secrets};
+use crate::{OperationResult, Operations};
+
+/// The status of an instance with its setting, but without drains and rules.
+struct OwnStatus {
+    is_enabled: bool,
+    is_healthy: bool,
+    serving: ServingStatus,
+}
+
+impl OwnStatus {
+    /// `registered` is the record of the primary registration.
+    fn of(instance: &Instance, registered: &InstanceRecord) -> OwnStatus {
+        let primary = instance.primary();
+        let setting = instance.setting.as_deref().cloned().unwrap_or_default();
+        let is_enabled = setting.is_enabled(primary.protocol, &primary.id(), registered.enabled);
+        let is_healthy = setting.is_healthy(primary.lease.is_none(), registered.healthy);
+        let serving = match setting.switch_for(primary.protocol, &primary.id()) {
+            Some(switch) => switch.status,
+            None if !is_enabled => ServingStatus::OutOfService,
+            None if is_healthy => ServingStatus::Up,
+            None if registered.is_starting => ServingStatus::Starting,
+            None => ServingStatus::Down,
+        };
+        OwnStatus {
+            is_enabled,
+            is_healthy,
+            serving,
+        }
+    }
+
+    fn eureka_name(&self) -> &'static str {
+        match self.serving {
+            ServingStatus::Up => "UP",
+            ServingStatus::OutOfService => "OUT_OF_SERVICE",
+            ServingStatus::Down => "DOWN",
+            ServingStatus::Starting => "STARTING",
+            ServingStatus::Unknown => "UNKNOWN",
+        }
+    }
+}
+
+fn cause_of(health: &Health, is_disabled_by_rule: bool) -> Option<StateCause> {
+    Some(match health {
+        _ if is_disabled_by_rule && health.takes_calls() => StateCause::DisabledByRule,
+        Health::Up => return None,
+        Health::Starting(StartPhase::NotReady) => StateCause::NotReady,
+        Health::Starting(StartPhase::WarmingUp) => StateCause::WarmingUp,
+        Health::Suspect => StateCause::HeldBack,
+        Health::Disconnected => StateCause::Disconnected,
+        Health::Hidden => StateCause::Hidden,
+        Health::Unhealthy(UnhealthyCause::Reported) => StateCause::ReportedUnhealthy,
+        Health::Unhealthy(UnhealthyCause::MissedBeats) => StateCause::MissedBeats,
+        Health::Unhealthy(UnhealthyCause::FailedCheck(_)) => StateCause::FailedCheck,
+        Health::SwitchedOff(SwitchCause::Registered) => StateCause::DisabledByClient,
+        Health::SwitchedOff(SwitchCause::Operator { .. }) => StateCause::DisabledByOperator,
+        Health::Drained => StateCause::Drained,
+    })
+}
+
+fn describe_check(check: HealthCheck) -> api::HealthCheck {
+    match check.method {
+        CheckMethod::Manual => api::HealthCheck::None,
+        CheckMethod::Tcp => api::HealthCheck::Tcp,
+        CheckMethod::Http { path, .. } => api::HealthCheck::Http { path },
+    }
+}
+
+/// `registered` is what the client has sent. No setting changes the parameters of a Dubbo URL.
+fn metadata(
+    service: &Service,
+    provider: &Instance,
+    registered: &BTreeMap<String, String>,
+    caller: &Caller,
+) -> Vec<MetadataEntry> {
+    let describe = |(key, value): (String, String)| {
+        let is_set = provider
+            .setting
+            .as_ref()
+            .is_some_and(|setting| setting.metadata.contains_key(&key));
+        let overridden = is_set && service.id.key().is_none();
+        let own = match registered.get(&key) {
+            _ if !overridden => Some(value.clone()),
+            Some(_) if is_secret_name(&key) && !sees_secrets(caller) => Some(MASK.to_owned()),
+            own => own.cloned(),
+        };
+        MetadataEntry {
+            key,
+            value,
+            registered: own,
+            overridden,
+        }
+    };
+    parameters(service, provider, sees_secrets(caller))
+        .into_iter()
+        .map(describe)
+        .collect()
+}
+
+impl Operations {
+    /// Shows one instance of a service.
+    pub async fn get_instance(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: GetInstance,
+    ) -> OperationResult<InstanceDetails> {
+        let address = parse_address("address", &request.address)?;
+        let snapshot = self.catalog.snapshot().await?;
+        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
+        let service = find_service(&snapshot, caller, wanted)?;
+        let provider = provider_at(&service, &address)?;
+        let standing = self.standing(&snapshot, service.clone()).await?;
+        let drains = self
+            .drains_at(caller, &snapshot.state, &address, Some(&*service.id.namespace))
+            .await?;
+
+        let now = unix_ms();
+        let rule = standing.disabling_rule(provider);
+        let cause = cause_of(&provider.health(now), rule.is_some());
+        let primary = provider.primary();
+        let registered = primary.record(&address);
+        let status = OwnStatus::of(provider, &registered);
+        let lease = primary.lease.and_then(|id| snapshot.state.lease(id));
+        let lease_ms = lease.map(|lease| u64::from(lease.period_ms));
+        let remaining = primary
+            .lease
+            .and_then(|id| self.member.lease_remaining(id, Instant::now()));
+        let renewed_ms_ago = lease_ms
+            .zip(remaining)
+            .map(|(period, left)| period.saturating_sub(left.as_millis() as u64));
+        let mut others: Vec<&Instance> = service.providers().collect();
+        others.retain(|other| {
+            other.address != address && other.takes_calls() && standing.disabling_rule(other).is_none()
+        });
+        let weight_of_others: f64 = others.iter().map(|other| other.record().weight).sum();
+        Ok(InstanceDetails {
+            process: describe_process(provider, Side::Provider, rule, now),
+            service: service.id.to_string(),
+            namespace: service.id.namespace.to_string(),
+            cause,
+            enabled: status.is_enabled && cause != Some(StateCause::DisabledByClient),
+            healthy: status.is_healthy && cause != Some(StateCause::MissedBeats),
+            status: status.eureka_name().to_owned(),
+            lease_ms,
+            renewed_ms_ago,
+            persistent: provider.is_persistent(),
+            removable: provider
+                .registrations
+                .iter()
+                .any(|one| one.lease.is_none() && one.protocol.is_some()),
+            check: self
+                .catalog
+                .health_check(&owner_of(&service, provider), provider)
+                .map(describe_check),
+            registered_weight: registered.weight / provider.weight_unit(),
+            others_taking_calls: others.len(),
+            weight_of_others: weight_of_others / provider.weight_unit(),
+            metadata: metadata(&service, provider, &registered.metadata, caller),
+            drains,
+        })
+    }
+}
