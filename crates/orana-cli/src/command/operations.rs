@@ -143,7 +143,7 @@ pub(super) fn search(SearchArgs { subject, scope }: SearchArgs) -> Result<(), Co
 }
 
 pub(super) fn namespaces(client: OperatorArgs) -> Result<(), CommandError> {
-    let list = client.send(&ListNamespaces {})?;
+    let list = client.send(&ListNamespaces::default())?;
     let rows = list
         .namespaces
         .iter()

@@ -129,6 +129,12 @@ impl AccessPatterns {
         self.is_empty() || self.sets().any(|set| set.include_namespace(namespace))
     }
 
+    /// Whether a pattern of the kind `namespace` matches this one.
+    pub fn grant_namespace(&self, namespace: &str) -> bool {
+        self.sets()
+            .any(|set| set.of_kind("namespace").next().is_some() && set.allows("namespace", namespace))
+    }
+
     /// Whether `path` is a directory of the tree above allowed places. Clients must be able to find and create those.
     pub fn lead_through(&self, path: &str) -> bool {
         self.sets()

@@ -18,7 +18,7 @@ const AREA: &str = "namespaces";
 pub struct Namespace {
     /// What clients name in their settings.
     pub id: String,
-    /// `None` for `public`, and for a namespace that clients use without having created it.
+    /// `None` for a namespace that clients use without having created it, and for `public` until it gets a name.
     pub label: Option<NamespaceLabel>,
 }
 
@@ -32,8 +32,20 @@ pub struct NamespaceLabel {
     pub description: String,
 }
 
+impl NamespaceLabel {
+    /// The write that creates the namespace `id` with this label. It is refused if that was created before.
+    pub fn to_creation(&self, id: &str) -> RecordWrite {
+        RecordWrite::new(&[AREA, id], Some(record::encode(self))).expecting(Zxid(0))
+    }
+}
+
 impl Namespace {
-    /// The namespaces that were created, in the order of their creation.
+    /// Whether a namespace is `public` or was created. Others exist only while clients use them.
+    pub fn is_permanent(state: &State, id: &str) -> bool {
+        id == PUBLIC_NAMESPACE || state.record(&[AREA, id]).is_some()
+    }
+
+    /// The namespaces that were created, in the order of their creation. `public` is among them once it has a name.
     ///
     /// # Errors
     /// If a record cannot be read.
@@ -91,7 +103,7 @@ impl Catalog {
         if id == PUBLIC_NAMESPACE {
             return Err(exists());
         }
-        let write = RecordWrite::new(&[AREA, id], Some(record::encode(label))).expecting(Zxid(0));
+        let write = label.to_creation(id);
         match self.write_namespace(caller, "create namespace", id, write).await {
             Err(CatalogError::Refused(RefusalReason::BadVersion)) => Err(exists()),
             written => written,

@@ -127,7 +127,7 @@ async fn read_request(mut context: ConsoleContext, head: &Parts, body: &[u8]) ->
     };
     request.session = request.call_quietly(&GetSession::default()).await?;
     if request.session.role.is_some() {
-        request.namespaces = request.call_quietly(&ListNamespaces::default()).await?.namespaces;
+        request.namespaces = request.call_quietly(&ListNamespaces { brief: true }).await?.namespaces;
     }
     let first = request.namespaces.first().map(|namespace| namespace.id.clone());
     if let Some(id) = pages::named_namespace(&request).or(first) {

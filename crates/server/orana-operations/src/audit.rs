@@ -63,7 +63,7 @@ fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
         _ => DEFAULT_NAMESPACE,
     };
     match action {
-        "create namespace" | "change namespace" | "delete namespace" => Some(subject),
+        "create namespace" | "change namespace" | "delete namespace" | "export" => Some(subject),
         "gray release" | "end gray release" => Some(subject.split_once('/')?.0),
         "switch off" | "switch on" | "change instance" | "remove service" | "change service" | "create service" => {
             Some(of_service(subject))

@@ -29,6 +29,7 @@ pub mod instances;
 pub mod journal;
 mod message;
 pub mod monitor;
+pub mod namespaces;
 pub mod overview;
 mod problem;
 pub mod processes;
@@ -36,6 +37,7 @@ pub mod services;
 pub mod status;
 pub mod suspects;
 pub mod test_calls;
+pub mod transfers;
 
 pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues, RequestInput, encode_segment};
 pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};

@@ -149,7 +149,11 @@ pub struct IgnoredEntry {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct ListNamespaces {}
+pub struct ListNamespaces {
+    /// Leaves `instances` and `configs` at 0, because counting them takes time.
+    #[serde(default)]
+    pub brief: bool,
+}
 endpoint!(ListNamespaces => NamespaceList, GET "/v1/namespaces", Query);
 
 /// All namespaces that the client may see.

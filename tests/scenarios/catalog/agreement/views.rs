@@ -211,7 +211,7 @@ impl<'v> MemberViews<'v> {
     }
 
     fn check_counts(&self) -> Result<()> {
-        let namespaces = self.clients.operate(&ListNamespaces {})?.namespaces;
+        let namespaces = self.clients.operate(&ListNamespaces::default())?.namespaces;
         for namespace in ["public", "dev"] {
             let listed = self.clients.find(&ListServices {
                 namespace: Some(namespace.to_owned()),

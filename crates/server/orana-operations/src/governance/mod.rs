@@ -25,6 +25,7 @@ pub(crate) mod rule_list;
 mod rule_value;
 mod syntax;
 pub(crate) mod test_calls;
+mod transfer;
 mod tried_methods;
 pub(crate) mod undo;
 mod validation;

@@ -9,6 +9,7 @@ mod applications;
 mod instance_details;
 mod instances;
 mod lookup;
+mod namespaces;
 mod overview;
 mod persistent_instances;
 mod problems;
@@ -18,5 +19,6 @@ mod standing;
 
 pub(crate) use addresses::{parse_address, runs_at};
 pub(crate) use lookup::{ServiceRef, find_service, may_read_details, visible_services};
+pub(crate) use namespaces::check_namespace_id;
 pub(crate) use processes::describe_frontend;
 pub(crate) use standing::VerdictCache;

@@ -1,5 +1,4 @@
-//! The entries to the API: totals with the problems that need an operator, the namespaces, and the search over
-//! everything.
+//! The entries to the API: totals with the problems that need an operator, and the search over everything.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -7,8 +6,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::overview::{GetOverview, Overview, Search, SearchHit, SearchHitKind, SearchResult};
-use orana_api::services::{self as api, ListNamespaces, NamespaceList};
-use orana_catalog::{ConfigId, Namespace, Service};
+use orana_catalog::{ConfigId, Service};
 use orana_member::unix_ms;
 use orana_state::InstanceEvent;
 use orana_state::audit::{BACK_UP, LOG_IN};
@@ -160,48 +158,6 @@ impl Operations {
                 ports: ports
                     .map(|port| (port.frontend.name().to_owned(), port.address.to_string()))
                     .collect(),
-            })
-        })
-        .await
-    }
-
-    /// Lists the namespaces. A caller with patterns gets those in which it sees something.
-    pub async fn list_namespaces(
-        self: &Arc<Self>,
-        caller: &Caller,
-        _: ListNamespaces,
-    ) -> OperationResult<NamespaceList> {
-        let snapshot = self.catalog.snapshot().await?;
-        let caller = caller.clone();
-        self.blocking(move |_| {
-            let mut namespaces = Vec::new();
-            for namespace in Namespace::all(&snapshot)? {
-                let services = visible_services(&snapshot, &caller, Some(&namespace.id));
-                let mut configs = ConfigId::all_in_use(&snapshot.state, Some(&namespace.id));
-                configs.retain(|id| id.is_visible(&services, &caller));
-                if caller.patterns().is_some() && services.is_empty() && configs.is_empty() {
-                    continue;
-                }
-                let label = namespace.label.unwrap_or_default();
-                namespaces.push(api::Namespace {
-                    name: if label.name.is_empty() {
-                        namespace.id.clone()
-                    } else {
-                        label.name
-                    },
-                    id: namespace.id,
-                    description: label.description,
-                    services: services.len(),
-                    instances: summarize(&services)
-                        .values()
-                        .map(|application| application.processes().len())
-                        .sum(),
-                    configs: configs.len(),
-                });
-            }
-            Ok(NamespaceList {
-                revision: snapshot.revision,
-                namespaces,
             })
         })
         .await

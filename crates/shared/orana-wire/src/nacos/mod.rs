@@ -4,6 +4,8 @@
 //! Every decoded field has a default, because clients and servers omit different fields. A value of an
 //! unexpected type counts as absent.
 
+#[cfg(feature = "archive")]
+pub mod archive;
 mod client_request;
 pub mod config;
 mod form;

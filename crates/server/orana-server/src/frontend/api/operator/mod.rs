@@ -3,6 +3,7 @@
 
 pub(super) mod audit_stream;
 pub(super) mod events;
+mod namespaces;
 
 use std::sync::Arc;
 
@@ -13,12 +14,18 @@ use orana_api::{ExplainProblem, ProblemAdvice};
 use orana_operations::Operations;
 
 use super::routing::RouteAccess::{Public, ViewerButNoGuest};
-use super::routing::{AnswerHead, ApiRouter, RouteContext, route};
+use super::routing::{AnswerHead, ApiRouter, RequestScope, RouteContext, route};
 use crate::http::ApiError;
 
 impl RouteContext for Arc<Operations> {
     async fn prepare(&self, is_change: bool) -> Result<(), ApiError> {
         Ok(self.prepare_request(is_change).await?)
+    }
+
+    async fn check_scope(&self, caller: &Caller, scope: &RequestScope) -> Result<(), ApiError> {
+        Ok(self
+            .check_namespaces(caller, &scope.namespaces, &scope.services)
+            .await?)
     }
 }
 
@@ -26,6 +33,7 @@ pub(super) fn add_routes(mut router: ApiRouter, operations: &Arc<Operations>) ->
     for add_topic in [inventory, drains, configs, changes, monitoring, accounts] {
         router = add_topic(router, operations);
     }
+    router = namespaces::add_routes(router, operations);
     router.add(operations, route(Public, explain_problem))
 }
 
@@ -33,7 +41,6 @@ fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
     router
         .add(on, route(Viewer, Operations::overview))
         .add(on, route(Viewer, Operations::search))
-        .add(on, route(Viewer, Operations::list_namespaces))
         .add(on, route(Viewer, Operations::list_services).rows(|list| list.services))
         .add(on, route(Viewer, Operations::get_service))
         .add(on, route(Operator, Operations::remove_service))

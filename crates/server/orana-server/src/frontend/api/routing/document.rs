@@ -79,9 +79,15 @@ pub(super) fn complete(paths: &mut Paths, role: Option<Role>) {
         .build();
     for (path, item) in &mut paths.paths {
         let topic = path.split(['/', '.']).nth(2).unwrap_or_default();
-        for operation in [&mut item.get, &mut item.put, &mut item.post, &mut item.delete]
-            .into_iter()
-            .flatten()
+        for operation in [
+            &mut item.get,
+            &mut item.put,
+            &mut item.post,
+            &mut item.patch,
+            &mut item.delete,
+        ]
+        .into_iter()
+        .flatten()
         {
             operation.tags = Some(vec![topic.to_owned()]);
             operation.extensions = Some(ExtensionsBuilder::new().add("x-role", role.map(Role::name)).build());
@@ -144,6 +150,7 @@ where
     let method = match E::METHOD {
         Method::POST => HttpMethod::Post,
         Method::PUT => HttpMethod::Put,
+        Method::PATCH => HttpMethod::Patch,
         Method::DELETE => HttpMethod::Delete,
         _ => HttpMethod::Get,
     };

@@ -163,6 +163,10 @@ impl SentFields<'_> {
         self.values.contains_key(name)
     }
 
+    pub(super) fn get(&self, name: &str) -> Option<&Value> {
+        self.values.get(name)
+    }
+
     pub(super) fn asks_for_dry_run(&self) -> bool {
         self.table.has("dry_run") && self.values.get("dry_run") == Some(&Value::Bool(true))
     }

@@ -8,6 +8,7 @@
 mod document;
 mod export;
 mod fields;
+mod scope;
 mod typed_route;
 
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 use crate::http::{ApiError, RequestGuard};
 
 pub(super) use document::BinaryBody;
+pub(super) use scope::RequestScope;
 pub(super) use typed_route::{AnswerHead, RouteContext, TypedRoute, route};
 
 /// The clients that may use a route.

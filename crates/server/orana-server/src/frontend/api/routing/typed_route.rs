@@ -20,7 +20,7 @@ use tokio::sync::Semaphore;
 use utoipa::ToSchema;
 
 use super::fields::FieldTable;
-use super::{RouteAccess, caller_of, export};
+use super::{RequestScope, RouteAccess, caller_of, export};
 use crate::http::{ApiError, read_limited_body, session_ticket, set_session_cookie};
 
 const MAX_JSON_BYTES: usize = 3 << 20;
@@ -33,6 +33,15 @@ static EXPORTS: Semaphore = Semaphore::const_new(1);
 pub(in crate::frontend::api) trait RouteContext: Clone + Send + Sync + 'static {
     /// Runs before each handler.
     fn prepare(&self, _is_change: bool) -> impl Future<Output = Result<(), ApiError>> + Send {
+        std::future::ready(Ok(()))
+    }
+
+    /// Runs after `prepare`, and can refuse what the request names.
+    fn check_scope(
+        &self,
+        _caller: &Caller,
+        _scope: &RequestScope,
+    ) -> impl Future<Output = Result<(), ApiError>> + Send {
         std::future::ready(Ok(()))
     }
 }
@@ -81,6 +90,7 @@ pub(in crate::frontend::api) struct TypedRoute<C, E: Endpoint> {
     pub(super) status: StatusCode,
     pub(super) other_status: Option<StatusCode>,
     pub(super) export: Option<ListExport<E>>,
+    max_json_bytes: usize,
     head: fn(&E::Response) -> AnswerHead,
     handler: Box<dyn for<'a> EndpointHandler<'a, C, E>>,
 }
@@ -96,6 +106,7 @@ pub(in crate::frontend::api) fn route<C: 'static, E: Endpoint + ToSchema>(
         status: StatusCode::OK,
         other_status: None,
         export: None,
+        max_json_bytes: MAX_JSON_BYTES,
         head: |_| AnswerHead::default(),
         handler: Box::new(handler),
     }
@@ -108,6 +119,11 @@ impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
             status: StatusCode::CREATED,
             ..self
         }
+    }
+
+    /// Allows a larger JSON body than other routes, in bytes.
+    pub(in crate::frontend::api) fn body_limit(self, max_json_bytes: usize) -> Self {
+        TypedRoute { max_json_bytes, ..self }
     }
 
     /// The status of an answer for which [`AnswerHead::has_other_status`] is set.
@@ -159,8 +175,9 @@ impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
 
     async fn answer(&self, context: &C, head: &mut Parts, body: Body) -> Result<Response, ApiError> {
         let caller = caller_of(head)?.clone();
-        let mut request = self.decode(&caller, head, body).await?;
+        let (mut request, scope) = self.decode(&caller, head, body).await?;
         context.prepare(E::METHOD != Method::GET).await?;
+        context.check_scope(&caller, &scope).await?;
 
         if let Some(export) = &self.export {
             let wanted = (export.format)(&mut request);
@@ -181,11 +198,11 @@ impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
         Ok(self.encode(answer, is_dry_run, &caller, head))
     }
 
-    async fn decode(&self, caller: &Caller, head: &mut Parts, body: Body) -> Result<E, ApiError> {
+    async fn decode(&self, caller: &Caller, head: &mut Parts, body: Body) -> Result<(E, RequestScope), ApiError> {
         let limit = match E::INPUT {
             _ if caller.role().is_none() => MAX_LOGIN_BYTES,
             RequestInput::Text => MAX_CONFIG_BYTES,
-            RequestInput::Query | RequestInput::Json => MAX_JSON_BYTES,
+            RequestInput::Query | RequestInput::Json => self.max_json_bytes,
         };
         let body = read_limited_body(body, limit).await?;
         let (text, json) = match E::INPUT {
@@ -202,15 +219,17 @@ impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
             let ticket = session_ticket(&head.headers, caller.origin().is_encrypted);
             fields.set_text("ticket", &ticket.unwrap_or_default());
         }
+        let mut scope = RequestScope::of_fields(&fields);
         let mut request: E = fields.decode()?;
 
         let invalid = |detail| ApiError::new(StatusCode::BAD_REQUEST, detail);
         let path = Path::<PathValues>::from_request_parts(head, &()).await;
         let Path(path) = path.map_err(|rejection| invalid(rejection.body_text()))?;
         request.set_path_values(&path).map_err(ApiError)?;
+        scope.add_path(head.uri.path(), &path);
         let text = str::from_utf8(text).map_err(|error| invalid(format!("invalid body: {error}")))?;
         request.set_text(text.to_owned());
-        Ok(request)
+        Ok((request, scope))
     }
 
     fn encode(&self, answer: E::Response, is_dry_run: bool, caller: &Caller, request: &Parts) -> Response {

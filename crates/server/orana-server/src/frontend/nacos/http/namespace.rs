@@ -83,7 +83,13 @@ async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Valu
     let mut namespaces = vec![describe(PUBLIC_NAMESPACE, PUBLIC_NAMESPACE, None)];
     for Namespace { id, label } in created(request)? {
         let label = label.unwrap_or_default();
-        namespaces.push(describe(&id, &label.name, Some(&label.description)));
+        let name = if label.name.is_empty() { &id } else { &label.name };
+        let row = describe(&id, name, Some(&label.description));
+        if id == PUBLIC_NAMESPACE {
+            namespaces[0] = row;
+        } else {
+            namespaces.push(row);
+        }
     }
     Ok(namespaces)
 }

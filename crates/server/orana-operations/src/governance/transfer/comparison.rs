@@ -1,0 +1,103 @@
+//! Compares the texts of two namespaces.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_access::Caller;
+use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState, NamespaceComparison};
+use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, Snapshot};
+
+use super::RUNNING_TRANSFERS;
+use super::selection::{parse_name, visible_ids};
+use crate::governance::versions::unified_diff;
+use crate::masking::sees_secrets;
+use crate::{OperationError, OperationResult, Operations};
+
+/// After this time, the rows have no differences.
+const DIFF_TIME: Duration = Duration::from_secs(1);
+
+fn state_of(first: Option<&str>, second: Option<&str>) -> Option<ComparisonState> {
+    match (first, second) {
+        (None, None) => None,
+        (Some(_), None) => Some(ComparisonState::OnlyFirst),
+        (None, Some(_)) => Some(ComparisonState::OnlySecond),
+        _ if first == second => Some(ComparisonState::Same),
+        _ => Some(ComparisonState::Different),
+    }
+}
+
+/// Leaves out a name unless the caller may read it in both namespaces. Blocks.
+fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) -> OperationResult<Vec<ComparedConfig>> {
+    let ids = match &request.config {
+        Some(name) => vec![parse_name(&request.namespace, name)?],
+        None => [&request.namespace, &request.with]
+            .into_iter()
+            .flat_map(|namespace| visible_ids(snapshot, caller, namespace, request.group.as_deref()))
+            .collect(),
+    };
+    let names: BTreeSet<_> = ids.into_iter().map(|id| (id.group, id.key)).collect();
+    let is_readable = |id: &ConfigId| {
+        id.is_visible(&snapshot.services, caller)
+            && (caller.overrides_access_lists() || !id.is_protected(&snapshot.state))
+    };
+    let deadline = Instant::now() + DIFF_TIME;
+    let mut diff_bytes = 0;
+    let mut rows = Vec::new();
+    for (group, key) in names {
+        let first = ConfigId::new(&request.namespace, &group, &key)?;
+        let second = ConfigId::new(&request.with, &group, &key)?;
+        if !is_readable(&first) || !is_readable(&second) {
+            continue;
+        }
+        let first = Config::read(&snapshot.state, &first)?;
+        let second = Config::read(&snapshot.state, &second)?;
+        let [one, other] = [&first, &second].map(|config| config.version().map(|version| version.text.as_str()));
+        let Some(state) = state_of(one, other) else {
+            continue;
+        };
+        let mut diff = None;
+        let has_room = rows.is_empty() || (Instant::now() < deadline && diff_bytes < MAX_CONFIG_BYTES);
+        if state == ComparisonState::Different && has_room {
+            let text = unified_diff(one.unwrap_or_default(), other.unwrap_or_default(), sees_secrets(caller));
+            diff_bytes += text.len();
+            diff = Some(text);
+        }
+        rows.push(ComparedConfig {
+            group: group.to_string(),
+            key: first.id.shown_key(),
+            state,
+            diff,
+        });
+    }
+    rows.sort_by_key(|row| row.state);
+    Ok(rows)
+}
+
+impl Operations {
+    /// Compares the configurations and rules of two namespaces.
+    pub async fn compare_namespaces(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: CompareNamespaces,
+    ) -> OperationResult<NamespaceComparison> {
+        for namespace in [&request.namespace, &request.with] {
+            if !caller.may_use_namespace(namespace) {
+                return Err(caller.refuse_foreign(namespace).into());
+            }
+        }
+        self.check_namespaces(caller, std::slice::from_ref(&request.with), &[])
+            .await?;
+        let permit = RUNNING_TRANSFERS.acquire().await.map_err(OperationError::internal)?;
+        let snapshot = self.catalog.snapshot().await?;
+        let caller = caller.clone();
+        self.blocking(move |_| {
+            let _permit = permit;
+            Ok(NamespaceComparison {
+                revision: snapshot.revision,
+                configs: compare(&snapshot, &caller, &request)?,
+            })
+        })
+        .await
+    }
+}

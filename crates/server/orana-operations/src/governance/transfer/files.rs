@@ -1,0 +1,127 @@
+//! Translates between the files of a request or an answer, and configurations.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use orana_api::message;
+use orana_api::transfers::{ExportedConfigs, LeftOutFile, LeftOutReason, TransferFile};
+use orana_catalog::ConfigId;
+use orana_wire::nacos::archive::{self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, FileDefect};
+
+use super::plan::{Arrival, ArrivingContent, Cargo};
+use super::selection::{Selection, left_out};
+use super::too_large;
+use crate::{OperationError, OperationResult, shorten};
+
+impl From<ArchiveError> for OperationError {
+    fn from(error: ArchiveError) -> OperationError {
+        let reason = match error {
+            ArchiveError::TooLarge => return too_large(),
+            ArchiveError::Unreadable(reason) => message!(
+                "archive-unreadable",
+                "this is no ZIP file that can be read: {reason}",
+                reason = reason
+            ),
+            ArchiveError::Metadata(reason) => message!(
+                "archive-metadata",
+                "the file `.metadata.yml` is wrong: {reason}",
+                reason = reason
+            ),
+        };
+        OperationError::invalid("archive", reason)
+    }
+}
+
+/// The files of an import.
+pub(super) fn unpack(zipped: Option<String>, files: Vec<TransferFile>) -> OperationResult<Vec<ArchiveFile>> {
+    match zipped {
+        Some(_) if !files.is_empty() => Err(OperationError::field("archive", "send either `archive` or `files`")),
+        Some(encoded) => {
+            let bytes = BASE64_STANDARD.decode(encoded);
+            let bytes = bytes.map_err(|_| OperationError::field("archive", "expected Base64 without line breaks"))?;
+            Ok(archive::unzip(&bytes)?)
+        }
+        None if files.len() > archive::MAX_ENTRIES => Err(too_large()),
+        None => {
+            let files = files.into_iter().map(|file| ArchiveFile {
+                path: file.path,
+                data: file.text.into_bytes(),
+            });
+            Ok(files.collect())
+        }
+    }
+}
+
+/// The configurations that these files bring to a namespace.
+pub(super) fn to_cargo(namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<Cargo> {
+    let content = archive::to_configs(files)?;
+    let mut cargo = Cargo::default();
+    let mut defects = content.defects;
+    for config in content.configs {
+        match ConfigId::new(namespace, &config.group, &config.key) {
+            Ok(id) => cargo.arrivals.push(Arrival {
+                id,
+                content: ArrivingContent::File(config),
+            }),
+            Err(_) => defects.push((config.path(), FileDefect::Name)),
+        }
+    }
+    if cargo.arrivals.is_empty() {
+        let reason = message!(
+            "archive-empty",
+            "no configuration was found; each must be a text file `GROUP/KEY`, without a folder around the groups"
+        );
+        return Err(OperationError::invalid("archive", reason));
+    }
+    for (path, defect) in defects {
+        cargo.left_out.push(LeftOutFile {
+            path: shorten(&path),
+            reason: match defect {
+                FileDefect::Name => LeftOutReason::Name,
+                FileDefect::Binary => LeftOutReason::Binary,
+                FileDefect::Empty => LeftOutReason::Empty,
+                FileDefect::Missing => LeftOutReason::Missing,
+            },
+        });
+    }
+    Ok(cargo)
+}
+
+pub(super) fn export(selection: Selection, as_zip: bool, revision: i64) -> OperationResult<ExportedConfigs> {
+    let mut exported = ExportedConfigs {
+        revision,
+        left_out: selection.left_out,
+        ..ExportedConfigs::default()
+    };
+    let mut configs = Vec::new();
+    for selected in selection.configs {
+        let attributes = selected.version.attributes;
+        let config = ArchivedConfig {
+            group: selected.id.group.to_string(),
+            key: selected.id.key.to_string(),
+            text: selected.version.text,
+            format: Some(attributes.format).filter(|format| !format.is_empty()),
+            application: Some(attributes.application),
+            description: Some(attributes.description),
+        };
+        if !archive::is_portable_path(&config.path()) {
+            exported.left_out.push(left_out(&selected.id, LeftOutReason::Name));
+        } else if !attributes.encrypted_data_key.is_empty() {
+            exported.left_out.push(left_out(&selected.id, LeftOutReason::Encrypted));
+        } else {
+            exported.configs.push(config.path());
+            configs.push(config);
+        }
+    }
+    let files = archive::to_files(configs, ArchiveForm::New);
+    if as_zip {
+        exported.archive = Some(BASE64_STANDARD.encode(archive::zip(&files)?));
+        return Ok(exported);
+    }
+    for file in files {
+        exported.files.push(TransferFile {
+            path: file.path,
+            text: String::from_utf8(file.data).map_err(OperationError::internal)?,
+        });
+    }
+    Ok(exported)
+}

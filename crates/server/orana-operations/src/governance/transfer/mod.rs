@@ -1,0 +1,223 @@
+//! Imports, exports and clones configurations, and compares namespaces.
+//!
+//! ```text
+//!  ZIP, files ─▶ files.rs ──┬─▶ Arrival ─▶ plan.rs: new, changed, same ─▶ one PlannedChange, so one undo
+//!  namespace ─▶ selection.rs ┘
+//! ```
+
+mod comparison;
+mod files;
+mod plan;
+mod preload;
+mod selection;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::StreamExt;
+use orana_access::Caller;
+use orana_api::transfers::{
+    CloneConfigs, ConflictPolicy, ExportConfigs, ExportedConfigs, ImportConfigs, TransferPlan, TransferStatus,
+};
+use orana_api::{ProblemCode, message};
+use orana_catalog::{ConfigId, Snapshot};
+use orana_wire::nacos::archive::MAX_CONFIGS;
+use tokio::sync::Semaphore;
+
+use self::plan::{Arrival, ArrivingContent, Cargo, TransferTerms, plan_transfer};
+use self::selection::{Selection, parse_name};
+use super::planned_change::{ChangeOptions, PlannedChange};
+use crate::{OperationError, OperationResult, Operations};
+
+/// A dry run asks all members for the listeners of this many configurations.
+const MAX_COUNTED_CONFIGS: usize = 200;
+const PARALLEL_COUNTS: usize = 8;
+/// A transfer holds its texts several times.
+static RUNNING_TRANSFERS: Semaphore = Semaphore::const_new(2);
+
+/// The entry in the audit log, and how to write.
+struct TransferOrder {
+    action: &'static str,
+    subject: String,
+    terms: TransferTerms,
+    options: ChangeOptions,
+}
+
+fn too_large() -> OperationError {
+    let cause = message!(
+        "transfer-too-large",
+        "one transfer has at most {count} configurations and 10 MiB of text; take one group at a time",
+        count = MAX_CONFIGS
+    );
+    OperationError::new(ProblemCode::PayloadTooLarge, cause)
+}
+
+/// The name of the copy of `source`.
+fn clone_target(
+    source: &ConfigId,
+    renames: &BTreeMap<ConfigId, ConfigId>,
+    request: &CloneConfigs,
+) -> OperationResult<ConfigId> {
+    let target = match renames.get(source) {
+        Some(renamed) => renamed.clone(),
+        None => {
+            let group = request.to_group.as_deref().filter(|group| !group.is_empty());
+            ConfigId::new(&request.to, group.unwrap_or(&source.group), &source.key)?
+        }
+    };
+    if target == *source {
+        let reason = message!("clone-onto-itself", "choose another namespace or another group");
+        return Err(OperationError::invalid("to", reason));
+    }
+    Ok(target)
+}
+
+/// Reads the originals. Blocks.
+fn clone_cargo(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> OperationResult<Cargo> {
+    let mut renames = BTreeMap::new();
+    for (source, target) in &request.renames {
+        renames.insert(
+            parse_name(&request.namespace, source)?,
+            parse_name(&request.to, target)?,
+        );
+    }
+    let group = request.group.as_deref();
+    let selection = Selection::read(snapshot, caller, &request.namespace, group, &request.configs)?;
+    let mut arrivals = Vec::new();
+    for original in selection.configs {
+        arrivals.push(Arrival {
+            id: clone_target(&original.id, &renames, request)?,
+            content: ArrivingContent::Copy {
+                version: original.version,
+                changed: original.changed,
+            },
+        });
+    }
+    Ok(Cargo {
+        arrivals,
+        left_out: selection.left_out,
+    })
+}
+
+impl Operations {
+    /// Writes the configurations of a ZIP file or a directory.
+    pub async fn import_configs(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ImportConfigs,
+    ) -> OperationResult<TransferPlan> {
+        let order = TransferOrder {
+            action: "import",
+            subject: request.namespace.clone(),
+            terms: TransferTerms {
+                policy: request.policy,
+                planned_at: request.planned_at,
+            },
+            options: ChangeOptions::new(request.dry_run, None, request.reason),
+        };
+        let load = move |_: &Snapshot, _: &Caller| {
+            files::to_cargo(&request.namespace, files::unpack(request.archive, request.files)?)
+        };
+        self.transfer(caller, order, load).await
+    }
+
+    /// Copies configurations to another namespace or group.
+    pub async fn clone_configs(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: CloneConfigs,
+    ) -> OperationResult<TransferPlan> {
+        self.check_namespaces(caller, std::slice::from_ref(&request.to), &[])
+            .await?;
+        let order = TransferOrder {
+            action: "clone",
+            subject: format!("{} → {}", request.namespace, request.to),
+            terms: TransferTerms {
+                policy: request.policy,
+                planned_at: request.planned_at,
+            },
+            options: ChangeOptions::new(request.dry_run, None, request.reason.clone()),
+        };
+        let load = move |snapshot: &Snapshot, caller: &Caller| clone_cargo(snapshot, caller, &request);
+        self.transfer(caller, order, load).await
+    }
+
+    /// Reads configurations as files. It changes nothing, but the audit log names who has taken the secrets.
+    pub async fn export_configs(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ExportConfigs,
+    ) -> OperationResult<ExportedConfigs> {
+        let permit = RUNNING_TRANSFERS.acquire().await.map_err(OperationError::internal)?;
+        let snapshot = self.catalog.snapshot().await?;
+        let caller = caller.clone();
+        self.blocking(move |_| {
+            let _permit = permit;
+            let group = request.group.as_deref();
+            let selection = Selection::read(&snapshot, &caller, &request.namespace, group, &request.configs)?;
+            let exported = files::export(selection, request.zip, snapshot.revision)?;
+            caller.audit("export", &request.namespace);
+            Ok(exported)
+        })
+        .await
+    }
+
+    async fn transfer(
+        self: &Arc<Self>,
+        caller: &Caller,
+        order: TransferOrder,
+        load: impl FnOnce(&Snapshot, &Caller) -> OperationResult<Cargo> + Send + 'static,
+    ) -> OperationResult<TransferPlan> {
+        let permit = RUNNING_TRANSFERS.acquire().await.map_err(OperationError::internal)?;
+        let snapshot = self.catalog.snapshot().await?;
+        let planner = caller.clone();
+        let terms = order.terms;
+        // The work keeps the permit, because it goes on if the client leaves.
+        let planned = self.blocking(move |_| {
+            let plan = plan_transfer(&snapshot, &planner, load(&snapshot, &planner)?, terms)?;
+            Ok((snapshot, plan, permit))
+        });
+        let (snapshot, mut plan, _permit) = planned.await?;
+
+        let conflicts = plan.rows.iter().filter(|row| row.status == TransferStatus::Changed);
+        let conflicts = conflicts.count();
+        if terms.policy == ConflictPolicy::Abort && conflicts > 0 && !order.options.dry_run {
+            return Err(OperationError::conflict(message!(
+                "transfer-aborted",
+                "nothing was written, because some configurations exist with other content ({count}); choose to skip \
+                 or to overwrite them",
+                count = conflicts
+            )));
+        }
+        let mut change = PlannedChange::new(order.action, &order.subject, plan.writes);
+        // These texts are in use elsewhere. The rows report their errors.
+        change.restores_versions = true;
+        let change = Box::pin(self.publish(snapshot, caller, change, &order.options)).await?;
+
+        if order.options.dry_run {
+            let touched = plan.rows.iter().filter(|row| row.status != TransferStatus::Same);
+            let ids = touched.take(MAX_COUNTED_CONFIGS).map(|row| {
+                let name = &row.name;
+                ConfigId::new(&name.namespace, &name.group, &name.key)
+            });
+            let ids = ids.collect::<Result<Vec<_>, _>>()?;
+            for (row, count) in plan.rows.iter_mut().zip(self.count_listeners_of(ids).await) {
+                row.listeners = Some(count);
+            }
+        }
+        Ok(TransferPlan {
+            change,
+            configs: plan.rows,
+            left_out: plan.left_out,
+        })
+    }
+
+    async fn count_listeners_of(&self, ids: Vec<ConfigId>) -> Vec<usize> {
+        let catalog = self.catalog.clone();
+        let counts = futures_util::stream::iter(ids).map(move |id| {
+            let catalog = catalog.clone();
+            async move { catalog.config_listeners(&id).await.len() }
+        });
+        counts.buffered(PARALLEL_COUNTS).collect().await
+    }
+}

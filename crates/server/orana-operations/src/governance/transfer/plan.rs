@@ -1,0 +1,259 @@
+//! Decides which of the arriving configurations are new, changed or the same, and which of them are written.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use orana_access::Caller;
+use orana_api::transfers::{ConflictPolicy, LeftOutFile, LeftOutReason, PlannedConfig, TransferStatus};
+use orana_api::{ProblemCode, message};
+use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_rights};
+use orana_state::Zxid;
+use orana_wire::nacos::archive::ArchivedConfig;
+
+use super::selection::left_out;
+use super::too_large;
+use crate::governance::configs::next_version;
+use crate::governance::planned_change::PlannedWrite;
+use crate::governance::versions::{text_of, unified_diff};
+use crate::governance::{describe_config_id, validation};
+use crate::masking::{mask_text, sees_secrets};
+use crate::{OperationError, OperationResult};
+
+/// A transfer whose differences take longer is refused as too large.
+const DIFF_TIME: Duration = Duration::from_secs(10);
+
+/// What a transfer brings.
+#[derive(Default)]
+pub(super) struct Cargo {
+    pub(super) arrivals: Vec<Arrival>,
+    pub(super) left_out: Vec<LeftOutFile>,
+}
+
+/// A configuration on its way to the name `id`.
+pub(super) struct Arrival {
+    pub(super) id: ConfigId,
+    pub(super) content: ArrivingContent,
+}
+
+pub(super) enum ArrivingContent {
+    /// The attributes about which it says nothing stay.
+    File(ArchivedConfig),
+    /// With all attributes of the original, and the command that has written that.
+    Copy { version: Version, changed: Zxid },
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct TransferTerms {
+    pub(super) policy: ConflictPolicy,
+    /// The revision of the plan that the operator has seen.
+    pub(super) planned_at: Option<i64>,
+}
+
+pub(super) struct DecidedTransfer {
+    /// Sorted by status.
+    pub(super) rows: Vec<PlannedConfig>,
+    pub(super) writes: Vec<PlannedWrite>,
+    pub(super) left_out: Vec<LeftOutFile>,
+}
+
+impl ArrivingContent {
+    pub(super) fn into_version(self, present: Option<&Version>) -> Version {
+        let mut version = match self {
+            ArrivingContent::Copy { version, .. } => next_version(Some(&version), version.text.clone()),
+            ArrivingContent::File(file) => {
+                let guessed = file.format_of_key().map(str::to_owned);
+                let format = match present {
+                    None => file.format.or(guessed),
+                    // An export has guessed it, too.
+                    Some(present) if present.attributes.format.is_empty() && file.format == guessed => None,
+                    Some(_) => file.format,
+                };
+                let mut version = next_version(present, file.text);
+                let attributes = &mut version.attributes;
+                for (attribute, wanted) in [
+                    (&mut attributes.format, format),
+                    (&mut attributes.application, file.application),
+                    (&mut attributes.description, file.description),
+                ] {
+                    if let Some(wanted) = wanted {
+                        *attribute = wanted;
+                    }
+                }
+                if version.text != text_of(present) {
+                    version.attributes.encrypted_data_key.clear();
+                }
+                version
+            }
+        };
+        // No format means `text`, but a file must name one.
+        let is_plain = |version: &Version| matches!(&*version.attributes.format, "" | "text");
+        if let Some(present) = present
+            && is_plain(present)
+            && is_plain(&version)
+        {
+            version.attributes.format.clone_from(&present.attributes.format);
+        }
+        version
+    }
+}
+
+/// A viewer compares masked texts. It could otherwise guess a secret, by trying texts until one is the same.
+fn status_of(present: Option<&Version>, arriving: &Version, sees_secrets: bool) -> TransferStatus {
+    let shown = |version: &Version| Version {
+        text: mask_text(&version.text, sees_secrets).into_owned(),
+        attributes: version.attributes.clone(),
+    };
+    match present {
+        None => TransferStatus::New,
+        Some(present) if shown(present).has_same_content(&shown(arriving)) => TransferStatus::Same,
+        Some(_) => TransferStatus::Changed,
+    }
+}
+
+fn is_written(status: TransferStatus, policy: ConflictPolicy, has_conflicts: bool) -> bool {
+    match status {
+        TransferStatus::New => policy != ConflictPolicy::Abort || !has_conflicts,
+        TransferStatus::Changed => policy == ConflictPolicy::Overwrite,
+        TransferStatus::Same => false,
+    }
+}
+
+fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
+    let problem = validation::check_version(id, version).err()?.into_problem();
+    Some(problem.errors.first().map_or(1, |error| error.line))
+}
+
+fn check_unchanged(arrival: &Arrival, present: &Config, planned_at: Option<i64>) -> OperationResult<()> {
+    let changed = match arrival.content {
+        ArrivingContent::Copy { changed, .. } => changed.0.max(present.changed.0),
+        ArrivingContent::File(_) => present.changed.0,
+    };
+    if planned_at.is_none_or(|revision| changed <= revision) {
+        return Ok(());
+    }
+    let cause = message!(
+        "transfer-outdated",
+        "`{key}` was changed after the plan was made; look at the plan again",
+        key = arrival.id.shown_key()
+    );
+    Err(OperationError::new(ProblemCode::PreconditionFailed, cause))
+}
+
+/// The caller must be allowed to write every configuration, also one that stays. Blocks.
+pub(super) fn plan_transfer(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    mut cargo: Cargo,
+    terms: TransferTerms,
+) -> OperationResult<DecidedTransfer> {
+    let deadline = Instant::now() + DIFF_TIME;
+    let mut seen = BTreeSet::new();
+    let mut planned = Vec::new();
+    // The undo writes the replaced texts in one command, too.
+    let mut replaced_bytes = 0;
+    let mut arriving_bytes = 0;
+    for arrival in cargo.arrivals {
+        let id = arrival.id.clone();
+        check_rights(&snapshot.state, &snapshot.services, caller, &id, Access::Write)?;
+        if !seen.insert(id.clone()) {
+            return Err(OperationError::conflict(message!(
+                "transfer-duplicate",
+                "several configurations would get the name `{key}` in the group `{group}`",
+                key = id.shown_key(),
+                group = id.group
+            )));
+        }
+        let present = Config::read(&snapshot.state, &id)?;
+        if present.is_generated {
+            cargo.left_out.push(left_out(&id, LeftOutReason::Generated));
+            continue;
+        }
+        check_unchanged(&arrival, &present, terms.planned_at)?;
+        let version = arrival.content.into_version(present.version());
+        let before = text_of(present.version());
+        replaced_bytes += before.len();
+        arriving_bytes += version.text.len();
+        if replaced_bytes.max(arriving_bytes) > MAX_CONFIG_BYTES {
+            return Err(too_large());
+        }
+        let status = status_of(present.version(), &version, sees_secrets(caller));
+        let mut row = PlannedConfig {
+            name: describe_config_id(&id),
+            status,
+            written: false,
+            lines: version.text.lines().count(),
+            diff: String::new(),
+            error_line: error_line(&id, &version),
+            has_gray_release: !present.gray.is_empty(),
+            listeners: None,
+        };
+        if status == TransferStatus::Changed {
+            if Instant::now() > deadline {
+                return Err(too_large());
+            }
+            row.diff = unified_diff(before, &version.text, sees_secrets(caller));
+        }
+        planned.push((row, PlannedWrite::new(&present, Some(version))));
+    }
+    planned.sort_by(|(one, _), (other, _)| (one.status, &one.name).cmp(&(other.status, &other.name)));
+
+    let has_conflicts = planned.iter().any(|(row, _)| row.status == TransferStatus::Changed);
+    let mut decided = DecidedTransfer {
+        rows: Vec::new(),
+        writes: Vec::new(),
+        left_out: cargo.left_out,
+    };
+    for (mut row, write) in planned {
+        row.written = is_written(row.status, terms.policy, has_conflicts);
+        if row.written {
+            decided.writes.push(write);
+        }
+        decided.rows.push(row);
+    }
+    Ok(decided)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn version(text: &str, format: &str, tags: &str) -> Version {
+        let mut version = Version {
+            text: text.to_owned(),
+            ..Version::default()
+        };
+        version.attributes.format = format.to_owned();
+        version.attributes.tags = tags.to_owned();
+        version
+    }
+
+    #[test]
+    fn a_file_changes_only_the_attributes_that_it_has() {
+        let file = |format: Option<&str>| {
+            ArrivingContent::File(ArchivedConfig {
+                key: "a.yml".to_owned(),
+                text: "new".to_owned(),
+                format: format.map(str::to_owned),
+                ..ArchivedConfig::default()
+            })
+        };
+        let present = version("old", "", "core");
+        for (format, present, expected) in [
+            (None, None, version("new", "yaml", "")),
+            (None, Some(&present), version("new", "", "core")),
+            (Some("text"), Some(&present), version("new", "", "core")),
+            (Some("yaml"), Some(&present), version("new", "", "core")),
+            (Some("json"), Some(&present), version("new", "json", "core")),
+        ] {
+            assert_eq!(file(format).into_version(present), expected);
+        }
+    }
+
+    #[test]
+    fn a_viewer_cannot_try_secrets() {
+        let present = version("password: right\n", "", "");
+        let guess = version("password: wrong\n", "", "");
+        assert_eq!(status_of(Some(&present), &guess, true), TransferStatus::Changed);
+        assert_eq!(status_of(Some(&present), &guess, false), TransferStatus::Same);
+    }
+}

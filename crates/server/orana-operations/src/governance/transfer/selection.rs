@@ -1,0 +1,111 @@
+//! Reads the configurations of a namespace that a request selects.
+
+use orana_access::Caller;
+use orana_api::message;
+use orana_api::transfers::{LeftOutFile, LeftOutReason};
+use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_rights};
+use orana_state::Zxid;
+use orana_wire::nacos::archive::MAX_CONFIGS;
+
+use super::too_large;
+use crate::{OperationError, OperationResult, shorten};
+
+/// The versions for all clients. Gray releases are never transferred.
+#[derive(Default)]
+pub(super) struct Selection {
+    pub(super) configs: Vec<SelectedConfig>,
+    pub(super) left_out: Vec<LeftOutFile>,
+}
+
+pub(super) struct SelectedConfig {
+    pub(super) id: ConfigId,
+    pub(super) version: Version,
+    /// The command that has written it.
+    pub(super) changed: Zxid,
+}
+
+/// The configuration `GROUP/KEY`.
+pub(super) fn parse_name(namespace: &str, name: &str) -> OperationResult<ConfigId> {
+    let (group, key) = name
+        .split_once('/')
+        .ok_or_else(|| OperationError::field("configs", "expected `GROUP/KEY`"))?;
+    Ok(ConfigId::new(namespace, group, key)?)
+}
+
+pub(super) fn left_out(id: &ConfigId, reason: LeftOutReason) -> LeftOutFile {
+    LeftOutFile {
+        path: format!("{}/{}", id.group, id.key),
+        reason,
+    }
+}
+
+/// The configurations of a namespace or of one of its groups that are within the patterns of the caller.
+pub(super) fn visible_ids(snapshot: &Snapshot, caller: &Caller, namespace: &str, group: Option<&str>) -> Vec<ConfigId> {
+    let mut ids = ConfigId::all(&snapshot.state, Some(namespace));
+    ids.retain(|id| group.is_none_or(|group| *id.group == *group) && id.is_visible(&snapshot.services, caller));
+    ids
+}
+
+impl Selection {
+    /// Those of `names`; without any, all that the caller sees. Blocks.
+    pub(super) fn read(
+        snapshot: &Snapshot,
+        caller: &Caller,
+        namespace: &str,
+        group: Option<&str>,
+        names: &[String],
+    ) -> OperationResult<Selection> {
+        let mut ids = match names {
+            [] => visible_ids(snapshot, caller, namespace, group),
+            _ if group.is_some() => return Err(OperationError::field("group", "name either `group` or `configs`")),
+            _ => {
+                let named = names.iter().map(|name| parse_name(namespace, name));
+                named.collect::<OperationResult<_>>()?
+            }
+        };
+        ids.sort();
+        ids.dedup();
+        if ids.len() > MAX_CONFIGS {
+            return Err(too_large());
+        }
+        let mut selection = Selection::default();
+        let mut bytes = 0;
+        for id in ids {
+            if names.is_empty() && id.is_protected(&snapshot.state) && !caller.overrides_access_lists() {
+                selection.left_out.push(left_out(&id, LeftOutReason::Protected));
+                continue;
+            }
+            check_rights(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
+            let config = Config::read(&snapshot.state, &id)?;
+            let Some(stored) = config.current else {
+                return Err(OperationError::not_found(message!(
+                    "transfer-missing",
+                    "there is no configuration `{key}` in the group `{group}`",
+                    key = id.shown_key(),
+                    group = id.group
+                )));
+            };
+            if stored.is_binary {
+                selection.left_out.push(left_out(&id, LeftOutReason::Binary));
+                continue;
+            }
+            bytes += stored.version.text.len();
+            if bytes > MAX_CONFIG_BYTES {
+                return Err(too_large());
+            }
+            selection.configs.push(SelectedConfig {
+                id,
+                version: stored.version,
+                changed: config.changed,
+            });
+        }
+        if selection.configs.is_empty() && selection.left_out.is_empty() {
+            return Err(OperationError::not_found(message!(
+                "transfer-nothing-selected",
+                "`{scope}` has no configurations",
+                scope = shorten(&group.unwrap_or(namespace))
+            )));
+        }
+        Ok(selection)
+    }
+}

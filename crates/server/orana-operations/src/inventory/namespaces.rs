@@ -1,0 +1,261 @@
+//! Lists, creates, renames and deletes namespaces, and refuses requests that name an unknown one.
+//!
+//! A namespace exists if it was created, or while it has services or configurations. Applications may use any.
+//! Operators may not, because a misspelt name would show an empty list or write where no client reads.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use orana_access::{Caller, random_text};
+use orana_api::message;
+use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
+use orana_api::services::{self as api, DEFAULT_NAMESPACE, ListNamespaces, NamespaceList};
+use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, Snapshot};
+use orana_wire::nacos::content_md5;
+
+use super::applications::summarize;
+use crate::{OperationError, OperationResult, Operations, shorten};
+
+/// The limit of Nacos, in bytes.
+const MAX_ID_BYTES: usize = 128;
+const MAX_NAME_CHARS: usize = 128;
+const MAX_DESCRIPTION_CHARS: usize = 1_024;
+
+fn unknown_namespace(id: &str) -> OperationError {
+    OperationError::not_found(message!(
+        "unknown-namespace",
+        "there is no namespace `{namespace}`",
+        namespace = shorten(&id)
+    ))
+}
+
+/// Nacos clients refuse other ids.
+pub(crate) fn check_namespace_id(id: &str) -> OperationResult<()> {
+    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
+    if (1..=MAX_ID_BYTES).contains(&id.len()) && id.chars().all(is_legal) {
+        return Ok(());
+    }
+    let reason = message!(
+        "namespace-id",
+        "the id of a namespace has up to {limit} letters, digits, hyphens and underscores",
+        limit = MAX_ID_BYTES
+    );
+    Err(OperationError::invalid("id", reason))
+}
+
+/// A name must tell its namespace from the others, because commands accept names and ids alike.
+fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -> OperationResult<()> {
+    for (field, text, limit) in [
+        ("name", &label.name, MAX_NAME_CHARS),
+        ("description", &label.description, MAX_DESCRIPTION_CHARS),
+    ] {
+        if text.chars().count() > limit || text.contains(char::is_control) {
+            let reason = message!(
+                "namespace-label",
+                "expected one line of at most {limit} characters",
+                limit = limit
+            );
+            return Err(OperationError::invalid(field, reason));
+        }
+    }
+    let present_name = all.iter().find(|namespace| namespace.id == id).map(name_of);
+    let name = if label.name.is_empty() { id } else { &label.name };
+    let is_taken = |other: &Namespace| other.id != id && (other.id == name || name_of(other) == name);
+    if present_name != Some(name) && all.iter().any(is_taken) {
+        return Err(OperationError::conflict(message!(
+            "namespace-name-taken",
+            "another namespace is called `{name}`",
+            name = name
+        )));
+    }
+    Ok(())
+}
+
+fn name_of(namespace: &Namespace) -> &str {
+    match &namespace.label {
+        Some(label) if !label.name.is_empty() => &label.name,
+        _ => &namespace.id,
+    }
+}
+
+/// The namespace in `NAME@GROUP@NAMESPACE`.
+fn namespace_of_service(id: &str) -> Option<&str> {
+    match id.rsplitn(3, '@').collect::<Vec<_>>()[..] {
+        [namespace, _, _] => Some(namespace),
+        _ => None,
+    }
+}
+
+/// The namespaces that the caller sees. A caller with patterns sees those that it is granted by name, and those in
+/// which it sees something. Blocks.
+fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> OperationResult<Vec<api::Namespace>> {
+    let mut by_namespace: HashMap<&str, Vec<Arc<Service>>> = HashMap::new();
+    for service in snapshot.services.iter().filter(|service| service.is_visible(caller)) {
+        let services = by_namespace.entry(&service.id.namespace).or_default();
+        services.push(service.clone());
+    }
+    let mut described = Vec::new();
+    for namespace in Namespace::all(snapshot)? {
+        let services = by_namespace.remove(&*namespace.id).unwrap_or_default();
+        let count_configs = || {
+            let configs = ConfigId::all_in_use(&snapshot.state, Some(&namespace.id));
+            configs.iter().filter(|id| id.is_visible(&services, caller)).count()
+        };
+        let is_granted = caller
+            .patterns()
+            .is_none_or(|patterns| patterns.grant_namespace(&namespace.id));
+        if !is_granted && services.is_empty() && (!caller.may_use_namespace(&namespace.id) || count_configs() == 0) {
+            continue;
+        }
+        let mut row = api::Namespace {
+            id: namespace.id.clone(),
+            name: name_of(&namespace).to_owned(),
+            description: namespace.label.clone().unwrap_or_default().description,
+            services: services.len(),
+            ..api::Namespace::default()
+        };
+        if !is_brief {
+            let applications = summarize(&services);
+            row.instances = applications.values().map(|one| one.processes().len()).sum();
+            row.configs = count_configs();
+        }
+        described.push(row);
+    }
+    Ok(described)
+}
+
+impl Operations {
+    /// Refuses a request that names an unknown namespace, by its id or in the id of a service. A namespace outside
+    /// the patterns of the caller passes, so that the answer does not tell whether it exists.
+    ///
+    /// # Errors
+    /// With the code `unknown-namespace`.
+    pub async fn check_namespaces(&self, caller: &Caller, ids: &[String], services: &[String]) -> OperationResult<()> {
+        let named = ids.iter().map(|id| (id.as_str(), None));
+        let of_services = services
+            .iter()
+            .filter_map(|service| Some((namespace_of_service(service)?, Some(service))));
+        let mut doubtful: Vec<(&str, Option<&String>)> = named.chain(of_services).collect();
+        doubtful.retain(|(id, _)| {
+            caller.may_use_namespace(id) && !self.member.read(|state| Namespace::is_permanent(state, id))
+        });
+        if doubtful.is_empty() {
+            return Ok(());
+        }
+        let snapshot = self.catalog.snapshot().await?;
+        let all = Namespace::all(&snapshot)?;
+        for (id, service) in doubtful {
+            // A ZooKeeper client can put `@` into a name.
+            let is_plain_name = |name: &String| snapshot.services.iter().any(|known| *known.id.name == **name);
+            if all.iter().all(|known| known.id != id) && !service.is_some_and(is_plain_name) {
+                return Err(unknown_namespace(id));
+            }
+        }
+        Ok(())
+    }
+
+    /// Lists the namespaces.
+    pub async fn list_namespaces(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListNamespaces,
+    ) -> OperationResult<NamespaceList> {
+        let snapshot = self.catalog.snapshot().await?;
+        let caller = caller.clone();
+        self.blocking(move |_| {
+            Ok(NamespaceList {
+                revision: snapshot.revision,
+                namespaces: describe_all(&snapshot, &caller, request.brief)?,
+            })
+        })
+        .await
+    }
+
+    /// Creates a namespace. One that applications use already can be created, too.
+    pub async fn create_namespace(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: CreateNamespace,
+    ) -> OperationResult<api::Namespace> {
+        caller.check_path("*", "/")?;
+        let label = NamespaceLabel {
+            name: request.name.trim().to_owned(),
+            description: request.description.trim().to_owned(),
+        };
+        let id = match request.id.trim() {
+            "" if label.name.is_empty() => return Err(OperationError::missing("id")),
+            "" => content_md5(&random_text().map_err(OperationError::internal)?),
+            id => id.to_owned(),
+        };
+        check_namespace_id(&id)?;
+        check_label(&id, &label, &Namespace::all(&self.catalog.snapshot().await?)?)?;
+        match self.catalog.create_namespace(caller, &id, &label).await {
+            Ok(()) => self.find_namespace(caller, &id).await,
+            Err(CatalogError::Conflict(_)) => Err(OperationError::conflict(message!(
+                "namespace-exists",
+                "the namespace `{namespace}` exists already",
+                namespace = id
+            ))),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Gives a namespace another name or description.
+    pub async fn change_namespace(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ChangeNamespace,
+    ) -> OperationResult<api::Namespace> {
+        caller.check_path("*", "/")?;
+        let id = &request.id;
+        let all = Namespace::all(&self.catalog.snapshot().await?)?;
+        let present = all.iter().find(|namespace| namespace.id == *id);
+        let present = present.ok_or_else(|| unknown_namespace(id))?.label.clone();
+        let NamespaceLabel { name, description } = present.unwrap_or_default();
+        let label = NamespaceLabel {
+            name: request.name.unwrap_or(name).trim().to_owned(),
+            description: request.description.unwrap_or(description).trim().to_owned(),
+        };
+        check_label(id, &label, &all)?;
+        self.catalog.label_namespace(caller, id, &label).await?;
+        self.find_namespace(caller, id).await
+    }
+
+    /// Deletes a namespace if it is empty, and returns what it was.
+    pub async fn delete_namespace(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: DeleteNamespace,
+    ) -> OperationResult<api::Namespace> {
+        caller.check_path("*", "/")?;
+        let namespace = self.find_namespace(caller, &request.id).await?;
+        if namespace.id == DEFAULT_NAMESPACE {
+            return Err(OperationError::conflict(message!(
+                "namespace-default",
+                "`{namespace}` is the namespace of all clients that name none, so it cannot be deleted",
+                namespace = namespace.name
+            )));
+        }
+        if namespace.services > 0 || namespace.configs > 0 {
+            return Err(OperationError::conflict(message!(
+                "namespace-not-empty",
+                "only an empty namespace can be deleted, and `{namespace}` is in use (services: {services}, \
+                 configurations: {configs})",
+                namespace = namespace.name,
+                services = namespace.services,
+                configs = namespace.configs
+            )));
+        }
+        // What a client writes in the meantime stays, and keeps the namespace in the list.
+        if !request.dry_run {
+            self.catalog.delete_namespace(caller, &namespace.id).await?;
+        }
+        Ok(namespace)
+    }
+
+    async fn find_namespace(self: &Arc<Self>, caller: &Caller, id: &str) -> OperationResult<api::Namespace> {
+        let list = self.list_namespaces(caller, ListNamespaces::default()).await?;
+        let found = list.namespaces.into_iter().find(|namespace| namespace.id == id);
+        found.ok_or_else(|| unknown_namespace(id))
+    }
+}

@@ -1,0 +1,278 @@
+//! Moves many configurations at once: import, export, clone, and the comparison of two namespaces.
+//!
+//! Files have the layout of Nacos' ZIP file: `GROUP/KEY` for each text, and `.metadata.yml` for types, applications
+//! and descriptions. One transfer has at most 5,000 configurations and 10 MiB of text. Rules are among them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::changes::ChangeResult;
+use crate::configs::ConfigName;
+
+/// The largest body of an import, in bytes. JSON and Base64 make texts larger.
+pub const MAX_IMPORT_BYTES: usize = 24 << 20;
+
+/// A file of an import or an export.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct TransferFile {
+    /// `GROUP/KEY`, or `.metadata.yml`.
+    pub path: String,
+    /// Its content.
+    pub text: String,
+}
+
+/// What happens if a configuration exists with another text or other attributes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum ConflictPolicy {
+    /// Nothing at all is written.
+    #[default]
+    Abort,
+    /// It stays as it is. The new ones are created.
+    Skip,
+    /// It gets a new version.
+    Overwrite,
+}
+display_as_name!(ConflictPolicy);
+
+/// Writes the configurations of a ZIP file or a directory as one change.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ImportConfigs {
+    /// The namespace that gets them.
+    pub namespace: String,
+    /// A ZIP file of Nacos in its new or old form, in Base64. Send either this or `files`.
+    pub archive: Option<String>,
+    /// The files of a directory.
+    #[serde(default)]
+    pub files: Vec<TransferFile>,
+    /// `abort` if absent.
+    #[serde(default)]
+    pub policy: ConflictPolicy,
+    /// The `revision` of a dry run. Nothing is written if one of the configurations has changed since.
+    pub planned_at: Option<i64>,
+    /// Only shows the plan.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(ImportConfigs => TransferPlan, POST "/v1/transfers/import", Json, dry_run(dry_run));
+
+/// Copies configurations with their attributes as one change.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct CloneConfigs {
+    /// The namespace that has them.
+    pub namespace: String,
+    /// Only this group.
+    pub group: Option<String>,
+    /// Only these, each as `GROUP/KEY`.
+    #[serde(default)]
+    pub configs: Vec<String>,
+    /// The namespace that gets the copies.
+    pub to: String,
+    /// The group of all copies. Each keeps its group if absent.
+    pub to_group: Option<String>,
+    /// Other names for single copies, from `GROUP/KEY` to `GROUP/KEY`.
+    #[serde(default)]
+    pub renames: BTreeMap<String, String>,
+    /// `abort` if absent.
+    #[serde(default)]
+    pub policy: ConflictPolicy,
+    /// The `revision` of a dry run. Nothing is written if one of the configurations has changed since.
+    pub planned_at: Option<i64>,
+    /// Only shows the plan.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(CloneConfigs => TransferPlan, POST "/v1/transfers/clone", Json, dry_run(dry_run));
+
+/// What an import or a clone does, or has done.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct TransferPlan {
+    /// The change, with the id for its undo.
+    #[serde(flatten)]
+    pub change: ChangeResult,
+    /// The new configurations, then the changed ones, then the others.
+    pub configs: Vec<PlannedConfig>,
+    /// What is not transferred, whatever the policy is.
+    pub left_out: Vec<LeftOutFile>,
+}
+
+impl TransferPlan {
+    /// The number of configurations with this status.
+    pub fn count(&self, status: TransferStatus) -> usize {
+        self.configs.iter().filter(|config| config.status == status).count()
+    }
+}
+
+/// How an arriving configuration relates to the present one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum TransferStatus {
+    /// There is none.
+    New,
+    /// Text or attributes differ.
+    Changed,
+    /// Nothing differs.
+    Same,
+}
+display_as_name!(TransferStatus);
+
+/// One configuration of a plan.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct PlannedConfig {
+    /// Its name in the target.
+    #[serde(flatten)]
+    pub name: ConfigName,
+    /// How it relates to the present one.
+    pub status: TransferStatus,
+    /// Whether the policy lets it be written.
+    pub written: bool,
+    /// The number of lines of the arriving text.
+    pub lines: usize,
+    /// Of a changed one: the difference in the unified format. Empty if only attributes differ.
+    pub diff: String,
+    /// The line of the first syntax error. Such a text is transferred as it is.
+    pub error_line: Option<u32>,
+    /// Whether the target has a gray release, whose clients keep its text.
+    pub has_gray_release: bool,
+    /// The number of clients that follow it. A dry run counts them for the first 200 new and changed ones.
+    pub listeners: Option<usize>,
+}
+
+/// Why a file or a configuration is not transferred.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum LeftOutReason {
+    /// Its name is not `GROUP/KEY`, or cannot be the name of a file.
+    Name,
+    /// It is no UTF-8 text.
+    Binary,
+    /// It has no text.
+    Empty,
+    /// `.metadata.yml` names it, but there is no such file.
+    Missing,
+    /// A client has encrypted it, and files have no place for its key.
+    Encrypted,
+    /// A ZooKeeper access list protects it.
+    Protected,
+    /// Dubbo applications write it by themselves.
+    Generated,
+}
+display_as_name!(LeftOutReason);
+
+/// A file or a configuration that is not transferred.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct LeftOutFile {
+    /// Usually `GROUP/KEY`.
+    pub path: String,
+    /// Why.
+    pub reason: LeftOutReason,
+}
+
+/// Reads configurations as files. Only operators may, because a file with masked secrets would destroy them in its
+/// import.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ExportConfigs {
+    /// The namespace that has them.
+    pub namespace: String,
+    /// Only this group.
+    pub group: Option<String>,
+    /// Only these, each as `GROUP/KEY`.
+    #[serde(default)]
+    pub configs: Vec<String>,
+    /// Answers with `archive` instead of `files`.
+    #[serde(default)]
+    pub zip: bool,
+}
+endpoint!(ExportConfigs => ExportedConfigs, POST "/v1/transfers/export", Json);
+
+/// The result of an export.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ExportedConfigs {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// The configurations that it has, each as `GROUP/KEY`.
+    pub configs: Vec<String>,
+    /// The files of a directory.
+    pub files: Vec<TransferFile>,
+    /// The ZIP file, in Base64.
+    pub archive: Option<String>,
+    /// What it does not have.
+    pub left_out: Vec<LeftOutFile>,
+}
+
+/// Compares the texts of two namespaces.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct CompareNamespaces {
+    /// The first namespace.
+    pub namespace: String,
+    /// The second namespace.
+    pub with: String,
+    /// Only this group.
+    pub group: Option<String>,
+    /// Only this configuration, as `GROUP/KEY`.
+    pub config: Option<String>,
+}
+endpoint!(CompareNamespaces => NamespaceComparison, GET "/v1/transfers/compare", Query);
+
+/// The configurations of two namespaces.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct NamespaceComparison {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// Sorted by `state`, then by name.
+    pub configs: Vec<ComparedConfig>,
+}
+
+/// Where a configuration is, and whether its texts are equal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum ComparisonState {
+    /// The texts differ.
+    Different,
+    /// Only the first namespace has it.
+    OnlyFirst,
+    /// Only the second namespace has it.
+    OnlySecond,
+    /// The texts are equal.
+    Same,
+}
+display_as_name!(ComparisonState);
+
+/// One row of a comparison.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ComparedConfig {
+    /// Its group.
+    pub group: String,
+    /// Its key.
+    pub key: String,
+    /// The result.
+    pub state: ComparisonState,
+    /// From the first text to the second one, in the unified format. Viewers see no secrets. `null` unless the
+    /// texts differ, or if the request had no time for it; ask for this `config` alone then.
+    pub diff: Option<String>,
+}

@@ -1,0 +1,259 @@
+//! The files of an archive: `GROUP/KEY` for each text, and one file with metadata.
+//!
+//! The new form has `.metadata.yml`. The old form has nothing, or `.meta.yml`, which is no YAML: it has lines
+//! `GROUP.KEY.app=APPLICATION`, where the last `.` of the key is written as `~`.
+
+use std::collections::{BTreeMap, HashMap};
+
+use super::{ArchiveError, ArchiveFile, MAX_CONFIGS};
+use crate::rule::yaml::{self, YamlNode, YamlValue};
+
+const METADATA: &str = ".metadata.yml";
+const OLD_METADATA: &str = ".meta.yml";
+
+/// A configuration in an archive. An attribute is `None` if the archive says nothing about it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ArchivedConfig {
+    /// Its group.
+    pub group: String,
+    /// Its data id.
+    pub key: String,
+    /// Its text.
+    pub text: String,
+    /// Its type, such as `yaml`.
+    pub format: Option<String>,
+    /// The application that owns it.
+    pub application: Option<String>,
+    /// Its description.
+    pub description: Option<String>,
+}
+
+/// The two forms of the metadata.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ArchiveForm {
+    /// With types, applications and descriptions. Nacos 3 reads only this one.
+    New,
+    /// With applications only.
+    Old,
+}
+
+/// Why a file is no configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileDefect {
+    /// Its path is not `GROUP/KEY`.
+    Name,
+    /// It is no UTF-8 text.
+    Binary,
+    /// It is blank.
+    Empty,
+    /// Only the metadata have it.
+    Missing,
+}
+
+/// What the files of an archive mean.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ArchiveContent {
+    /// In the order of the files.
+    pub configs: Vec<ArchivedConfig>,
+    /// The paths of the other files.
+    pub defects: Vec<(String, FileDefect)>,
+}
+
+impl ArchivedConfig {
+    /// `GROUP/KEY`.
+    pub fn path(&self) -> String {
+        format!("{}/{}", self.group, self.key)
+    }
+
+    /// The type that the end of the key suggests.
+    pub fn format_of_key(&self) -> Option<&'static str> {
+        let (_, extension) = self.key.rsplit_once('.')?;
+        match &*extension.to_ascii_lowercase() {
+            "yaml" | "yml" => Some("yaml"),
+            "html" | "htm" => Some("html"),
+            other => ["json", "properties", "xml", "toml"]
+                .into_iter()
+                .find(|format| *format == other),
+        }
+    }
+
+    /// The name of its line in the old form.
+    fn old_name(&self) -> String {
+        match self.key.rsplit_once('.') {
+            Some((stem, extension)) => format!("{}.{stem}~{extension}.app", self.group),
+            None => format!("{}.{}.app", self.group, self.key),
+        }
+    }
+}
+
+/// Whether a path is that of the metadata, or a `GROUP/KEY` that stays inside its directory on every system. No group
+/// begins with a dot, so that an export cannot write into `.git`.
+pub fn is_portable_path(path: &str) -> bool {
+    let is_name = |name: &str| {
+        let has_separator = name.contains(['/', '\\']) || name.contains(char::is_control);
+        !has_separator && !matches!(name, "" | "." | "..")
+    };
+    match path.split_once('/') {
+        Some((group, key)) => is_name(group) && !group.starts_with('.') && is_name(key),
+        None => path == METADATA,
+    }
+}
+
+/// Reads the files of either form. A file that the metadata do not name is a configuration, too, because people add
+/// files to a directory by hand.
+///
+/// # Errors
+/// If the metadata are wrong, or there are too many configurations.
+pub fn to_configs(files: Vec<ArchiveFile>) -> Result<ArchiveContent, ArchiveError> {
+    let text_of = |path: &str| {
+        let file = files.iter().find(|file| file.path == path)?;
+        Some(String::from_utf8_lossy(&file.data).into_owned())
+    };
+    let mut described = match text_of(METADATA) {
+        Some(text) => read_metadata(&text)?,
+        None => BTreeMap::new(),
+    };
+    let old_metadata = text_of(OLD_METADATA).unwrap_or_default();
+    let applications: HashMap<&str, &str> = old_metadata.lines().filter_map(|line| line.split_once('=')).collect();
+
+    let mut content = ArchiveContent::default();
+    for ArchiveFile { path, data } in files {
+        if path == METADATA || path == OLD_METADATA {
+            continue;
+        }
+        let attributes = described.remove(&path).unwrap_or_default();
+        match read_config(&path, data, attributes) {
+            Ok(mut config) => {
+                if let Some(application) = applications.get(&*config.old_name()) {
+                    config.application.get_or_insert_with(|| (*application).to_owned());
+                }
+                content.configs.push(config);
+            }
+            Err(defect) => content.defects.push((path, defect)),
+        }
+    }
+    let missing = described.into_keys().map(|path| (path, FileDefect::Missing));
+    content.defects.extend(missing);
+    if content.configs.len() > MAX_CONFIGS {
+        return Err(ArchiveError::TooLarge);
+    }
+    Ok(content)
+}
+
+fn read_config(path: &str, data: Vec<u8>, attributes: ArchivedConfig) -> Result<ArchivedConfig, FileDefect> {
+    let (group, key) = match path.split_once('/') {
+        Some(names) if is_portable_path(path) => names,
+        _ => return Err(FileDefect::Name),
+    };
+    let text = String::from_utf8(data).map_err(|_| FileDefect::Binary)?;
+    if text.trim().is_empty() {
+        return Err(FileDefect::Empty);
+    }
+    Ok(ArchivedConfig {
+        group: group.to_owned(),
+        key: key.to_owned(),
+        text,
+        ..attributes
+    })
+}
+
+/// The items of `.metadata.yml` by their paths, without texts.
+fn read_metadata(text: &str) -> Result<BTreeMap<String, ArchivedConfig>, ArchiveError> {
+    let document = yaml::parse(text).map_err(|error| ArchiveError::Metadata(error.to_string()))?;
+    let Some(YamlValue::Sequence(items)) = document.root.get("metadata").map(|list| &list.value) else {
+        return Err(ArchiveError::Metadata("expected a list `metadata`".to_owned()));
+    };
+    let mut described = BTreeMap::new();
+    for item in items {
+        let required = |name: &str| {
+            let missing = || ArchiveError::Metadata(format!("line {}: `{name}` is missing", item.at.line));
+            field(item, name).filter(|value| !value.is_empty()).ok_or_else(missing)
+        };
+        let config = ArchivedConfig {
+            group: required("group")?,
+            key: required("dataId")?,
+            text: String::new(),
+            format: Some(required("type")?),
+            application: Some(field(item, "appName").unwrap_or_default()),
+            description: Some(field(item, "desc").unwrap_or_default()),
+        };
+        described.insert(config.path(), config);
+    }
+    Ok(described)
+}
+
+fn field(item: &YamlNode, name: &str) -> Option<String> {
+    match &item.get(name).filter(|node| !node.is_null())?.value {
+        YamlValue::Scalar(scalar) => scalar.to_text().map(|text| text.to_string()),
+        YamlValue::Sequence(_) | YamlValue::Mapping(_) => None,
+    }
+}
+
+/// The files of these configurations, with the metadata last. The caller has checked [`is_portable_path`].
+pub fn to_files(configs: Vec<ArchivedConfig>, form: ArchiveForm) -> Vec<ArchiveFile> {
+    let (path, metadata) = match form {
+        ArchiveForm::New => (METADATA, write_metadata(&configs)),
+        ArchiveForm::Old => (OLD_METADATA, write_old_metadata(&configs)),
+    };
+    let mut files = Vec::new();
+    for config in configs {
+        files.push(ArchiveFile {
+            path: config.path(),
+            data: config.text.into_bytes(),
+        });
+    }
+    if !metadata.is_empty() {
+        files.push(ArchiveFile {
+            path: path.to_owned(),
+            data: metadata.into_bytes(),
+        });
+    }
+    files
+}
+
+fn write_metadata(configs: &[ArchivedConfig]) -> String {
+    let mut text = String::from(if configs.is_empty() {
+        "metadata: []\n"
+    } else {
+        "metadata:\n"
+    });
+    for config in configs {
+        let format = config.format.as_deref().or(config.format_of_key());
+        for (start, value) in [
+            ("- group: ", &*config.group),
+            ("  dataId: ", &*config.key),
+            ("  type: ", format.unwrap_or("text")),
+            ("  appName: ", config.application.as_deref().unwrap_or_default()),
+            ("  desc: ", config.description.as_deref().unwrap_or_default()),
+        ] {
+            text.extend([start, &quote(value), "\n"]);
+        }
+    }
+    text
+}
+
+/// A scalar of YAML in double quotes, on one line.
+fn quote(value: &str) -> String {
+    let mut quoted = String::from('"');
+    for letter in value.chars() {
+        let is_unprintable =
+            letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}');
+        match letter {
+            '"' | '\\' => quoted.extend(['\\', letter]),
+            _ if is_unprintable => quoted.push_str(&format!("\\u{:04x}", u32::from(letter))),
+            _ => quoted.push(letter),
+        }
+    }
+    quoted + "\""
+}
+
+fn write_old_metadata(configs: &[ArchivedConfig]) -> String {
+    let mut text = String::new();
+    for config in configs {
+        let application = config.application.as_deref().unwrap_or_default();
+        if !application.is_empty() && !application.contains(char::is_control) {
+            text.extend([&*config.old_name(), "=", application, "\r\n"]);
+        }
+    }
+    text
+}
