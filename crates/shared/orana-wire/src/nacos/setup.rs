@@ -22,7 +22,7 @@ pub struct ConnectionSetupRequest {
     /// The namespace.
     pub tenant: String,
     /// Labels such as `source` and `module`.
-    pub labels: BTreeMap<&'static str, String>,
+    pub labels: BTreeMap<String, String>,
     /// The abilities of the client.
     pub ability_table: BTreeMap<&'static str, bool>,
 }
@@ -68,7 +68,7 @@ impl ConnectionSetupRequest {
             headers: BTreeMap::new(),
             client_version: concat!("Orana-Rust-Client:v", env!("CARGO_PKG_VERSION")).to_owned(),
             tenant: namespace.to_owned(),
-            labels: labels.map(|(label, value)| (label, value.to_owned())).into(),
+            labels: labels.map(|(label, value)| (label.to_owned(), value.to_owned())).into(),
             ability_table: [("supportPersistentInstanceByGrpc", true)].into(),
         }
     }

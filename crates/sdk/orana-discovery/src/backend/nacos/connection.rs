@@ -108,7 +108,8 @@ impl NacosConnection {
         let unreachable = |why: String| SessionError::Unreachable(why);
         // The configuration service can call the empty namespace `public`. The naming service has no
         // empty namespace.
-        let setup = ConnectionSetupRequest::new(purpose, &self.client.settings.namespace);
+        let mut setup = ConnectionSetupRequest::new(purpose, &self.client.settings.namespace);
+        setup.labels.extend(self.client.settings.labels.iter().cloned());
         let body = serde_json::to_vec(&setup).map_err(|error| unreachable(error.to_string()))?;
         let payload = Payload::new(ConnectionSetupRequest::KIND, body, self.client.token.headers());
         self.stream

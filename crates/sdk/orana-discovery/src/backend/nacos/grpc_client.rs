@@ -1,6 +1,8 @@
 //! The gRPC transport to one server: requests and a bidirectional stream on a single HTTP/2 connection.
 //! Nacos identifies a client by its connection. Knows only the message envelope.
 
+use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +11,7 @@ use h2::client::SendRequest;
 use http::header::{CONTENT_TYPE, HeaderValue, TE};
 use http::{Request, Uri};
 use orana_wire::nacos::{NacosRequest, ResponseError, decode_response, encode_request};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -60,10 +62,16 @@ struct Http2Connection {
 }
 
 impl Http2Connection {
-    async fn open(address: &ServerAddress) -> Result<Http2Connection, Box<dyn std::error::Error + Send + Sync>> {
+    async fn open(
+        address: &ServerAddress,
+        from: Option<IpAddr>,
+    ) -> Result<Http2Connection, Box<dyn std::error::Error + Send + Sync>> {
         let uri = |method| Uri::try_from(format!("http://{address}{method}"));
         let (unary, stream) = (uri(UNARY)?, uri(STREAM)?);
-        let socket = TcpStream::connect((&*address.host, address.port)).await?;
+        let socket = match from {
+            Some(from) => connect_from(from, address).await?,
+            None => TcpStream::connect((&*address.host, address.port)).await?,
+        };
         socket.set_nodelay(true)?;
         // No HTTP/2 pings: servers close the connection after too many, and Nacos has its own health
         // check.
@@ -95,6 +103,18 @@ impl Http2Connection {
     }
 }
 
+async fn connect_from(from: IpAddr, server: &ServerAddress) -> io::Result<TcpStream> {
+    let mut addresses = lookup_host((&*server.host, server.port)).await?;
+    let address = addresses.find(|address| address.is_ipv4() == from.is_ipv4());
+    let address = address.ok_or_else(|| io::Error::other(format!("it has no address that {from} can reach")))?;
+    let socket = match from {
+        IpAddr::V4(_) => TcpSocket::new_v4()?,
+        IpAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    socket.bind((from, 0).into())?;
+    socket.connect(address).await
+}
+
 impl NacosGrpcClient {
     /// Connects to a server.
     ///
@@ -109,7 +129,7 @@ impl NacosGrpcClient {
             host: server.host.clone(),
             port: settings.grpc_port(server),
         };
-        let connection = match timeout(CONNECT_TIMEOUT, Http2Connection::open(&at)).await {
+        let connection = match timeout(CONNECT_TIMEOUT, Http2Connection::open(&at, settings.local_address)).await {
             Ok(Ok(connection)) => connection,
             Ok(Err(error)) => return Err(format!("cannot connect to {at} (gRPC): {error}")),
             Err(_) => return Err(format!("cannot connect to {at} (gRPC): timeout")),

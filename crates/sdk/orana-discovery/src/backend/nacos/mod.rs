@@ -62,6 +62,11 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
     product: "Nacos 2.0 and newer over gRPC, and r-nacos",
     port: Some(8848),
     parameters: &[
+        parameter(
+            "app-name",
+            "unknown",
+            "name of the application in the server's lists of clients",
+        ),
         parameter("backup", "", "further servers: HOST:PORT,HOST:PORT"),
         parameter("contextPath", "nacos", "context path of the HTTP API"),
         parameter("group", "DEFAULT_GROUP", "Nacos group of the services"),
@@ -69,6 +74,16 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
             "grpc-port-offset",
             "1000",
             "offset of the gRPC port from the port of an address",
+        ),
+        parameter(
+            "labels",
+            "",
+            "labels that a gray release can select: KEY=VALUE,KEY=VALUE",
+        ),
+        parameter(
+            "local-address",
+            "",
+            "IP address of this machine from which the client connects",
         ),
         parameter(
             "lookup-interval",

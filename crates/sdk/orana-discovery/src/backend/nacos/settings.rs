@@ -2,6 +2,7 @@
 //! group.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +32,10 @@ pub(crate) struct NacosSettings {
     pub(crate) lookup_interval: Duration,
     /// Whether consumers are registered.
     pub(crate) register_consumers: bool,
+    /// The labels of a connection that describe the application, with the names of the Java client.
+    pub(super) labels: Vec<(String, String)>,
+    /// The source address of connections; the system chooses if it is absent.
+    pub(super) local_address: Option<IpAddr>,
     context_path: Box<str>,
     grpc_offset: i32,
 }
@@ -48,6 +53,15 @@ impl NacosSettings {
             let message = format!("invalid gRPC port for `{server}` with offset {grpc_offset}");
             return Err(parameters.invalid(message));
         }
+        let mut labels = vec![("AppName".to_owned(), parameters.text("app-name").to_owned())];
+        for label in url.list("labels") {
+            let invalid = || parameters.invalid(format!("invalid label `{label}`: expected KEY=VALUE"));
+            let (key, value) = label.split_once('=').ok_or_else(invalid)?;
+            labels.push((format!("app_{key}"), value.to_owned()));
+        }
+        let local_address = parameters.get("local-address").map(str::parse).transpose();
+        let invalid = |_| parameters.invalid("invalid `local-address`: expected an IP address".to_owned());
+        let local_address = local_address.map_err(invalid)?;
         let (user, password) = credentials(url);
         Ok(NacosSettings {
             namespace: parameters.text("namespace").into(),
@@ -57,6 +71,8 @@ impl NacosSettings {
             lookup_interval: parameters.duration("lookup-interval")?,
             register_consumers: parameters.flag("register-consumer-url"),
             context_path: parameters.text("contextPath").trim_matches('/').into(),
+            labels,
+            local_address,
             grpc_offset,
             address: parameters.address,
             servers: parameters.servers,
@@ -142,6 +158,13 @@ mod tests {
     }
 
     #[test]
+    fn labels_have_the_names_of_the_java_client() {
+        let labels = settings("nacos://a?app-name=shop&labels=zone=canary").labels;
+        let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        assert_eq!(labels, ["AppName=shop", "app_zone=canary"]);
+    }
+
+    #[test]
     fn an_invalid_parameter_is_named_in_the_error() {
         for (text, part) in [
             ("nacos://a?timeout=soon", "value `soon` of parameter `timeout`"),
@@ -149,6 +172,8 @@ mod tests {
             ("nacos://a?backup=b:none", "b:none"),
             ("nacos://a:65000", "a:65000"),
             ("nacos://a?grpc-port-offset=-8848", "gRPC"),
+            ("nacos://a?labels=zone=a,canary", "`canary`"),
+            ("nacos://a?local-address=eth0", "`local-address`"),
             ("nacos:///x", "``"),
         ] {
             let error = NacosSettings::from_url(&ServiceUrl::parse(text).unwrap()).unwrap_err();

@@ -32,12 +32,27 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     connect,
     description: BackendDescription {
         parameters: &[
+            parameter(
+                "app-name",
+                "unknown",
+                "name of the application in the server's lists of clients",
+            ),
             parameter("backup", "", "further servers: HOST:PORT,HOST:PORT"),
             parameter("contextPath", "nacos", "context path of the HTTP API"),
             parameter(
                 "grpc-port-offset",
                 "1000",
                 "offset of the gRPC port from the port of an address",
+            ),
+            parameter(
+                "labels",
+                "",
+                "labels that a gray release can select: KEY=VALUE,KEY=VALUE",
+            ),
+            parameter(
+                "local-address",
+                "",
+                "IP address of this machine from which the client connects",
             ),
             parameter(
                 "namespace",
