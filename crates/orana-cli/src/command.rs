@@ -11,6 +11,7 @@ mod clean;
 mod cluster;
 mod consumers;
 mod context;
+mod demo;
 mod drain;
 mod explain;
 mod get;
@@ -68,6 +69,8 @@ macro_rules! commands {
 
 commands! {
     "Start" {
+        /// Try Orana: a temporary server with a small shop that runs on it
+        Demo(demo::DemoCommand),
         /// Run the server
         Server(server::ServerCommand),
         /// Log in to a server, and save it for the next commands

@@ -276,7 +276,7 @@ fn usage_error(server: &str, reason: impl Display) -> CommandError {
     CommandError::new(FailureKind::Usage, message)
 }
 
-/// A client for the HTTP port of another product at `HOST:PORT`.
+/// A client without TLS and account for the HTTP port at `HOST:PORT`, such as that of another product.
 pub(crate) fn foreign_client(address: &str) -> ApiClient {
     ApiClient::new(format!("http://{address}"), http_settings())
 }

@@ -118,7 +118,7 @@ fn read_file(named: Option<&Path>) -> Result<Option<ConfigFile>, CommandError> {
 }
 
 /// Completes at the first SIGTERM or SIGINT. A second signal exits the process immediately.
-pub(super) fn shutdown_signal() -> io::Result<impl Future<Output = ()> + Send + 'static> {
+fn shutdown_signal() -> io::Result<impl Future<Output = ()> + Send + 'static> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (first, heard) = oneshot::channel();

@@ -1,0 +1,89 @@
+//! The namespaces of the shop with their configurations.
+
+use orana_api::client::ApiClient;
+use orana_api::configs::{ConfigPath, PutConfig};
+use orana_api::namespaces::{ChangeNamespace, CreateNamespace};
+
+use super::environment::Stage;
+use crate::failure::CommandError;
+
+pub(super) const GROUP: &str = "SHOP";
+pub(super) const PAYMENT: &str = "payment-service.yaml";
+
+/// A configuration that each namespace has.
+struct ShopConfig {
+    key: &'static str,
+    format: &'static str,
+    application: &'static str,
+    description: &'static str,
+    /// `@NAME@` stands for a value of the stage.
+    text: &'static str,
+}
+
+const CONFIGS: [ShopConfig; 4] = [
+    ShopConfig {
+        key: "order-service.yaml",
+        format: "yaml",
+        application: "order-service",
+        description: "Database and limits of orders",
+        text: include_str!("texts/order-service.yaml"),
+    },
+    ShopConfig {
+        key: PAYMENT,
+        format: "yaml",
+        application: "payment-service",
+        description: "Channels, pool and risk limits",
+        text: include_str!("texts/payment-service.yaml"),
+    },
+    ShopConfig {
+        key: "coupon-rules.json",
+        format: "json",
+        application: "cart-service",
+        description: "优惠券规则",
+        text: include_str!("texts/coupon-rules.json"),
+    },
+    ShopConfig {
+        key: "mall-gateway.yaml",
+        format: "yaml",
+        application: "mall-gateway",
+        description: "Routes of the gateway",
+        text: include_str!("texts/mall-gateway.yaml"),
+    },
+];
+
+/// Creates the namespace and its configurations.
+pub(super) async fn publish(api: &ApiClient, stage: &Stage) -> Result<(), CommandError> {
+    if stage.is_production() {
+        let request = ChangeNamespace {
+            id: stage.id.to_owned(),
+            name: Some(stage.name.to_owned()),
+            description: Some(stage.description.to_owned()),
+        };
+        api.send(&request).await?;
+    } else {
+        let request = CreateNamespace {
+            id: stage.id.to_owned(),
+            name: stage.name.to_owned(),
+            description: stage.description.to_owned(),
+        };
+        api.send(&request).await?;
+    }
+    for config in &CONFIGS {
+        let mut text = config.text.to_owned();
+        for (name, value) in stage.values {
+            text = text.replace(&format!("@{name}@"), value);
+        }
+        let request = PutConfig {
+            config: ConfigPath::new(stage.id, GROUP, config.key),
+            text,
+            format: Some(config.format.to_owned()),
+            application: Some(config.application.to_owned()),
+            description: Some(config.description.to_owned()),
+            if_none_match: Some("*".to_owned()),
+            reason: Some("Set up the shop".to_owned()),
+            ..PutConfig::default()
+        };
+        api.send(&request).await?;
+    }
+    Ok(())
+}

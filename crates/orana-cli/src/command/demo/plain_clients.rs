@@ -1,0 +1,89 @@
+//! The parts of the shop that do not use Dubbo: HTTP servers in Nacos and Eureka, and listeners of a configuration.
+
+use std::net::Ipv4Addr;
+
+use orana::registry::config_center::{ConfigCenter, ConfigSubscription};
+use orana::{Application, InstanceRegistration, InstanceWatch, ServiceInstance, ServiceUrl};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::configurations::{GROUP, PAYMENT};
+use super::dubbo_shop::GATEWAY_MACHINE;
+use super::environment::Environment;
+use super::failure;
+use crate::failure::CommandError;
+use crate::server_args::SILENCE_TIMEOUT;
+
+/// The numbers of the machines, with their zones.
+const SEARCH_MACHINES: [(u8, &str); 3] = [(21, "east"), (22, "east"), (23, "west")];
+const PAYMENT_MACHINES: [(u8, &str); 3] = [(31, "east"), (32, "east"), (33, "canary")];
+const REPORT_MACHINES: [(u8, &str); 2] = [(41, "east"), (42, "west")];
+
+const HTTP_ANSWER: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 3\r\nconnection: close\r\n\r\nok\n";
+
+/// The clients run until this is dropped.
+#[derive(Default)]
+pub(super) struct PlainClients {
+    http_servers: JoinSet<()>,
+    registrations: Vec<InstanceRegistration>,
+    subscribers: Vec<(Application, InstanceWatch)>,
+    listeners: Vec<(ConfigCenter, ConfigSubscription)>,
+}
+
+/// Returns when all instances are registered, and all listeners have their text.
+pub(super) async fn start(environment: &Environment<'_>) -> Result<PlainClients, CommandError> {
+    let mut clients = PlainClients::default();
+    for (machine, zone) in SEARCH_MACHINES {
+        let host = environment.host(machine);
+        let registry = environment.nacos_url("mall-search", host);
+        clients.serve("mall-search", &registry, host, zone).await?;
+    }
+    let registry = environment.nacos_url("mall-gateway", environment.host(GATEWAY_MACHINE));
+    let gateway = Application::new("mall-gateway").registry(&registry);
+    let watch = gateway.instances("mall-search").await?;
+    clients.subscribers.push((gateway, watch));
+
+    for (machine, zone) in PAYMENT_MACHINES {
+        let url = environment.nacos_url("payment-service", environment.host(machine));
+        let url = ServiceUrl::parse(&format!("{url}&labels=zone={zone}")).map_err(failure)?;
+        let center = ConfigCenter::builder(&url).build()?;
+        let subscription = center.subscribe(GROUP, PAYMENT).await?;
+        clients.listeners.push((center, subscription));
+    }
+    if environment.stage.is_production() {
+        let registry = format!("eureka://{}?file-cache=false", environment.server.eureka);
+        for (machine, zone) in REPORT_MACHINES {
+            let host = environment.host(machine);
+            clients.serve("mall-report", &registry, host, zone).await?;
+        }
+    }
+    Ok(clients)
+}
+
+impl PlainClients {
+    /// Starts an HTTP server, and registers it.
+    async fn serve(&mut self, name: &str, registry: &str, host: Ipv4Addr, zone: &str) -> Result<(), CommandError> {
+        let listener = TcpListener::bind((host, 0)).await.map_err(failure)?;
+        let port = listener.local_addr().map_err(failure)?.port();
+        self.http_servers.spawn(answer_requests(listener));
+        let mut instance = ServiceInstance::new(name, &host.to_string(), port);
+        instance.metadata.insert("zone".to_owned(), zone.to_owned());
+        let application = Application::new(name).registry(registry);
+        self.registrations.push(application.register_instance(&instance).await?);
+        Ok(())
+    }
+}
+
+/// Answers each request with `ok`, for whoever tries the address of an instance.
+async fn answer_requests(listener: TcpListener) {
+    while let Ok((mut client, _)) = listener.accept().await {
+        let answer = async {
+            let mut request = Vec::with_capacity(8192);
+            client.read_buf(&mut request).await?;
+            client.write_all(HTTP_ANSWER).await
+        };
+        let _ = timeout(SILENCE_TIMEOUT, answer).await;
+    }
+}
