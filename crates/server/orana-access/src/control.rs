@@ -14,7 +14,7 @@ use orana_state::audit::{AuditNote, AuditedChange, LOG_IN};
 use orana_state::{Command, CommandAction};
 
 use crate::account::{Account, AccountKind, Role};
-use crate::caller::{AccessDenied, Caller, ClientOrigin};
+use crate::caller::{AccessDenied, Caller, ClientOrigin, Frontend};
 use crate::hash_queue::HashQueue;
 use crate::login::ConfirmedPassword;
 use crate::login_limiter::LoginLimiter;
@@ -34,6 +34,7 @@ pub struct AccessControl {
     pub(crate) verified_tickets: Mutex<HashSet<String>>,
     pub(crate) hashes: HashQueue,
     pub(crate) limiter: Mutex<LoginLimiter>,
+    pub(crate) failed_logins: Mutex<HashMap<Frontend, u64>>,
     refusals: Mutex<LogThrottle<IpAddr>>,
     logins: Mutex<LogThrottle<IpAddr>>,
     /// Never cleared, because the last administrator cannot be removed.
@@ -51,6 +52,7 @@ impl AccessControl {
             verified_tickets: Mutex::default(),
             hashes: HashQueue::new(),
             limiter: Mutex::default(),
+            failed_logins: Mutex::default(),
             refusals: throttle(),
             logins: throttle(),
             has_seen_administrator: AtomicBool::new(false),
@@ -75,6 +77,11 @@ impl AccessControl {
             Some(user) => self.accept(origin, user, "certificate", false),
             None => self.anonymous(origin),
         }
+    }
+
+    /// The number of passwords, tokens and tickets that a front-end has refused since the start.
+    pub fn failed_logins(&self, frontend: Frontend) -> u64 {
+        self.failed_logins.lock().get(&frontend).copied().unwrap_or_default()
     }
 
     /// All users.

@@ -196,6 +196,7 @@ impl AccessControl {
     }
 
     fn refuse_login(self: &Arc<Self>, origin: ClientOrigin, name: &str, denial: AccessDenied) -> AccessDenied {
+        *self.failed_logins.lock().entry(origin.frontend).or_default() += 1;
         // An unknown name may be a password in the wrong field.
         let subject = if self.user(name).is_some() { name } else { "" };
         self.anonymous(origin).refuse(LOG_IN, subject, denial)

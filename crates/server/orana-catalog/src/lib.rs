@@ -46,6 +46,10 @@ pub use service::{
     ClusterSettings, Consumer, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector, Service,
     ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
 };
+pub use subscriber::clients::{
+    ClientCollector, ClientReport, ClientScope, CollectedClient, FollowedEntry, FollowedSubject, MemberClients,
+    ReportedClient,
+};
 pub use subscriber::{
     ClientLabel, ConfigListener, Following, ListRead, ListReads, Subscriber, SubscriberReport, SubscriberSource,
 };

@@ -1,5 +1,7 @@
 //! The clients that follow a list or a configuration, whichever protocol and member they use.
 
+pub(crate) mod clients;
+
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Weak};
@@ -15,6 +17,7 @@ use orana_state::{LeaseId, ServiceDirectory};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use self::clients::{ClientCollector, ClientScope};
 use crate::{Catalog, ConfigId, Instance, ListReader, ServiceId};
 
 /// Of the questions between members.
@@ -85,8 +88,11 @@ pub struct ConfigListener {
     pub client: Option<crate::ConfigClient>,
 }
 
-/// A front-end whose clients keep a connection. Both functions may block.
+/// A front-end whose clients keep a connection. Its functions may block.
 pub trait SubscriberSource: Send + Sync {
+    /// Adds all its clients, with what they follow.
+    fn collect_clients(&self, collector: &mut ClientCollector<'_>);
+
     /// Its clients that follow any of these directories.
     fn subscribers(&self, _directories: &[ServiceDirectory]) -> Vec<Following> {
         Vec::new()
@@ -107,6 +113,7 @@ enum Question {
         revision: i64,
     },
     Listeners(ConfigId),
+    Clients(ClientScope),
 }
 
 impl ClientLabel {
@@ -198,6 +205,7 @@ struct ClientReads {
 }
 
 struct LastRead {
+    directory: Option<ServiceDirectory>,
     directory_hash: u64,
     service: Option<Arc<str>>,
     revision: i64,
@@ -245,6 +253,7 @@ impl ListReads {
         let is_new = !client.lists.contains_key(&hash);
         if has_room || !is_new {
             let last = LastRead {
+                directory: read.directory.cloned(),
                 directory_hash: self.hasher.hash_one(read.directory),
                 service: read.service.cloned(),
                 revision: read.revision,
@@ -419,6 +428,7 @@ fn by_directory(answers: Vec<Following>, directories: usize) -> Vec<Vec<Arc<Subs
 impl MemberQueryHandler for Catalog {
     fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String> {
         let answer = match postcard::from_bytes(question).map_err(|error| error.to_string())? {
+            Question::Clients(scope) => postcard::to_allocvec(&self.own_clients(&scope)),
             Question::Subscribers { revision, .. } if self.revision() < revision => {
                 return Err("the member is behind".to_owned());
             }

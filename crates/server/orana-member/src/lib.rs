@@ -40,6 +40,7 @@ mod store;
 mod subscription_budget;
 mod surviving_member;
 mod synchronizer;
+mod timings;
 mod wakeup;
 mod watches;
 
@@ -59,5 +60,6 @@ pub use state_limit::{StateLimits, StateUsage};
 pub use store::{DiskUsage, StoreError};
 pub use subscription_budget::{ClientShare, Reservation, ShareExceeded, SubscriptionBudget};
 pub use surviving_member::{FormerMember, RecoveryError, SurvivingMember, SurvivorReport};
+pub use timings::{DurationCounts, DurationHistogram, WriteTimings};
 pub use wakeup::{PendingWakeups, TaskNotify, WakeTarget};
 pub use watches::{EventWindows, WatchEvent, WatchEventKind, WatchHandle, WatchKind, WatchObserver, WatchStats};

@@ -21,6 +21,7 @@ use crate::replica::Completion;
 use crate::restore::StartProgress;
 use crate::state_limit::StateUsage;
 use crate::subscription_budget::SubscriptionBudget;
+use crate::timings::WriteTimings;
 use crate::wakeup::PendingWakeups;
 use crate::watches::{WatchHandle, WatchObserver, WatchStats};
 
@@ -151,6 +152,11 @@ impl MemberHandle {
             bytes: self.local.replica.memory_bytes(),
             max_bytes: self.local.state_guard.max_bytes(),
         }
+    }
+
+    /// How long flushes and commits take.
+    pub fn timings(&self) -> &WriteTimings {
+        &self.local.replica.timings
     }
 
     /// Counts watches, watched paths and observers.

@@ -407,12 +407,10 @@ impl Proposer {
     /// Takes waiting commands from the queue.
     fn next_batch(&self, number: &mut u64) -> Option<UnappliedBatch> {
         let mut queue = self.queue.lock();
-        if queue.pending.is_empty() {
-            return None;
-        }
+        let queued_for = queue.pending.first()?.since.elapsed();
         let (commands, waiters, bytes) = drain_batch(&mut queue.pending);
         drop(queue);
-        let origin = self.replica.register_batch(*number, waiters);
+        let origin = self.replica.register_batch(*number, waiters, queued_for);
         *number += 1;
         Some(UnappliedBatch {
             batch: CommandBatch {

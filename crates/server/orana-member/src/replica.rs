@@ -28,6 +28,7 @@ use crate::fan_out::FanOutPool;
 use crate::leases::LeaseDeadlines;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry};
 use crate::skipped_commands::CommandPosition;
+use crate::timings::WriteTimings;
 use crate::wakeup::PendingWakeups;
 use crate::watches::WatchRegistry;
 
@@ -79,6 +80,7 @@ pub(crate) struct Replica {
     pub(crate) lease_deadlines: LeaseDeadlines,
     /// Locked after `state`.
     pub(crate) instance_observers: RwLock<Vec<Arc<dyn orana_state::InstanceObserver>>>,
+    pub(crate) timings: Arc<WriteTimings>,
     fan_out: FanOutPool,
     member_id: u64,
     incarnation: u64,
@@ -89,6 +91,8 @@ pub(crate) struct Replica {
 /// The submitters of a batch that is not applied yet.
 struct PendingBatch {
     since: Instant,
+    /// The time for which its oldest command had waited for a batch.
+    queued_for: Duration,
     waiters: Vec<PendingCompletion>,
 }
 
@@ -116,6 +120,7 @@ impl Replica {
             applying: None,
             state: RwLock::new(state),
             instance_observers: Default::default(),
+            timings: Arc::default(),
             watches,
             lease_deadlines,
             fan_out,
@@ -147,9 +152,15 @@ impl Replica {
     }
 
     /// Returns the origin for batch `number` of this member. `waiters` are kept until the batch is applied.
-    pub(crate) fn register_batch(&self, number: u64, waiters: Vec<PendingCompletion>) -> BatchOrigin {
+    pub(crate) fn register_batch(
+        &self,
+        number: u64,
+        waiters: Vec<PendingCompletion>,
+        queued_for: Duration,
+    ) -> BatchOrigin {
         let batch = PendingBatch {
             since: Instant::now(),
+            queued_for,
             waiters,
         };
         self.pending_batches.lock().insert(number, batch);
@@ -441,8 +452,12 @@ impl EntryApplier<'_> {
             }
             if is_own {
                 self.own_batch = Some(origin.number);
-                let waiters = self.replica.pending_batches.lock().remove(&origin.number);
-                self.waiters = waiters.map(|batch| batch.waiters).unwrap_or_default().into_iter();
+                let pending = self.replica.pending_batches.lock().remove(&origin.number);
+                if let Some(pending) = &pending {
+                    let commits = &self.replica.timings.commits;
+                    commits.record(pending.queued_for + pending.since.elapsed());
+                }
+                self.waiters = pending.map(|batch| batch.waiters).unwrap_or_default().into_iter();
             }
             // Two members can lead one after the other in one term. No leader has the term 0.
             state.set_term(if origin.member_id == self.leader.member {
@@ -505,7 +520,7 @@ mod tests {
             tag: 0,
             lease: Some(lease),
         };
-        replica.register_batch(0, vec![waiter]);
+        replica.register_batch(0, vec![waiter], Duration::ZERO);
         replica.replace_state(State::new(), now);
         assert!(
             replica.lease_deadlines.get(lease).is_some(),

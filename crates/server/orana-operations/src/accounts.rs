@@ -12,6 +12,7 @@ use orana_api::accounts::{
     self as api, AddToken, AddUser, ChangePassword, ChangeUser, EndedSession, GetSession, ListTokens, ListUsers, LogIn,
     LogOut, Login, NewToken, RemoveToken, RemoveUser, Session, SetUp, Token, TokenList, User, UserList,
 };
+use orana_api::message;
 use orana_member::unix_ms;
 use orana_state::audit::CHANGE_PASSWORD;
 use orana_state::{CommandAction, RecordWrite, RefusalReason};
@@ -76,9 +77,9 @@ fn new_login(user: &Account, ticket: String) -> Login {
 fn new_account(kind: AccountKind, name: &str) -> OperationResult<Account> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-@".contains(&byte);
     if name.is_empty() || name.len() > MAX_NAME_BYTES || name.starts_with('.') || !name.bytes().all(is_plain) {
-        return Err(OperationError::field(
+        return Err(OperationError::invalid(
             "name",
-            "expected at most 64 letters, digits and `._-@`",
+            message!("invalid-account-name", "expected at most 64 letters, digits and `._-@`"),
         ));
     }
     Ok(Account::new(kind, name))
@@ -94,8 +95,11 @@ fn set_rights(account: &mut Account, role: Option<api::Role>, patterns: Option<T
             AccessPatterns::parse(&patterns).map_err(|error| OperationError::field("patterns", error))?;
     }
     if account.role == Role::Admin && !account.patterns.is_empty() {
-        let reason = "an administrator can change its own patterns; use the role `operator`";
-        return Err(OperationError::field("patterns", reason));
+        let reason = message!(
+            "administrator-with-patterns",
+            "an administrator can change its own patterns; use the role `operator`"
+        );
+        return Err(OperationError::invalid("patterns", reason));
     }
     Ok(())
 }
@@ -134,7 +138,10 @@ impl Operations {
         if let Some(password) = request.password {
             (user, _) = self.set_password(user, password, request.digest_md5).await?;
         } else if request.digest_md5.is_some_and(|wanted| wanted != user.has_digest_md5()) {
-            return Err(OperationError::field("digest_md5", "a change needs the password"));
+            return Err(OperationError::invalid(
+                "digest_md5",
+                message!("digest-needs-password", "a change needs the password"),
+            ));
         }
         self.store_account(caller, "change user", request.reason, &user, user.save())
             .await?;
@@ -147,7 +154,12 @@ impl Operations {
         let own = own.ok_or_else(|| AccessDenied::Forbidden("only a user has a password; log in as one".into()))?;
         // A stolen session must not be enough to take over the account.
         let credentials = Credentials::Password(own.name.clone(), request.current);
-        let wrong = || OperationError::field("current", "this is not the present password");
+        let wrong = || {
+            OperationError::invalid(
+                "current",
+                message!("wrong-present-password", "this is not the present password"),
+            )
+        };
         let proved = match self.access.authenticate(caller.origin(), credentials).await {
             Err(AccessDenied::WrongCredentials) => return Err(wrong()),
             checked => checked?,
@@ -303,7 +315,9 @@ impl Operations {
 
     fn stored_account(&self, kind: AccountKind, name: &str) -> OperationResult<Account> {
         let account = self.member.read(|state| Account::read(state, kind, name));
-        account.ok_or_else(|| OperationError::not_found(format!("there is no account `{name}`")))
+        account.ok_or_else(|| {
+            OperationError::not_found(message!("unknown-account", "there is no account `{name}`", name = name))
+        })
     }
 
     async fn set_password(
@@ -313,7 +327,10 @@ impl Operations {
         digest_md5: Option<bool>,
     ) -> OperationResult<(Account, TicketKey)> {
         if !PASSWORD_BYTES.contains(&password.len()) {
-            return Err(OperationError::field("password", "expected 8 to 1024 bytes"));
+            return Err(OperationError::invalid(
+                "password",
+                message!("invalid-password", "expected 8 to 1024 bytes"),
+            ));
         }
         let digest_md5 = digest_md5.unwrap_or(user.has_digest_md5());
         let changed = self.access.set_password(user, password, digest_md5).await;
@@ -334,15 +351,19 @@ impl Operations {
         let administrators = self.access.users().into_iter().filter(|user| user.role == Role::Admin);
         let is_last = account.kind == AccountKind::User && administrators.map(|user| user.name).eq([name.as_str()]);
         if is_last && !stays_administrator {
-            return Err(OperationError::conflict(format!(
-                "`{name}` is the last administrator; create another one first"
+            return Err(OperationError::conflict(message!(
+                "last-administrator",
+                "`{name}` is the last administrator; create another one first",
+                name = name
             )));
         }
         let note = audit_note(action, &format!("{name} ({})", account.role.name()), reason.as_deref());
         match self.commit(caller, note, record_change([write])).await? {
             Ok(_) => Ok(()),
-            Err(RefusalReason::BadVersion) => Err(OperationError::conflict(format!(
-                "`{name}` exists already, or has just been changed"
+            Err(RefusalReason::BadVersion) => Err(OperationError::conflict(message!(
+                "account-exists",
+                "`{name}` exists already, or has just been changed",
+                name = name
             ))),
             Err(refusal) => Err(refusal.into()),
         }

@@ -85,7 +85,16 @@ impl From<AccessDenied> for OperationError {
             AccessDenied::Unavailable(_) => ProblemCode::Unavailable,
             AccessDenied::PlainText(_) | AccessDenied::Forbidden(_) => ProblemCode::Forbidden,
         };
-        OperationError::new(code, denial.to_string())
+        let mut cause = match &denial {
+            AccessDenied::Anonymous(_) => message!("login-needed", "this needs a login"),
+            AccessDenied::WrongCredentials => message!("wrong-credentials", "wrong user or password"),
+            AccessDenied::TooManyAttempts => message!("too-many-logins", "too many failed logins"),
+            AccessDenied::PlainText(_) => message!("plain-login", "a login needs TLS"),
+            AccessDenied::Unavailable(_) | AccessDenied::Forbidden(_) => Message::default(),
+        };
+        // All front-ends refuse with the same words.
+        cause.text = denial.to_string();
+        OperationError::new(code, cause)
     }
 }
 

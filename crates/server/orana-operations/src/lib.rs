@@ -14,6 +14,7 @@
 
 mod accounts;
 mod audit;
+mod clients;
 mod drains;
 mod error;
 mod expiry;
@@ -24,15 +25,19 @@ mod inventory;
 mod journal;
 mod masking;
 mod members;
+mod metric_history;
 mod monitor;
 mod operations;
 mod paging;
 mod search_words;
 mod self_check;
+mod server_problems;
 mod suspects;
+mod tree;
 
 pub use audit::AuditStreamPage;
 pub use error::{OperationError, OperationResult, shorten};
 pub use members::describe_member_role;
+pub use metric_history::{FrontendReport, FrontendTraffic};
 pub use monitor::serve_monitor;
 pub use operations::{ClientPort, FrontendLoad, Operations, OperationsConfig};

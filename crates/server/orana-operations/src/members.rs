@@ -1,9 +1,11 @@
 //! Joins the data that each member keeps for itself: journal, statistics and load.
 
 use std::sync::Arc;
+use std::time::Instant;
 
-use orana_access::Caller;
+use orana_access::{Caller, Frontend};
 use orana_api::cluster::{self as api, Centre, CentreMember, GetCentre, MemberLoad, MemberState};
+use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
 use orana_member::{MemberQueryHandler, MemberSummary};
 use serde::de::DeserializeOwned;
@@ -22,6 +24,8 @@ pub(crate) enum MemberQuery {
     Journal(JournalQuery),
     Series(SeriesQuery),
     Load,
+    /// Only the member with this id answers with a row.
+    History(String),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -37,6 +41,10 @@ impl MemberQueryHandler for Operations {
             MemberQuery::Journal(query) => serde_json::to_vec(&self.journal.search(&query)),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
             MemberQuery::Load => serde_json::to_vec(&[self.load()]),
+            MemberQuery::History(member) => {
+                let is_asked = self.member.status().member.to_string() == member;
+                serde_json::to_vec(&Vec::from_iter(is_asked.then(|| self.own_history())))
+            }
         };
         rows.map_err(|error| error.to_string())
     }
@@ -70,6 +78,21 @@ fn resident_bytes() -> Option<u64> {
 impl Operations {
     /// Lists the members with their load.
     pub async fn centre(self: &Arc<Self>, _: &Caller, _: GetCentre) -> OperationResult<Centre> {
+        let members = self.describe_members().await;
+        let last_backup_at = self
+            .blocking(|operations| Ok(operations.member.clone_state().last_backup_at()))
+            .await?;
+        Ok(Centre {
+            revision: self.revision(),
+            majority: self.member.has_majority(),
+            member: self.member.status().member.to_string(),
+            problems: self.problems_of(&members),
+            last_backup_at,
+            members,
+        })
+    }
+
+    pub(crate) async fn describe_members(&self) -> Vec<CentreMember> {
         let (report, loads) = tokio::join!(
             self.member.cluster_report(),
             self.ask_members::<LoadReport>(&MemberQuery::Load)
@@ -82,6 +105,7 @@ impl Operations {
                 state: state_of(member),
                 role: describe_member_role(member.role),
                 address: member.addresses.peer.clone(),
+                name: self.member_name(&member.addresses.peer),
                 lag: member.lag,
                 version: member.version.clone(),
                 connections: member.load.map(|load| load.connections),
@@ -89,11 +113,27 @@ impl Operations {
                 load: reported.map(|reported| reported.load.clone()).unwrap_or_default(),
             }
         };
-        Ok(Centre {
-            revision: self.revision(),
-            majority: self.member.has_majority(),
-            members: report.members.iter().map(describe).collect(),
-        })
+        report.members.iter().map(describe).collect()
+    }
+
+    /// A server without other members has no address for them, so that of its HTTP port stands for it.
+    pub(crate) fn member_name(&self, peer_address: &str) -> String {
+        let port = self.config.ports.iter().find(|port| port.frontend == Frontend::Http);
+        match port {
+            Some(port) if peer_address.is_empty() => port.address.to_string(),
+            _ => peer_address.to_owned(),
+        }
+    }
+
+    /// [`Operations::member_name`] of this member.
+    pub(crate) fn own_name(&self) -> String {
+        let id = self.member.status().member;
+        let own = self
+            .member
+            .members()
+            .into_iter()
+            .find(|(report, _)| report.member == id);
+        self.member_name(&own.map(|(_, addresses)| addresses.peer).unwrap_or_default())
     }
 
     /// The rows of all members that answer.
@@ -120,6 +160,8 @@ impl Operations {
 
     fn load(&self) -> LoadReport {
         let status = self.member.status();
+        let usage = self.member.state_usage();
+        let slow_flush = self.member.timings().slow_flush(Instant::now());
         LoadReport {
             id: status.member.to_string(),
             load: MemberLoad {
@@ -127,7 +169,13 @@ impl Operations {
                 leases: Some(self.member.state_stats().leases),
                 watches: Some(self.member.watch_stats().watches),
                 memory_bytes: resident_bytes(),
-                ..(self.frontend_load)()
+                leading_ms: status.leading_for.map(|time| time.as_millis() as u64),
+                clients: Some(self.catalog.own_clients(&ClientScope::Counts).clients.len()),
+                state_bytes: Some(usage.bytes),
+                state_limit_bytes: Some(usage.max_bytes).filter(|limit| *limit < u64::MAX),
+                disk_used_bytes: Some(status.disk.log_bytes + status.disk.snapshot_bytes),
+                slow_flush_ms: slow_flush.map(|time| time.as_millis() as u64),
+                ..(self.frontend_load)().load
             },
         }
     }

@@ -6,7 +6,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use orana_access::{AccessControl, Caller, Frontend, Role};
-use orana_api::cluster::MemberLoad;
 use orana_api::{ListRequest, ProblemCode};
 use orana_catalog::Catalog;
 use orana_member::panic_policy::spawn_blocking;
@@ -18,8 +17,10 @@ use tokio::sync::watch;
 use crate::drains::DrainObservations;
 use crate::inventory::VerdictCache;
 use crate::journal::InstanceJournal;
+use crate::metric_history::{FrontendReport, SampleRing};
 use crate::monitor::SeriesStore;
 use crate::paging::PageSelector;
+use crate::server_problems::ProblemStarts;
 use crate::{OperationError, OperationResult, members, shorten};
 
 /// How often the journal is asked whether it has enough to write.
@@ -56,7 +57,7 @@ pub struct ClientPort {
 }
 
 /// Returns the connections, requests and delays of the front-ends of this member.
-pub type FrontendLoad = Box<dyn Fn() -> MemberLoad + Send + Sync>;
+pub type FrontendLoad = Box<dyn Fn() -> FrontendReport + Send + Sync>;
 
 /// The operations of one member. Each takes the caller and a request of `orana-api`, and returns its response
 /// or the problem for the client.
@@ -66,6 +67,8 @@ pub struct Operations {
     pub(crate) access: Arc<AccessControl>,
     pub(crate) config: OperationsConfig,
     pub(crate) frontend_load: FrontendLoad,
+    pub(crate) samples: SampleRing,
+    pub(crate) problem_starts: ProblemStarts,
     pub(crate) journal: Arc<InstanceJournal>,
     pub(crate) statistics: SeriesStore,
     pub(crate) drains: DrainObservations,
@@ -85,6 +88,8 @@ impl Operations {
         let journal = InstanceJournal::new(config.directory.join("instance-journal"), config.journal_bytes);
         let operations = Arc::new(Operations {
             member: catalog.member().clone(),
+            samples: SampleRing::default(),
+            problem_starts: ProblemStarts::default(),
             journal: Arc::new(journal),
             statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
@@ -107,6 +112,8 @@ impl Operations {
         tokio::select! {
             () = self.write_journal() => {}
             () = self.expire() => {}
+            () = self.sample_metrics() => {}
+            () = self.watch_members() => {}
             () = self.stopped() => {}
         }
         let saved = self.blocking(|operations| {

@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use orana_access::{AccessPolicy, Account, AccountKind, Caller, Frontend};
-use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, SelfCheck};
+use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, OpenProblem, OpenProblemKind, SelfCheck};
+use orana_api::{Message, message};
 use orana_catalog::Snapshot;
 use orana_member::unix_ms;
 use orana_state::State;
@@ -18,17 +19,19 @@ const RECENT_MS: i64 = 30 * 86_400_000;
 const MAX_SEARCHED_WRITES: usize = 1_000;
 const MAX_LISTED_CLIENTS: usize = 20;
 
-fn finding(level: FindingLevel, subject: &str, finding: &str, advice: &str) -> Finding {
+fn finding(level: FindingLevel, subject: &str, message: Message, advice: Option<Message>) -> Finding {
     Finding {
         level,
         subject: subject.to_owned(),
-        finding: finding.to_owned(),
-        advice: advice.to_owned(),
+        finding: message.text.clone(),
+        advice: advice.as_ref().map(Message::to_string).unwrap_or_default(),
+        message,
+        advice_message: advice,
     }
 }
 
-fn warning(subject: &str, text: &str, advice: &str) -> Finding {
-    finding(FindingLevel::Warning, subject, text, advice)
+fn warning(subject: &str, message: Message, advice: Message) -> Finding {
+    finding(FindingLevel::Warning, subject, message, Some(advice))
 }
 
 fn is_loopback(address: SocketAddr) -> bool {
@@ -37,50 +40,69 @@ fn is_loopback(address: SocketAddr) -> bool {
 
 /// What the anonymous clients of a port that other machines reach may do.
 fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: bool) -> Finding {
-    const OF_DUBBO: &str = "Dubbo's rules, mappings, metadata and `dubbo.properties`";
-    let (level, rights) = match (frontend, protects_configurations) {
+    let (level, text) = match (frontend, protects_configurations) {
         (Frontend::ZooKeeper, true) => (
             FindingLevel::Danger,
-            format!(
-                "read and write the tree, with its instances and {OF_DUBBO}. Other configurations, and the access \
-                 lists of Dubbo's top directories, need a user"
+            message!(
+                "check-open-tree",
+                "Every client that can connect may read and write the tree, with its instances and Dubbo's rules, \
+                 mappings, metadata and `dubbo.properties`. Other configurations, and the access lists of Dubbo's top \
+                 directories, need a user."
             ),
         ),
         (Frontend::ZooKeeper, false) => (
             FindingLevel::Danger,
-            "read and write the whole tree, with the instances, rules and configurations of `public`".to_owned(),
+            message!(
+                "check-open-whole-tree",
+                "Every client that can connect may read and write the whole tree, with the instances, rules and \
+                 configurations of `public`."
+            ),
         ),
         (Frontend::Nacos, _) => (
             FindingLevel::Danger,
-            "read and write the instances, rules and configurations of all namespaces".to_owned(),
+            message!(
+                "check-open-nacos",
+                "Every client that can connect may read and write the instances, rules and configurations of all \
+                 namespaces."
+            ),
         ),
         (Frontend::Dubbo, _) => (
             FindingLevel::Danger,
-            "read and write the providers, consumers and rules below `/dubbo`".to_owned(),
+            message!(
+                "check-open-dubbo",
+                "Every client that can connect may read and write the providers, consumers and rules below `/dubbo`."
+            ),
         ),
         (Frontend::Eureka, _) => (
             FindingLevel::Warning,
-            "read, register and remove the instances of applications".to_owned(),
+            message!(
+                "check-open-eureka",
+                "Every client that can connect may read, register and remove the instances of applications."
+            ),
         ),
         (Frontend::Http, true) => (
             FindingLevel::Warning,
-            format!(
-                "read, register and remove instances, write mappings and metadata, and read {OF_DUBBO} in `public`. \
-                 Other configurations and the audit log need a user"
+            message!(
+                "check-open-api",
+                "Every client that can connect may read, register and remove instances, write mappings and metadata, \
+                 and read Dubbo's rules, mappings, metadata and `dubbo.properties` in `public`. Other configurations \
+                 and the audit log need a user."
             ),
         ),
         (Frontend::Http, false) => (
             FindingLevel::Warning,
-            "read everything but accounts, register and remove instances, and write mappings and metadata".to_owned(),
+            message!(
+                "check-open-whole-api",
+                "Every client that can connect may read everything but accounts, register and remove instances, and \
+                 write mappings and metadata."
+            ),
         ),
     };
-    let advice = "Create users with the role `client`, then remove this front-end from `anonymous`.";
-    finding(
-        level,
-        subject,
-        &format!("Every client that can connect may {rights}."),
-        advice,
-    )
+    let advice = message!(
+        "advice-close-port",
+        "Create users with the role `client`, then remove this front-end from `anonymous`."
+    );
+    finding(level, subject, text, Some(advice))
 }
 
 fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool) -> Finding {
@@ -90,29 +112,83 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
         check_open_port(subject, port.frontend, policy.anonymous.protects_configurations())
     } else if port.anonymous.is_some() {
         let text = if has_administrator {
-            "Loopback only. Every process on this machine may read, register, and write through the client protocols."
+            message!(
+                "check-loopback-clients",
+                "Loopback only. Every process on this machine may read, register, and write through the client \
+                 protocols."
+            )
         } else {
-            "Loopback only. Every process on this machine is an operator."
+            message!(
+                "check-loopback-operators",
+                "Loopback only. Every process on this machine is an operator."
+            )
         };
-        finding(FindingLevel::Ok, subject, text, "")
+        finding(FindingLevel::Ok, subject, text, None)
     } else if port.frontend == Frontend::Dubbo && !port.has_tls {
-        let text = "All clients are refused, because this protocol has no passwords.";
         warning(
             subject,
-            text,
-            "Require client certificates, or add `dubbo` to `anonymous`.",
+            message!(
+                "check-dubbo-refused",
+                "All clients are refused, because this protocol has no passwords."
+            ),
+            message!(
+                "advice-dubbo-certificates",
+                "Require client certificates, or add `dubbo` to `anonymous`."
+            ),
         )
     } else if is_remote && !port.has_tls && !policy.plain_logins.contains(&port.frontend) {
-        let text = "Clients need a user, but cannot send a password without TLS.";
         warning(
             subject,
-            text,
-            "Enable TLS for this port, or add it to `plain-logins` or `anonymous`.",
+            message!(
+                "check-no-login-possible",
+                "Clients need a user, but cannot send a password without TLS."
+            ),
+            message!(
+                "advice-allow-logins",
+                "Enable TLS for this port, or add it to `plain-logins` or `anonymous`."
+            ),
         )
     } else {
-        let text = "Clients need an account. They read and write what its role and its patterns allow.";
-        finding(FindingLevel::Ok, subject, text, "")
+        let text = message!(
+            "check-accounts-needed",
+            "Clients need an account. They read and write what its role and its patterns allow."
+        );
+        finding(FindingLevel::Ok, subject, text, None)
     }
+}
+
+/// The self-check has its own findings on the state and on the administrator.
+fn check_member(problem: &OpenProblem) -> Option<Finding> {
+    let show_members = || message!("advice-show-members", "`orana cluster` shows the members.");
+    let (text, advice) = match problem.kind {
+        OpenProblemKind::Unreachable | OpenProblemKind::ReadOnly => (
+            message!("check-failing-member", "This member does not answer, or cannot write."),
+            show_members(),
+        ),
+        OpenProblemKind::SlowDisk => (
+            message!(
+                "check-slow-disk",
+                "The disk of this member takes {count} ms for a flush.",
+                count = problem.count?
+            ),
+            message!(
+                "advice-slow-disk",
+                "Give the data directory a disk of its own, or a faster one."
+            ),
+        ),
+        OpenProblemKind::CertificateExpiry => (
+            message!(
+                "check-certificate",
+                "A certificate of this member expires within 30 days, or has expired."
+            ),
+            message!(
+                "advice-certificate",
+                "Replace its files. The member uses the new ones without a restart."
+            ),
+        ),
+        _ => return None,
+    };
+    Some(warning(&problem.subject, text, advice))
 }
 
 fn check_logins(policy: &AccessPolicy, users: &[Account]) -> Vec<Finding> {
@@ -120,15 +196,27 @@ fn check_logins(policy: &AccessPolicy, users: &[Account]) -> Vec<Finding> {
     for frontend in &policy.plain_logins {
         findings.push(warning(
             frontend.name(),
-            "Passwords and tokens are accepted without TLS. Any machine on their way can read them.",
-            "Enable TLS, then remove this front-end from `plain-logins`.",
+            message!(
+                "check-plain-logins",
+                "Passwords and tokens are accepted without TLS. Any machine on their way can read them."
+            ),
+            message!(
+                "advice-plain-logins",
+                "Enable TLS, then remove this front-end from `plain-logins`."
+            ),
         ));
     }
     if users.iter().any(|user| user.by_certificate) && !policy.anonymous.elsewhere.is_empty() {
         findings.push(warning(
             "certificates",
-            "A certificate without a user is an anonymous client, also after its user was removed.",
-            "Set `anonymous = \"none\"`, so that each certificate needs a user.",
+            message!(
+                "check-anonymous-certificates",
+                "A certificate without a user is an anonymous client, also after its user was removed."
+            ),
+            message!(
+                "advice-anonymous-certificates",
+                "Set `anonymous = \"none\"`, so that each certificate needs a user."
+            ),
         ));
     }
     findings
@@ -139,14 +227,30 @@ fn check_secrets(state: &State) -> Vec<Finding> {
     let users = Account::all(state, AccountKind::User);
     let weak = users.iter().filter(|user| user.has_digest_md5()).count();
     if weak > 0 {
-        let text = format!("Users with a DIGEST-MD5 secret, which is as good as the password: {weak}.");
-        findings.push(warning("users", &text, "Protect data directories and backups."));
+        let text = message!(
+            "check-digest-md5",
+            "Users with a DIGEST-MD5 secret, which is as good as the password: {count}.",
+            count = weak
+        );
+        findings.push(warning(
+            "users",
+            text,
+            message!("advice-digest-md5", "Protect data directories and backups."),
+        ));
     }
     let tokens = Account::all(state, AccountKind::Token);
     let endless = tokens.iter().filter(|token| token.expires_at.is_none()).count();
     if endless > 0 {
-        let text = format!("Tokens that never expire: {endless}.");
-        findings.push(warning("tokens", &text, "Create tokens with `--for`."));
+        let text = message!(
+            "check-endless-tokens",
+            "Tokens that never expire: {count}.",
+            count = endless
+        );
+        findings.push(warning(
+            "tokens",
+            text,
+            message!("advice-endless-tokens", "Create tokens with `--for`."),
+        ));
     }
     findings
 }
@@ -162,8 +266,16 @@ fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Finding> {
     });
     let clients: BTreeSet<_> = writes.iter().map(|entry| (&entry.address, &entry.frontend)).collect();
     let describe = |(client, frontend): (&String, &String)| {
-        let text = format!("This {frontend} client has written rules or configurations without the API.");
-        warning(client, &text, "`orana audit` shows its changes.")
+        let text = message!(
+            "check-direct-writer",
+            "This {frontend} client has written rules or configurations without the API.",
+            frontend = frontend
+        );
+        warning(
+            client,
+            text,
+            message!("advice-direct-writer", "`orana audit` shows its changes."),
+        )
     };
     clients.into_iter().take(MAX_LISTED_CLIENTS).map(describe).collect()
 }
@@ -182,8 +294,12 @@ fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Finding> {
     if releases.is_empty() {
         return None;
     }
-    let text = format!("Versions in use: {}.", Vec::from_iter(releases).join(", "));
-    Some(finding(FindingLevel::Ok, "Dubbo", &text, ""))
+    let text = message!(
+        "check-releases",
+        "Versions in use: {versions}.",
+        versions = Vec::from_iter(releases).join(", ")
+    );
+    Some(finding(FindingLevel::Ok, "Dubbo", text, None))
 }
 
 impl Operations {
@@ -197,45 +313,46 @@ impl Operations {
         if !has_administrator {
             findings.push(warning(
                 "users",
-                "There is no administrator yet.",
-                "Run `orana users setup NAME`.",
+                message!("check-no-administrator", "There is no administrator yet."),
+                message!("advice-no-administrator", "Run `orana users setup NAME`."),
             ));
         }
         let usage = self.member.state_usage();
         if usage.is_nearly_full() {
-            let text = format!(
-                "The state holds {} of {} bytes. Beyond that, new data are refused.",
-                usage.bytes, usage.max_bytes
+            let text = message!(
+                "check-state-full",
+                "The state holds {bytes} of {limit} bytes. Beyond that, new data are refused.",
+                bytes = usage.bytes,
+                limit = usage.max_bytes
             );
             findings.push(warning(
                 "memory",
-                &text,
-                "Delete data, or raise `max-state-bytes` and the memory.",
+                text,
+                message!(
+                    "advice-state-full",
+                    "Delete data, or raise `max-state-bytes` and the memory."
+                ),
             ));
         }
         if self.member.members().len() < 3 {
             findings.push(warning(
                 "cluster",
-                "The loss of one machine stops all writes.",
-                "Run three members.",
+                message!("check-few-members", "The loss of one machine stops all writes."),
+                message!("advice-few-members", "Run three members."),
             ));
         }
-        for member in self.failing_members().await {
-            let text = "This member does not answer, or cannot write.";
-            findings.push(warning(
-                &member.addresses.peer,
-                text,
-                "`orana cluster` shows the members.",
-            ));
-        }
+        findings.extend(self.server_problems(caller).await.iter().filter_map(check_member));
         if let Some(address) = self.config.monitor
             && !is_loopback(address)
         {
-            let text = "The monitor service has no passwords, so its clients may report and read all statistics.";
+            let text = message!(
+                "check-open-monitor",
+                "The monitor service has no passwords, so its clients may report and read all statistics."
+            );
             findings.push(warning(
                 &format!("monitor {address}"),
                 text,
-                "Limit this port with a firewall.",
+                message!("advice-open-monitor", "Limit this port with a firewall."),
             ));
         }
         let snapshot = self.catalog.snapshot().await?;

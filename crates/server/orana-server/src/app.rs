@@ -114,7 +114,16 @@ pub async fn run(
         member = member_runtime.start_member(member_config(&config), cluster, progress) => member?,
         () = &mut shutdown => return Ok(()),
     };
-    let frontends = Frontends::start(&member, &config, admission, &http_ports, &stopping, &mut tasks).await;
+    let frontends = Frontends::start(
+        &member,
+        &config,
+        admission,
+        identity,
+        &http_ports,
+        &stopping,
+        &mut tasks,
+    )
+    .await;
     let addresses = accept_clients(ports.reserved, &http_ports, &frontends, &config, &stopping, &mut tasks)?;
     // A member that was removed serves no clients; the log and `srvr` give the reason.
     if member.removal().is_none() {

@@ -13,6 +13,7 @@ pub mod frontend;
 mod http;
 mod member_addresses;
 mod peer_transport;
+mod traffic;
 
 pub use app::{ServerError, run};
 pub use orana_access::SetupSecret;

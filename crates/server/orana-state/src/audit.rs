@@ -134,6 +134,12 @@ impl State {
         later.into_iter().filter_map(decode).take(limit).collect()
     }
 
+    /// When a member last began to send a backup, in milliseconds since 1970.
+    pub fn last_backup_at(&self) -> Option<i64> {
+        let mut entries = self.newest_records(&[areas::ADMINISTRATION.name]).filter_map(decode);
+        entries.find(|entry| entry.note.action == BACK_UP).map(|entry| entry.at)
+    }
+
     /// The entry of a change.
     pub fn audit_entry(&self, zxid: Zxid) -> Option<AuditEntry> {
         [CHANGES, CLIENT_WRITES]

@@ -1,6 +1,10 @@
 //! The members of the cluster, their load, changes of the membership, and backups. Ids are hexadecimal text.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
+
+use crate::overview::OpenProblem;
 
 /// The path of the backup. The answer is a stream of bytes for `orana restore`.
 pub const BACKUP_PATH: &str = "/v1/backup";
@@ -166,6 +170,14 @@ pub struct Centre {
     pub majority: bool,
     /// All members.
     pub members: Vec<CentreMember>,
+    /// The id of the member that has answered.
+    #[serde(default)]
+    pub member: String,
+    /// The problems of members and cluster, the most urgent one first.
+    #[serde(default)]
+    pub problems: Vec<OpenProblem>,
+    /// When a member last began to send a backup, in milliseconds since 1970.
+    pub last_backup_at: Option<i64>,
 }
 
 /// Whether a member works.
@@ -194,6 +206,9 @@ pub struct CentreMember {
     pub role: MemberRole,
     /// Its address for other members.
     pub address: String,
+    /// The same; for a server without other members, the address of its HTTP port.
+    #[serde(default)]
+    pub name: String,
     /// The number of log entries that it lacks.
     pub lag: Option<u64>,
     /// Its version of Orana.
@@ -233,4 +248,62 @@ pub struct MemberLoad {
     pub average_ms: Option<f64>,
     /// The longest one.
     pub slowest_ms: Option<f64>,
+    /// The time for which it has led; `null` if it does not lead.
+    pub leading_ms: Option<u64>,
+    /// Its sessions, connections, streams and pollers.
+    pub clients: Option<usize>,
+    /// The estimated memory of the state.
+    pub state_bytes: Option<u64>,
+    /// The size of the state from which it refuses new data; `null` if there is no limit.
+    pub state_limit_bytes: Option<u64>,
+    /// Its log and its snapshot on disk.
+    pub disk_used_bytes: Option<u64>,
+    /// The duration of a flush, if its disk is slow.
+    pub slow_flush_ms: Option<u64>,
+    /// When the first of its certificates expires, in milliseconds since 1970.
+    pub certificate_expires_at: Option<i64>,
+}
+
+/// Shows the main metrics of one member in the last hour. A member keeps them in its memory.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetMetricHistory {
+    /// The id of the member; the one that answers if absent.
+    pub member: Option<String>,
+}
+endpoint!(GetMetricHistory => MetricHistory, GET "/v1/centre/history", Query);
+
+/// The main metrics of one member, since its start or for an hour.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct MetricHistory {
+    /// The id of the member.
+    pub member: String,
+    /// The time between two samples.
+    pub step_ms: i64,
+    /// The oldest one first.
+    pub samples: Vec<MetricSample>,
+}
+
+/// The series of `/metrics` during one step. A quantile is `null` if nothing was measured.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct MetricSample {
+    /// The end of the step, in milliseconds since 1970.
+    pub at: i64,
+    /// The requests of all front-ends, per second.
+    pub requests: f64,
+    /// Those that have failed, per second.
+    pub errors: f64,
+    /// The pushes of all front-ends, per second.
+    pub pushes: f64,
+    /// The 99th percentile of the flushes of the log.
+    pub flush_p99_ms: Option<f64>,
+    /// The 99th percentile of the commits.
+    pub commit_p99_ms: Option<f64>,
+    /// The 99th percentile of the time from a change to its push.
+    pub push_p99_ms: Option<f64>,
+    /// The clients of each front-end.
+    pub clients: BTreeMap<String, usize>,
 }

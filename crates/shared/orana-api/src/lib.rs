@@ -19,6 +19,7 @@ pub mod applications;
 pub mod changes;
 #[cfg(feature = "client")]
 pub mod client;
+pub mod clients;
 pub mod cluster;
 pub mod configs;
 pub mod drains;
@@ -38,6 +39,7 @@ pub mod status;
 pub mod suspects;
 pub mod test_calls;
 pub mod transfers;
+pub mod tree;
 
 pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues, RequestInput, encode_segment};
 pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};

@@ -281,4 +281,9 @@ pub struct Finding {
     pub finding: String,
     /// What to do; empty if nothing.
     pub advice: String,
+    /// `finding` with its code and arguments.
+    #[serde(default)]
+    pub message: crate::Message,
+    /// The same for `advice`; `null` if there is none.
+    pub advice_message: Option<crate::Message>,
 }

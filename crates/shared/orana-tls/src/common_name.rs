@@ -26,11 +26,8 @@ impl AcceptedStream {
 }
 
 fn common_name(certificate: &[u8]) -> Option<Arc<str>> {
-    let parts = sequence(certificate).ok()?;
-    let fields = sequence(parts.first()?).ok()?;
-    let mut fields = fields.iter().skip_while(|field| field.first() == Some(&VERSION_TAG));
     let mut names = Vec::new();
-    for relative_name in sequence(fields.nth(FIELDS_BEFORE_SUBJECT)?).ok()? {
+    for relative_name in sequence(&certificate_field(certificate, FIELDS_BEFORE_SUBJECT)?).ok()? {
         let attributes = parse_der(&relative_name, |reader| {
             reader.collect_set_of(|attribute| {
                 attribute.read_sequence(|pair| Ok((pair.next().read_oid()?, pair.next().read_tagged_der()?)))
@@ -46,7 +43,16 @@ fn common_name(certificate: &[u8]) -> Option<Arc<str>> {
     Some(name)
 }
 
+/// An encoded field of the signed part. The serial number has the position 0.
+pub(crate) fn certificate_field(certificate: &[u8], position: usize) -> Option<Vec<u8>> {
+    let parts = sequence(certificate).ok()?;
+    let fields = sequence(parts.first()?).ok()?.into_iter();
+    fields
+        .skip_while(|field| field.first() == Some(&VERSION_TAG))
+        .nth(position)
+}
+
 /// The encoded items of a sequence.
-fn sequence(encoded: &[u8]) -> ASN1Result<Vec<Vec<u8>>> {
+pub(crate) fn sequence(encoded: &[u8]) -> ASN1Result<Vec<Vec<u8>>> {
     parse_der(encoded, |reader| reader.collect_sequence_of(|item| item.read_der()))
 }

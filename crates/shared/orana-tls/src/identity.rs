@@ -20,6 +20,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::TlsError;
+use crate::expiry::CertificateExpiry;
 use crate::member_error::explain;
 
 /// Interval between two checks for changed files.
@@ -52,6 +53,7 @@ struct LoadedCertificates {
     modified: Vec<Option<SystemTime>>,
     /// The certificate of this member, and its intermediates.
     certificates: Vec<CertificateDer<'static>>,
+    expiry: CertificateExpiry,
     /// For the connections of other members.
     member_port: Arc<ServerConfig>,
     /// For clients without a certificate.
@@ -109,6 +111,11 @@ impl TlsIdentity {
             (Some(Ok(certificate)), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
             _ => false,
         }
+    }
+
+    /// When the certificates in use expire.
+    pub fn expiry(&self) -> CertificateExpiry {
+        self.loaded.load().expiry
     }
 
     fn warn_about_readable_key(&self) {
@@ -180,6 +187,11 @@ impl LoadedCertificates {
         let client_authorities = Arc::new(read_authorities(&client_authority_file)?);
         let certificates = read_certificates(&certificate_file)?;
         let key = read_key(&directory.join(KEY_FILE))?;
+        let expiry = CertificateExpiry::of(
+            &certificates,
+            &read_certificates(&authority_file)?,
+            &read_certificates(&client_authority_file)?,
+        );
         let provider = crypto_provider();
         let of_authority = |error| TlsError::invalid(&authority_file, error);
         let of_certificate = |error| TlsError::invalid(&certificate_file, error);
@@ -219,6 +231,7 @@ impl LoadedCertificates {
             authenticated_client_port: server(Some(client_verifier(&client_authorities, &client_authority_file)?))?,
             member_client: Arc::new(client.map_err(of_certificate)?),
             certificates,
+            expiry,
         })
     }
 }

@@ -14,6 +14,7 @@ mod client;
 mod common_name;
 #[cfg(feature = "create")]
 mod create;
+mod expiry;
 mod handshake;
 mod identity;
 mod local_process;
@@ -23,6 +24,7 @@ mod stream;
 pub use client::{TlsClient, TlsClientFiles, TlsClientStream};
 #[cfg(feature = "create")]
 pub use create::{CertificateRequest, CreatedCertificates, create_certificates};
+pub use expiry::CertificateExpiry;
 pub use handshake::{HandshakeError, HandshakeStream, TlsPolicy};
 pub use identity::{ClientAuthentication, TlsIdentity, TlsStream};
 pub use local_process::is_trusted_process;

@@ -17,7 +17,7 @@ use orana_wire::nacos::content_md5;
 use tokio::sync::Notify;
 
 use super::{Audience, Config, ConfigClient, ConfigId, select};
-use crate::{Catalog, CatalogError, ConfigListener};
+use crate::{Catalog, CatalogError, ClientCollector, ConfigListener, FollowedSubject};
 
 const MD5_DIGITS: usize = 32;
 
@@ -93,6 +93,19 @@ impl ConfigWatches {
             .by_id
             .values()
             .for_each(|config| self.make_stale(config));
+    }
+
+    /// Adds the clients that no front-end describes. Their requests are open only while they have the present text.
+    pub(crate) fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
+        let configs = Vec::from_iter(self.table.lock().by_id.values().cloned());
+        for config in configs {
+            let watchers = config.watchers.lock();
+            for listener in watchers.values().filter_map(|watcher| watcher.listener.as_deref()) {
+                let mut client = collector.http_client(listener.frontend, listener.address);
+                client.describe(&listener.label);
+                client.follow(|| (FollowedSubject::Config(config.id.clone()), None));
+            }
+        }
     }
 
     fn make_stale(&self, config: &Arc<WatchedConfig>) {

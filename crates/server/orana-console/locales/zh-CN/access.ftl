@@ -1,0 +1,57 @@
+## Findings of the self-check
+
+message-check-open-tree = 任何能连接的客户端都可以读写节点树，包括其中的实例以及 Dubbo 的规则、映射、元数据和 <code>dubbo.properties</code>。其他配置和 Dubbo 顶层目录的访问列表需要登录。
+message-check-open-whole-tree = 任何能连接的客户端都可以读写整棵节点树，包括 <code>public</code> 的实例、规则和配置。
+message-check-open-nacos = 任何能连接的客户端都可以读写所有命名空间的实例、规则和配置。
+message-check-open-dubbo = 任何能连接的客户端都可以读写 <code>/dubbo</code> 下的提供者、消费者和规则。
+message-check-open-eureka = 任何能连接的客户端都可以读取、注册和删除应用的实例。
+message-check-open-api = 任何能连接的客户端都可以读取、注册和删除实例，写入映射和元数据，并读取 <code>public</code> 中 Dubbo 的规则、映射、元数据和 <code>dubbo.properties</code>。其他配置和审计日志需要登录。
+message-check-open-whole-api = 任何能连接的客户端都可以读取账号以外的全部内容，注册和删除实例，并写入映射和元数据。
+message-check-loopback-clients = 仅监听回环地址。本机的任何进程都可以通过客户端协议读取、注册和写入。
+message-check-loopback-operators = 仅监听回环地址。本机的任何进程都拥有运维权限。
+message-check-dubbo-refused = 此协议不支持密码，因此所有客户端都会被拒绝。
+message-check-no-login-possible = 客户端需要登录，但没有 TLS 就无法发送密码。
+message-check-accounts-needed = 客户端需要账号，只能读写其角色和授权范围允许的内容。
+message-check-failing-member = 此成员没有响应，或无法写入。
+message-check-slow-disk = 此成员的磁盘每次刷盘需要 { $count } 毫秒。
+message-check-certificate = 此成员有证书将在 30 天内过期，或已经过期。
+message-check-plain-logins = 未使用 TLS 也接受密码和令牌，链路上的任何机器都能读取它们。
+message-check-anonymous-certificates = 没有对应用户的证书会被视为匿名客户端，用户被删除后也是如此。
+message-check-digest-md5 = { $count } 个用户存有 DIGEST-MD5 密钥，其效力等同于密码。
+message-check-endless-tokens = { $count } 个令牌永不过期。
+message-check-direct-writer = 此 { $frontend } 客户端绕过 API 写入过规则或配置。
+message-check-releases = 正在使用的版本：{ $versions }。
+message-check-no-administrator = 尚未创建管理员。
+message-check-state-full = 数据已占用 { $bytes } 字节，上限为 { $limit } 字节。超出后将拒绝新数据。
+message-check-few-members = 一台机器故障就会使所有写入停止。
+message-check-open-monitor = 监控服务不支持密码，其客户端可以上报和读取全部统计数据。
+message-advice-close-port = 先创建“应用”角色的用户，再从设置 <code>anonymous</code> 中移除此协议。
+message-advice-dubbo-certificates = 请要求客户端证书，或将 <code>dubbo</code> 加入设置 <code>anonymous</code>。
+message-advice-allow-logins = 请为此端口启用 TLS，或将其加入设置 <code>plain-logins</code> 或 <code>anonymous</code>。
+message-advice-show-members = 可在<a href="/cluster">集群</a>页面查看成员。
+message-advice-slow-disk = 请为数据目录使用独立的或更快的磁盘。
+message-advice-certificate = 请替换证书文件，成员无需重启即可使用新证书。
+message-advice-plain-logins = 先启用 TLS，再从设置 <code>plain-logins</code> 中移除此协议。
+message-advice-anonymous-certificates = 请设置 <code>anonymous = "none"</code>，使每张证书都必须对应一个用户。
+message-advice-digest-md5 = 请妥善保护数据目录和备份。
+message-advice-endless-tokens = 请为新令牌设置有效期。
+message-advice-direct-writer = 可在<a href="/changes">变更记录</a>页面查看它写入的内容。
+message-advice-no-administrator = 请使用初始化密钥<a href="/setup">创建管理员</a>。
+message-advice-state-full = 请删除数据，或调高设置 <code>max-state-bytes</code> 并增加内存。
+message-advice-few-members = 请运行三个成员。
+message-advice-open-monitor = 请用防火墙限制此端口。
+
+## Errors of accounts
+
+message-invalid-account-name = 名称最多 64 个字符，只能包含字母、数字和 <code>._-@</code>。
+message-administrator-with-patterns = 管理员可以修改自己的授权范围，因此不能对其设限。请选择运维角色。
+message-digest-needs-password = 开启或关闭 DIGEST-MD5 时必须同时设置密码。
+message-wrong-present-password = 当前密码不正确。
+message-unknown-account = 账号 <code>{ $name }</code> 不存在。
+message-invalid-password = 密码长度须为 8 到 1,024 字节。
+message-last-administrator = <code>{ $name }</code> 是最后一位管理员，请先创建另一位。
+message-account-exists = <code>{ $name }</code> 已存在，或刚刚被修改。
+message-login-needed = 此操作需要登录。
+message-wrong-credentials = 用户名、密码或令牌不正确，或令牌已过期。
+message-too-many-logins = 此地址或此用户登录失败次数过多，请一分钟后再试。
+message-plain-login = 仅在 TLS 连接或回环端口上接受密码和令牌。请启用 TLS，或将此协议加入设置 <code>plain-logins</code>。

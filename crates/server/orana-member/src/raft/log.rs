@@ -25,6 +25,7 @@ use self::writer::{LogWriter, WriteJob};
 use super::{BatchOrigin, LogId, RaftEntry, TypeConfig, Vote};
 use crate::proposer::MAX_UNAPPLIED_BATCHES;
 use crate::store::{MemberStore, StoreError};
+use crate::timings::WriteTimings;
 
 /// Maximum encoded size of the cached entries. The cache avoids disk reads when entries are applied or
 /// replicated.
@@ -52,6 +53,7 @@ struct SharedLog {
     /// The latest durable batch since the start.
     durable_batch: watch::Sender<Option<BatchOrigin>>,
     has_other_members: Arc<AtomicBool>,
+    timings: Arc<WriteTimings>,
 }
 
 /// Log ids at both ends of the log. The writer thread may still have to write the entries.
@@ -72,6 +74,7 @@ impl RaftLog {
         store: Arc<MemberStore>,
         durable_batch: watch::Sender<Option<BatchOrigin>>,
         has_other_members: Arc<AtomicBool>,
+        timings: Arc<WriteTimings>,
     ) -> Result<RaftLog, StoreError> {
         let purged = match store.purged()? {
             Some((index, name)) => Some(decode::<LogId>(&name).map_err(|error| store.damaged_entry(index, error))?),
@@ -95,6 +98,7 @@ impl RaftLog {
             committed: Mutex::default(),
             durable_batch,
             has_other_members,
+            timings,
         });
         let writer = LogWriter::start(shared.clone())?;
         Ok(RaftLog { shared, writer })

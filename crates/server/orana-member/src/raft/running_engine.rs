@@ -58,6 +58,7 @@ impl EngineContext {
             store.clone(),
             self.durable_batch.clone(),
             self.has_other_members.clone(),
+            self.replica.timings.clone(),
         )?;
         let config = Arc::new(config().validate().map_err(start_error)?);
         let state_machine = StateMachine {

@@ -15,6 +15,8 @@ type ClientsByAge = BTreeMap<u64, Arc<AdmittedClient>>;
 #[derive(Default)]
 pub(super) struct ConnectionLedger {
     total: usize,
+    /// The parts of `total`, by [`PortKind`].
+    by_port: [usize; PortKind::ALL.len()],
     by_address: HashMap<AddressGroup, usize>,
     without_login: HashMap<AddressGroup, ClientsByAge>,
     without_login_count: usize,
@@ -48,6 +50,11 @@ impl Admission {
             }
         }
         client.map(ConnectionSlot)
+    }
+
+    /// The number of open connections of one port.
+    pub(crate) fn connections(&self, port: PortKind) -> usize {
+        self.ledger.lock().by_port[port as usize]
     }
 
     /// Whether so many displaced connections are still closing that the next one would be refused.
@@ -106,6 +113,7 @@ impl ConnectionLedger {
         }
         let group = client.group();
         self.total += 1;
+        self.by_port[client.port as usize] += 1;
         *self.by_address.entry(group).or_default() += 1;
         self.without_login_count += 1;
         self.without_login.entry(group).or_default().insert(client.id, client);
@@ -130,6 +138,7 @@ impl ConnectionLedger {
         }
         self.remove_waiting(client);
         self.total -= 1;
+        self.by_port[client.port as usize] -= 1;
         client.group().count_down(&mut self.by_address);
     }
 

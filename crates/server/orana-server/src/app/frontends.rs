@@ -1,6 +1,7 @@
 //! Starts the catalog, the front-ends and the operations, and connects them. This is the only place that knows all
 //! of them. Each front-end exists even if its port is switched off.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -9,19 +10,22 @@ use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
 use orana_member::MemberHandle;
 use orana_operations::{ClientPort, Operations, OperationsConfig};
+use orana_operations::{FrontendReport, FrontendTraffic};
+use orana_tls::TlsIdentity;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::http_port::HttpPort;
 use super::{metrics, status};
-use crate::admission::Admission;
+use crate::admission::{Admission, PortKind};
 use crate::config::{ServerConfig, TlsMode, is_loopback};
-use crate::frontend::api::{self, ApiParts, CopyTranslators, InstanceApi};
+use crate::frontend::api::{self, ApiParts, CopyTranslators, InstanceApi, OpenStreams};
 use crate::frontend::dubbo::DubboFrontend;
 use crate::frontend::eureka::{self, EurekaFrontend};
 use crate::frontend::nacos::{self, NacosFrontend};
 use crate::frontend::zookeeper::ZooKeeperFrontend;
-use crate::http::{HttpSite, SiteRoutes};
+use crate::http::{ConsoleAddress, HttpSite, PathPrefix, SiteRoutes};
+use crate::traffic::HttpTraffic;
 
 pub(super) struct Frontends {
     pub(super) connected: ConnectedFrontends,
@@ -29,6 +33,8 @@ pub(super) struct Frontends {
     pub(super) access: Arc<AccessControl>,
     eureka: Arc<EurekaFrontend>,
     instances: Arc<InstanceApi>,
+    config: Arc<ServerConfig>,
+    console_port: Option<SocketAddr>,
 }
 
 /// The front-ends whose clients keep a connection.
@@ -39,6 +45,8 @@ pub(super) struct ConnectedFrontends {
     pub(super) zookeeper: Arc<ZooKeeperFrontend>,
     pub(super) dubbo: Arc<DubboFrontend>,
     pub(super) nacos: Arc<NacosFrontend>,
+    pub(super) identity: Option<Arc<TlsIdentity>>,
+    http_traffic: HttpTraffic,
 }
 
 impl Frontends {
@@ -47,6 +55,7 @@ impl Frontends {
         member: &MemberHandle,
         config: &Arc<ServerConfig>,
         admission: Arc<Admission>,
+        identity: Option<Arc<TlsIdentity>>,
         http_ports: &[HttpPort],
         stopping: &watch::Receiver<bool>,
         tasks: &mut JoinSet<()>,
@@ -69,7 +78,15 @@ impl Frontends {
         tasks.spawn(task);
         let (eureka, task) = EurekaFrontend::start(catalog.clone(), stopping.clone());
         tasks.spawn(task);
+        let streams = Arc::<OpenStreams>::default();
+        catalog.add_source(Arc::downgrade(&streams) as _);
         let connected = ConnectedFrontends {
+            http_traffic: HttpTraffic {
+                nacos: nacos.grpc.traffic.clone(),
+                eureka: Arc::default(),
+                api: Arc::default(),
+            },
+            identity,
             member: member.clone(),
             admission,
             zookeeper,
@@ -83,7 +100,7 @@ impl Frontends {
             catalog.clone(),
             access.clone(),
             operations_config(config, http_ports),
-            Box::new(move || measured.load()),
+            Box::new(move || measured.report()),
             stopping.clone(),
         );
         tasks.spawn(operations.clone().run());
@@ -91,6 +108,8 @@ impl Frontends {
             catalog,
             operations: operations.clone(),
             granted_leases: Default::default(),
+            streams,
+            traffic: connected.http_traffic.api.clone(),
             translators: CopyTranslators {
                 nacos: nacos::imported_registration,
                 eureka: eureka::imported_registration,
@@ -103,6 +122,8 @@ impl Frontends {
             access,
             eureka,
             instances,
+            config: config.clone(),
+            console_port: HttpPort::address_of(http_ports, Frontend::Http),
         }
     }
 
@@ -114,13 +135,15 @@ impl Frontends {
             _ => {
                 let for_status = self.connected.clone();
                 let for_metrics = self.connected.clone();
+                let catalog = self.instances.catalog.clone();
+                let access = self.access.clone();
                 let of_api = api::routes(ApiParts {
                     operations: self.operations.clone(),
                     instances: self.instances.clone(),
                     guard: site.guard.clone(),
                     prefix: site.prefix.clone(),
                     status: Arc::new(move || status::read(&for_status)),
-                    metrics: Arc::new(move || metrics::render(&for_metrics)),
+                    metrics: Arc::new(move || metrics::render(&for_metrics, &catalog, &access)),
                 });
                 of_api.merge(self.connected.nacos.routes()).merge(self.eureka.routes())
             }
@@ -128,6 +151,20 @@ impl Frontends {
         SiteRoutes {
             access: self.access.clone(),
             router,
+            traffic: self.connected.http_traffic.clone(),
+            console: self.console_address(frontend),
+        }
+    }
+
+    fn console_address(&self, from: Frontend) -> ConsoleAddress {
+        match self.console_port {
+            _ if from == Frontend::Http => ConsoleAddress::Here,
+            Some(address) => ConsoleAddress::Port {
+                address,
+                has_tls: self.config.http_tls != TlsMode::Off,
+                prefix: PathPrefix(self.config.http_prefix.as_str().into()),
+            },
+            None => ConsoleAddress::Off,
         }
     }
 }
@@ -145,7 +182,57 @@ impl ConnectedFrontends {
         }
     }
 
+    /// The totals of one front-end, for `/metrics` and for the charts of the console.
+    pub(super) fn traffic(&self, frontend: Frontend) -> FrontendTraffic {
+        let zookeeper = &self.zookeeper.stats;
+        let dubbo = &self.dubbo.stats;
+        match frontend {
+            Frontend::ZooKeeper => FrontendTraffic {
+                requests: zookeeper.received.load(Relaxed),
+                errors: zookeeper.errors.load(Relaxed),
+                pushes: zookeeper.events.load(Relaxed),
+                push_delays: zookeeper.event_delays.counts(),
+            },
+            Frontend::Dubbo => FrontendTraffic {
+                requests: dubbo.requests.load(Relaxed),
+                errors: dubbo.refused.load(Relaxed),
+                pushes: dubbo.pushes.load(Relaxed),
+                push_delays: dubbo.push_delays.counts(),
+            },
+            Frontend::Nacos | Frontend::Eureka | Frontend::Http => {
+                let counters = self.http_traffic.of(frontend);
+                let push_delays = counters.pushes.counts();
+                FrontendTraffic {
+                    requests: counters.requests.load(Relaxed),
+                    errors: counters.errors.load(Relaxed),
+                    pushes: push_delays.count(),
+                    push_delays,
+                }
+            }
+        }
+    }
+
+    /// The open connections on the ports of a front-end.
+    pub(super) fn connections(&self, frontend: Frontend) -> usize {
+        let ports: &[PortKind] = match frontend {
+            Frontend::ZooKeeper => &[PortKind::ZooKeeper],
+            Frontend::Nacos => &[PortKind::Nacos, PortKind::NacosGrpc],
+            Frontend::Eureka => &[PortKind::Eureka],
+            Frontend::Dubbo => &[PortKind::Dubbo],
+            Frontend::Http => &[PortKind::Http],
+        };
+        ports.iter().map(|port| self.admission.connections(*port)).sum()
+    }
+
+    fn report(&self) -> FrontendReport {
+        FrontendReport {
+            load: self.load(),
+            traffic: Frontend::ALL.map(|frontend| self.traffic(frontend)),
+        }
+    }
+
     fn load(&self) -> MemberLoad {
+        let expiry = self.identity.as_ref().and_then(|identity| identity.expiry().earliest());
         let zookeeper = &self.zookeeper.stats;
         let dubbo = &self.dubbo.stats;
         let (_, average, slowest) = zookeeper.latency.millis();
@@ -157,6 +244,7 @@ impl ConnectedFrontends {
             pushes: Some(zookeeper.events.load(Relaxed) + dubbo.pushes.load(Relaxed)),
             average_ms: Some(average),
             slowest_ms: Some(slowest as f64),
+            certificate_expires_at: expiry.map(|seconds| seconds * 1_000),
             ..MemberLoad::default()
         }
     }

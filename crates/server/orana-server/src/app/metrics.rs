@@ -1,8 +1,13 @@
 //! `/metrics`: metrics in the Prometheus text format, documented in `docs/metrics.md`. No label depends
 //! on client input, so the number of series is bounded.
 
+mod families;
+mod labelled;
+
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use orana_access::AccessControl;
+use orana_catalog::Catalog;
 use orana_member::panic_policy::PANICKED_REQUESTS;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::ConstCounter;
@@ -13,14 +18,17 @@ use super::frontends::ConnectedFrontends;
 use crate::admission::{Admission, PortKind};
 use crate::frontend::dubbo;
 
-pub(super) fn render(server: &ConnectedFrontends) -> String {
+/// Blocks, because it counts all instances and clients.
+pub(super) fn render(server: &ConnectedFrontends, catalog: &Catalog, access: &AccessControl) -> String {
     let member = &server.member;
     let status = member.status();
     let census = member.state_stats();
     let watches = member.watch_stats();
     let counts = &server.zookeeper.stats;
     let admitted = server.admission.counters(PortKind::ZooKeeper);
-    let mut page = MetricsPage(Registry::with_prefix("orana"));
+    let mut registry = Registry::default();
+    families::add_process(&mut registry);
+    let mut page = MetricsPage(registry.sub_registry_with_prefix("orana"));
     page.about("1 while this member serves requests").gauge("up", 1);
     page.about("1 if this member is the leader")
         .gauge("leader", u64::from(status.role == "leader"));
@@ -109,17 +117,22 @@ pub(super) fn render(server: &ConnectedFrontends) -> String {
         .seconds("zookeeper_latency_highest", highest as f64 / 1000.0);
     page.add_dubbo(&server.dubbo);
     page.add_admission(&server.admission);
+    page.add_frontends(server, access);
+    page.add_clients(catalog);
+    page.add_inventory(catalog);
+    page.add_writes(member);
+    page.add_upkeep(server);
     if let Some(bytes) = resident_bytes() {
         page.about("Resident memory of the process in bytes")
             .gauge("process_resident_bytes", bytes);
     }
     let mut text = String::new();
     // Writing to a string cannot fail, and all metrics hold constant values.
-    let _ = encode(&mut text, &page.0);
+    let _ = encode(&mut text, &registry);
     text
 }
 
-struct MetricsPage(Registry);
+struct MetricsPage<'r>(&'r mut Registry);
 
 /// A metric whose description is known.
 struct MetricEntry<'p> {
@@ -146,9 +159,9 @@ impl MetricEntry<'_> {
     }
 }
 
-impl MetricsPage {
+impl MetricsPage<'_> {
     fn about(&mut self, help: &'static str) -> MetricEntry<'_> {
-        let page = &mut self.0;
+        let page = &mut *self.0;
         MetricEntry { page, help }
     }
 

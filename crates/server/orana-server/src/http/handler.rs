@@ -41,6 +41,8 @@ impl ConnectionHandler {
         let version = request.version();
         self.site.prefix.remove_from(&mut request);
         let route = self.client.route_of(request.headers());
+        let path = request.uri().path();
+        let counted = self.site.protocol_of(path).filter(|_| !is_probe(path));
         let mut response = match (self.client.admit_request(route), self.client.refusal()) {
             (Err(limit), _) => retry_later(StatusCode::TOO_MANY_REQUESTS, limit),
             // A full server is not dead, and its operators need the metrics most now.
@@ -50,6 +52,9 @@ impl ConnectionHandler {
                 response.map(|body| Body::new(ResponseBody::new(body, permit)))
             }
         };
+        if let (Some(protocol), Some(routes)) = (counted, self.site.routes.get()) {
+            routes.traffic.record(protocol.frontend, response.status());
+        }
         self.site.prefix.add_to(response.headers_mut());
         if version == Version::HTTP_11 && self.client.is_near_deadline(Instant::now()) {
             let close = HeaderValue::from_static("close");
@@ -63,6 +68,11 @@ impl ConnectionHandler {
         head_claim.set(head_bytes(&request));
         if let Err(refusal) = self.site.guard.check_request(&request) {
             return refusal.into_response();
+        }
+        if let Some(routes) = self.site.routes.get()
+            && let Some(response) = routes.console.answer_bookmark(&request, route.server)
+        {
+            return response;
         }
         let method = request.method();
         let uri = request.uri();

@@ -2,6 +2,7 @@
 
 mod access;
 mod beside_grpc;
+mod bookmarks;
 mod counted_body;
 mod error;
 mod handler;
@@ -23,7 +24,10 @@ use orana_member::StartProgress;
 use orana_rpc::dubbo::ConnectionServer;
 use tokio::sync::watch;
 
+use crate::traffic::HttpTraffic;
+
 pub(crate) use access::is_read;
+pub(crate) use bookmarks::ConsoleAddress;
 pub(crate) use error::{ApiError, PROBLEM_TYPE};
 pub(crate) use orana_operations::shorten;
 pub(crate) use path_prefix::PathPrefix;
@@ -84,6 +88,8 @@ pub(crate) struct HttpConnection {
 pub(crate) struct SiteRoutes {
     pub(crate) access: Arc<AccessControl>,
     pub(crate) router: Router,
+    pub(crate) traffic: HttpTraffic,
+    pub(crate) console: ConsoleAddress,
 }
 
 impl HttpSite {

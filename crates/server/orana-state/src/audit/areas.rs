@@ -17,7 +17,7 @@ pub(super) const CHANGES: AuditArea = AuditArea::new("audit", 100_000, 32 << 20)
 pub(super) const CLIENT_WRITES: AuditArea = AuditArea::new("client-writes", 100_000, 32 << 20);
 const REFUSALS: AuditArea = AuditArea::new("refusals", 10_000, 4 << 20);
 /// Only administrators cause these entries.
-const ADMINISTRATION: AuditArea = AuditArea::new("audit-administration", 100_000, 16 << 20);
+pub(super) const ADMINISTRATION: AuditArea = AuditArea::new("audit-administration", 100_000, 16 << 20);
 const ACCESS_LISTS: AuditArea = AuditArea::new("audit-access-lists", 20_000, 4 << 20);
 const LOGINS: AuditArea = AuditArea::new("audit-logins", 50_000, 8 << 20);
 const FAILED_LOGINS: AuditArea = AuditArea::new("audit-failed-logins", 10_000, 4 << 20);

@@ -109,6 +109,15 @@ pub fn encode_failure(kind: &str, result_code: i64, error_code: i64, message: &s
     )
 }
 
+/// Whether a response of [`encode_success`] or [`encode_failure`] reports an error. A configuration that does not
+/// exist is a normal answer. Only the first bytes are read, because the status fields come first.
+pub fn is_error(response: &Payload) -> bool {
+    let body = response.body.as_ref().map_or(&[][..], |body| &body.value);
+    let kind = response.metadata.as_ref().map_or("", |metadata| &metadata.kind);
+    let is_missing_config = kind == "ConfigQueryResponse" && body.starts_with(br#"{"resultCode":500,"errorCode":300,"#);
+    !body.starts_with(br#"{"resultCode":200,"#) && !is_missing_config
+}
+
 /// Encodes a request of the server. The client's response repeats `request_id`.
 pub fn encode_push(kind: &str, module: &'static str, request_id: &str, fields: impl Serialize) -> Payload {
     encode(

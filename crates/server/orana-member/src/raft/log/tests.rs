@@ -93,6 +93,7 @@ fn open(directory: &TempDir) -> Result<RaftLog, crate::store::StoreError> {
         Arc::new(store),
         tokio::sync::watch::Sender::new(None),
         Arc::new(true.into()),
+        Arc::default(),
     )
 }
 

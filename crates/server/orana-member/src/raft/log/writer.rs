@@ -195,7 +195,7 @@ impl WriterThread {
             return;
         }
         self.shared.pass_committed();
-        let flushed = self.try_write(|shared| Ok(shared.store.flush()?));
+        let flushed = self.try_write(|shared| Ok(shared.timings.measure_flush(|| shared.store.flush())?));
         // Before the callbacks, so that the proposer can send the next batch while they run.
         if let (Ok(()), Some(batch)) = (&flushed, unflushed.last_batch.take()) {
             self.shared.durable_batch.send_replace(Some(batch));

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::Query;
@@ -20,6 +20,7 @@ use serde::Deserialize;
 
 use super::event_topic::{NodeWatches, Topic};
 use super::instance_server::InstanceServer;
+use super::open_streams::StreamEntry;
 use super::operator;
 use super::shared_lease::LeaseBinding;
 use crate::http::{ApiError, read_body};
@@ -60,6 +61,7 @@ struct EventStream {
     has_started: bool,
     /// Completes when the client must try another member.
     sent_away: BoxFuture<'static, ()>,
+    _entry: StreamEntry,
 }
 
 /// What a client does not have yet.
@@ -172,7 +174,9 @@ impl EventStream {
             None => None,
         };
         let client = ("events", server.client.ip(), query.lease.clone());
+        let lease_id = lease.as_ref().map(|binding| binding.lease);
         Ok(EventStream {
+            _entry: server.api.streams.add(server.client, server.label(), lease_id),
             sent_away: Box::pin(server.member().sent_away(client)),
             server,
             topics,
@@ -206,8 +210,13 @@ impl EventStream {
     /// Waits for the next events. Returns `None` when the client must connect to another member.
     async fn next(&mut self) -> Option<Vec<Event>> {
         while self.server.caller.is_current() && self.server.member().removal().is_none() {
+            let woken_at = Instant::now();
             let due = self.due_events();
             if !due.events.is_empty() {
+                let delay = woken_at.elapsed();
+                due.events
+                    .iter()
+                    .for_each(|_| self.server.api.traffic.record_push(delay));
                 return Some(due.events);
             }
             if due.has_later {

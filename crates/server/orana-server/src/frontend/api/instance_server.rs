@@ -18,7 +18,9 @@ use tokio::sync::watch;
 
 use super::granted_leases::GrantedLeases;
 use super::imports::CopyTranslators;
+use super::open_streams::OpenStreams;
 use crate::http::{ApiError, HttpConnection};
+use crate::traffic::TrafficCounters;
 
 /// The state of the routes for applications.
 pub(crate) struct InstanceApi {
@@ -27,6 +29,8 @@ pub(crate) struct InstanceApi {
     pub(crate) operations: Arc<Operations>,
     pub(crate) translators: CopyTranslators,
     pub(crate) granted_leases: GrantedLeases,
+    pub(crate) streams: Arc<OpenStreams>,
+    pub(crate) traffic: Arc<TrafficCounters>,
     pub(crate) stopping: watch::Receiver<bool>,
 }
 

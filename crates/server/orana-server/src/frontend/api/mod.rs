@@ -17,6 +17,7 @@ mod instance_server;
 mod instances;
 mod interfaces;
 mod new_instance;
+mod open_streams;
 mod operator;
 mod routing;
 mod shared_lease;
@@ -32,6 +33,7 @@ use orana_access::Role::{Client, Operator, Viewer};
 use orana_access::{AccessDenied, Caller, Frontend};
 use orana_api::status::{GetStatus, ServerStatus};
 use orana_member::MemberHandle;
+use orana_member::panic_policy::spawn_blocking;
 use orana_operations::Operations;
 use utoipa_axum::routes;
 
@@ -40,6 +42,7 @@ use routing::{ApiRouter, RouteAccess, RouteContext, route};
 
 pub(crate) use imports::CopyTranslators;
 pub(crate) use instance_server::InstanceApi;
+pub(crate) use open_streams::OpenStreams;
 
 const METRICS_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const LIVE: &str = "live\n";
@@ -64,7 +67,7 @@ pub(crate) struct ApiParts {
     pub(crate) guard: RequestGuard,
     pub(crate) prefix: PathPrefix,
     pub(crate) status: StatusReader,
-    /// Renders the metrics in the format of OpenMetrics.
+    /// Renders the metrics in the format of OpenMetrics. It blocks.
     pub(crate) metrics: Arc<dyn Fn() -> String + Send + Sync>,
 }
 
@@ -119,7 +122,7 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
     );
     let api = add_application_routes(api, &parts.instances).finish();
 
-    let metrics = move || std::future::ready(([(header::CONTENT_TYPE, METRICS_TYPE)], (parts.metrics)()));
+    let metrics = move || metrics(parts.metrics);
     Router::new()
         .route("/health/live", get(async || LIVE))
         .route("/health/ready", get(ready))
@@ -150,6 +153,13 @@ fn add_application_routes(router: ApiRouter, on: &Arc<InstanceApi>) -> ApiRouter
 
 async fn status(read: &StatusReader, _: &Caller, _: GetStatus) -> Result<ServerStatus, ApiError> {
     Ok(read())
+}
+
+async fn metrics(render: Arc<dyn Fn() -> String + Send + Sync>) -> Response {
+    match spawn_blocking(move || render()).await {
+        Ok(text) => ([(header::CONTENT_TYPE, METRICS_TYPE)], text).into_response(),
+        Err(error) => unavailable(error),
+    }
 }
 
 /// `/health/ready`: the data are loaded, and clients can read.

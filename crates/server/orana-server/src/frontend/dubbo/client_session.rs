@@ -45,6 +45,8 @@ pub(super) struct ClientSession {
     /// Unique within the front-end.
     pub(super) id: u64,
     pub(super) peer: SocketAddr,
+    /// Milliseconds since 1970.
+    pub(super) connected_at: i64,
     pub(super) frontend: Arc<DubboFrontend>,
     registrar: RegistrationWriter,
     /// Not locked while the member's state is read, because the thread that applies commands also locks
@@ -94,6 +96,7 @@ impl ClientSession {
             weak_self: me.clone(),
             id: number,
             peer,
+            connected_at: orana_member::unix_ms(),
             stay: begin_stay(&frontend, peer, me.clone()),
             share: frontend.member.subscription_budget().share(peer.ip()),
             registrar: RegistrationWriter::new(frontend.member.clone(), peer.ip()),

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Caller, Frontend};
-use orana_catalog::{ClientLabel, Following, Subscriber, SubscriberSource};
+use orana_catalog::{ClientCollector, ClientLabel, FollowedSubject, Following, Subscriber, SubscriberSource};
 use orana_core::LogThrottle;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
@@ -141,6 +141,27 @@ impl DubboFrontend {
 }
 
 impl SubscriberSource for DubboFrontend {
+    fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
+        let sessions = Vec::from_iter(self.sessions.lock().values().cloned());
+        for session in sessions {
+            let (lease, subscriptions) = session.subscriptions();
+            let mut client = collector.client(Frontend::Dubbo, session.peer);
+            client.set_connection(session.connected_at, lease);
+            for subscription in subscriptions {
+                client.follow(|| {
+                    let query = &subscription.query;
+                    let categories = query.categories();
+                    // A provider subscribes only to the rules of its interface.
+                    let providers = categories.iter().find(|category| ***category == *"providers");
+                    let category = providers.or(categories.first()).map_or("", |category| category);
+                    let path = super::layout::category_path(query.interface(), category);
+                    let revision = subscription.is_delivering().then_some(0);
+                    (FollowedSubject::Node(Arc::from(&*path)), revision)
+                });
+            }
+        }
+    }
+
     /// A subscriber has the present list once it has answered all notifications.
     fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
         let mut positions: HashMap<String, Vec<usize>> = HashMap::new();

@@ -57,7 +57,10 @@ impl NotifyListener for RemoteListener {
 pub(super) async fn deliver(session: Arc<ClientSession>, subscription: Arc<ClientSubscription>) {
     let stats = &session.frontend.stats;
     let mut pause = RETRY_DELAY;
+    let mut queued_at = None;
     while let Some(list) = subscription.next_list() {
+        // A list that is sent again keeps its time.
+        queued_at = queued_at.or(subscription.take_queue_time());
         let Ok(way) = session.notify_permits.acquire().await else {
             return;
         };
@@ -65,6 +68,9 @@ pub(super) async fn deliver(session: Arc<ClientSession>, subscription: Arc<Clien
         drop(way);
         let Err(error) = result else {
             stats.pushes.fetch_add(1, Relaxed);
+            if let Some(queued_at) = queued_at.take() {
+                stats.push_delays.record(queued_at.elapsed());
+            }
             subscription.mark_notified();
             pause = RETRY_DELAY;
             continue;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use orana_core::{BoxFuture, RpcError};
 use orana_member::Reservation;
@@ -41,6 +42,8 @@ struct PendingLists {
     due: BTreeMap<Arc<str>, Arc<NotifyList>>,
     /// A task is delivering lists to the subscriber.
     delivering: bool,
+    /// When the oldest list that no delivery has taken was queued.
+    since: Option<Instant>,
     /// For wildcard subscriptions: the interfaces for which the subscriber has received a list.
     known_interfaces: HashSet<Arc<str>>,
 }
@@ -94,6 +97,7 @@ impl ClientSubscription {
             pending.known_interfaces.insert(list.interface_node.clone());
         }
         pending.due.insert(list.interface_node.clone(), list.clone());
+        pending.since.get_or_insert_with(Instant::now);
         if !std::mem::replace(&mut pending.delivering, true) {
             drop(pending);
             self.deliveries.push(self.clone());
@@ -110,6 +114,11 @@ impl ClientSubscription {
         };
         pending.delivering = next.is_some();
         next.map(|(_, list)| list)
+    }
+
+    /// When the oldest list since the previous call was queued.
+    pub(super) fn take_queue_time(&self) -> Option<Instant> {
+        self.pending.lock().since.take()
     }
 
     /// Queues an undelivered list again, unless a newer one is pending.

@@ -60,9 +60,11 @@ impl NacosFrontend {
         stopping: watch::Receiver<bool>,
     ) -> (Arc<NacosFrontend>, impl Future<Output = ()>) {
         let naming = NamingService::new(catalog.clone());
-        let (udp_pushes, push_task) = UdpPushes::new(naming.clone(), catalog.member().subscription_budget().clone());
+        let grpc = NacosGrpcFrontend::new(catalog.clone(), config, access.clone(), naming.clone());
+        let budget = catalog.member().subscription_budget().clone();
+        let (udp_pushes, push_task) = UdpPushes::new(naming.clone(), budget, grpc.traffic.clone());
         let frontend = Arc::new(NacosFrontend {
-            grpc: NacosGrpcFrontend::new(catalog.clone(), config, access.clone(), naming.clone()),
+            grpc,
             catalog,
             access,
             naming,

@@ -107,6 +107,12 @@ pub(super) struct ResponseQueue {
     /// Replies and events since the task last loaded output, and in total.
     pub(super) sent: u64,
     pub(super) total_sent: u64,
+    /// The part of `sent` that reports a failure.
+    pub(super) errors: u64,
+    /// When the oldest event in `sent` was caused.
+    pub(super) events_since: Option<Instant>,
+    /// The same for `held`.
+    held_since: Option<Instant>,
     /// The connection task must continue the queue: a write failed where the state was not accessible, or
     /// the client had to read first.
     pub(super) needs_advance: bool,
@@ -146,6 +152,9 @@ impl ResponseQueue {
             response_sizes: ResponseSizes::default(),
             sent: 0,
             total_sent: 0,
+            errors: 0,
+            events_since: None,
+            held_since: None,
             needs_advance: false,
             close_when_drained: false,
         }
@@ -182,6 +191,7 @@ impl ResponseQueue {
     /// Queues a reply with an error code and a body. Only multi requests have a body after an error.
     pub(super) fn reply_code_with(&mut self, xid: i32, zxid: i64, code: ErrorCode, body: impl FnOnce(&mut BytesMut)) {
         self.release_events_before(zxid);
+        self.errors += u64::from(is_failure(code));
         let before = self.tail.len();
         let frame = start_frame(&mut self.tail);
         reply_header(&mut self.tail, xid, zxid, code.as_i32());
@@ -228,9 +238,11 @@ impl ResponseQueue {
                 zxid: event.zxid,
             });
             self.hold_until = Some(self.hold_until.map_or(until, |earlier| earlier.min(until)));
+            self.held_since.get_or_insert_with(Instant::now);
             return;
         }
         self.release_held_events();
+        self.events_since.get_or_insert_with(Instant::now);
         self.write_event(event.zxid, event.kind, event.path);
     }
 
@@ -252,6 +264,7 @@ impl ResponseQueue {
             return;
         }
         self.hold_until = None;
+        self.events_since = self.events_since.or(self.held_since.take());
         for held in std::mem::take(&mut self.held) {
             self.write_event(held.zxid, WatchEventKind::ChildrenChanged, &held.path);
         }
@@ -386,6 +399,15 @@ impl ResponseQueue {
     pub(super) fn last_zxid(&self) -> i64 {
         self.last_zxid
     }
+}
+
+/// Recipes such as locks get the other codes in their normal work.
+fn is_failure(code: ErrorCode) -> bool {
+    use ErrorCode as E;
+    !matches!(
+        code,
+        E::Ok | E::NoNode | E::NodeExists | E::BadVersion | E::NotEmpty | E::NoWatcher
+    )
 }
 
 fn to_wire_event_kind(kind: WatchEventKind) -> WireEvent {

@@ -54,6 +54,12 @@ impl SocketWriter {
                 .lock()
                 .merge(std::mem::take(&mut queue.response_sizes));
         }
+        if queue.errors > 0 {
+            stats.errors.fetch_add(std::mem::take(&mut queue.errors), Relaxed);
+        }
+        if let Some(since) = queue.events_since.take() {
+            stats.event_delays.record(since.elapsed());
+        }
     }
 
     /// Writes as much as the socket accepts.

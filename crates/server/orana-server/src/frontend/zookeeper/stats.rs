@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use orana_member::DurationHistogram;
 use orana_member::panic_policy::Mutex;
 
 /// Time from the arrival of a request until its reply is queued.
@@ -116,7 +117,11 @@ pub(crate) struct ZooKeeperCounters {
     pub(crate) connections_dropped: AtomicU64,
     pub(crate) malformed: AtomicU64,
     pub(crate) auth_failed: AtomicU64,
+    /// Replies with an error, without the answers that clients expect, such as "no node".
+    pub(crate) errors: AtomicU64,
     pub(crate) events: AtomicU64,
+    /// For each write with events to a socket: the age of its oldest event.
+    pub(crate) event_delays: DurationHistogram,
     pub(crate) events_held: AtomicU64,
     pub(crate) bytes_received: AtomicU64,
     pub(crate) bytes_sent: AtomicU64,

@@ -2,12 +2,13 @@
 //! change removes the watch, and the next read sets it again.
 
 use std::collections::{BTreeMap, HashMap};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use ahash::RandomState;
 use orana_access::Frontend;
+use orana_catalog::{ClientCollector, ClientScope, FollowedSubject};
 use orana_catalog::{ClientLabel, ConfigId, ConfigListener, Following, Subscriber, SubscriberSource};
-use orana_member::WatchKind;
+use orana_member::{WatchHandle, WatchKind};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ServiceDirectory, State, drain, path};
 use orana_wire::zookeeper::ClientRequest;
@@ -85,6 +86,37 @@ impl ClientConnection {
 }
 
 impl SubscriberSource for ZooKeeperFrontend {
+    fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
+        let scope = collector.scope();
+        for connection in self.all_connections() {
+            let Some(session) = connection.session.get() else {
+                continue;
+            };
+            let connected_at = connection.connected_at.duration_since(UNIX_EPOCH).unwrap_or_default();
+            let mut client = collector.client(Frontend::ZooKeeper, connection.peer);
+            client.set_connection(connected_at.as_millis() as i64, Some(session.lease));
+            client.count(connection.watcher.lock().as_ref().map_or(0, WatchHandle::len));
+            let watched = match scope {
+                ClientScope::Counts => Vec::new(),
+                ClientScope::All => connection
+                    .watcher
+                    .lock()
+                    .as_ref()
+                    .map(WatchHandle::paths)
+                    .unwrap_or_default(),
+                ClientScope::Nodes(paths) => {
+                    let is_watched = |path: &str| {
+                        connection.is_watching(path, WatchKind::Data) || connection.is_watching(path, WatchKind::Child)
+                    };
+                    paths.iter().filter(|path| is_watched(path)).cloned().collect()
+                }
+            };
+            for path in watched {
+                client.name(FollowedSubject::Node(path), None);
+            }
+        }
+    }
+
     fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
         let now = Instant::now();
         let in_tree = directories.iter().enumerate();

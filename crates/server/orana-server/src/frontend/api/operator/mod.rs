@@ -144,6 +144,20 @@ fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Viewer, Operations::list_top).rows(|list| list.rows))
         .add(on, route(Viewer, Operations::prometheus_targets))
         .add(on, route(Viewer, Operations::centre))
+        .add(on, route(Viewer, Operations::metric_history))
+        .add(
+            on,
+            route(ViewerButNoGuest, Operations::list_clients).rows(|list| list.clients),
+        )
+        .add(
+            on,
+            route(ViewerButNoGuest, Operations::get_client).rows(|list| list.uses),
+        )
+        .add(
+            on,
+            route(ViewerButNoGuest, Operations::list_nodes).rows(|list| list.nodes),
+        )
+        .add(on, route(ViewerButNoGuest, Operations::get_node))
         .add(on, route(ViewerButNoGuest, Operations::self_check))
 }
 

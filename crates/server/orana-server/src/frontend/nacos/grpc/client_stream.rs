@@ -38,10 +38,10 @@ enum StreamState {
 impl ClientStream {
     pub(super) fn new(frontend: Arc<NacosGrpcFrontend>, peer: SocketAddr, messages: MessageStream) -> ClientStream {
         ClientStream {
+            pushes: Arc::new(PushQueue::new(frontend.traffic.clone())),
             frontend,
             peer,
             messages,
-            pushes: Arc::default(),
             state: StreamState::New(Box::pin(tokio::time::sleep(SETUP_TIMEOUT))),
         }
     }

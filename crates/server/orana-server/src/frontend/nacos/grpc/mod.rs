@@ -38,11 +38,13 @@ use std::sync::{Arc, Weak};
 
 use orana_access::{AccessControl, Frontend};
 use orana_catalog::{Catalog, ConfigId, ConfigListener, Following, ServiceId, Subscriber, SubscriberSource};
+use orana_catalog::{ClientCollector, FollowedSubject};
 use orana_member::{MemberHandle, MemberQueryHandler};
 use orana_state::{LeaseId, ServiceDirectory};
 
 use super::naming::NamingService;
 use crate::config::ServerConfig;
+use crate::traffic::TrafficCounters;
 use connection_table::ConnectionTable;
 use former_connections::FormerConnections;
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
@@ -61,6 +63,8 @@ pub(crate) struct NacosGrpcFrontend {
     former: FormerConnections,
     connections: Arc<ConnectionTable>,
     topics: Arc<ServiceTopics>,
+    /// Of all Nacos clients, also those with HTTP.
+    pub(crate) traffic: Arc<TrafficCounters>,
 }
 
 /// A client, as the API for consoles describes it.
@@ -89,6 +93,7 @@ impl NacosGrpcFrontend {
             connections: Arc::new(ConnectionTable::new(member.clone())),
             topics: ServiceTopics::new(naming.clone()),
             former: FormerConnections::default(),
+            traffic: Arc::default(),
             member,
             config,
             access,
@@ -130,6 +135,30 @@ impl NacosGrpcFrontend {
 }
 
 impl SubscriberSource for NacosGrpcFrontend {
+    fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
+        let now = orana_member::unix_ms();
+        for connection in self.connections.all() {
+            let age = connection.connected_at.elapsed();
+            let mut client = collector.client(Frontend::Nacos, connection.peer);
+            client.set_connection(now - age.as_millis() as i64, connection.lease());
+            client.describe(&connection.label());
+            let unacknowledged = connection.pushes.unacknowledged();
+            for topic in connection.services.lock().keys() {
+                client.follow(|| {
+                    let list = FollowedSubject::List {
+                        directory: topic.service.directory().clone(),
+                        service: Some(topic.service.name.clone()),
+                    };
+                    (list, unacknowledged.topics.contains(topic).then_some(0))
+                });
+            }
+            for id in connection.configs.lock().keys() {
+                let is_behind = || unacknowledged.config_keys.contains(&*id.key);
+                client.follow(|| (FollowedSubject::Config(id.clone()), is_behind().then_some(0)));
+            }
+        }
+    }
+
     /// A subscriber has the present list once it has acknowledged all pushes of it.
     fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
         let mut positions: HashMap<&ServiceDirectory, Vec<usize>> = HashMap::new();

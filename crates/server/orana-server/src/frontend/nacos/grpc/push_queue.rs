@@ -2,6 +2,7 @@
 //! change again, such as a service, and only its newest state is sent. So a client that reads slowly needs no
 //! more memory than one entry per subscription.
 
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +17,8 @@ use orana_wire::nacos::server_response::{NoFields, encode_push};
 use serde::Serialize;
 
 use super::fuzzy_watch::FuzzyWatch;
-use super::service_topics::ServiceTopic;
+use super::service_topics::{ServiceTopic, TopicId};
+use crate::traffic::TrafficCounters;
 
 /// Time in which a client acknowledges a request.
 const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -57,13 +59,23 @@ pub(super) struct PushMessage {
 
 /// The queue of one connection.
 #[derive(Default)]
-pub(super) struct PushQueue(Mutex<QueueState>);
+pub(super) struct PushQueue {
+    state: Mutex<QueueState>,
+    traffic: Arc<TrafficCounters>,
+}
+
+/// The subjects whose latest change a client has not acknowledged.
+#[derive(Default)]
+pub(super) struct UnacknowledgedPushes {
+    pub(super) topics: HashSet<TopicId, RandomState>,
+    pub(super) config_keys: HashSet<String, RandomState>,
+}
 
 #[derive(Default)]
 struct QueueState {
     waiting: VecDeque<Push>,
-    /// The entries of `waiting`.
-    queued: HashSet<Push, RandomState>,
+    /// The entries of `waiting`, with the time of their cause.
+    queued: HashMap<Push, Instant, RandomState>,
     /// Requests without an acknowledgement, by id.
     sent: HashMap<u64, (Push, Instant), RandomState>,
     /// Since the last acknowledgement.
@@ -107,8 +119,28 @@ impl Push {
 }
 
 impl PushQueue {
+    pub(super) fn new(traffic: Arc<TrafficCounters>) -> PushQueue {
+        PushQueue {
+            state: Mutex::default(),
+            traffic,
+        }
+    }
+
+    pub(super) fn unacknowledged(&self) -> UnacknowledgedPushes {
+        let state = self.state.lock();
+        let mut found = UnacknowledgedPushes::default();
+        for push in state.waiting.iter().chain(state.sent.values().map(|(push, _)| push)) {
+            match push {
+                Push::Service(topic) => _ = found.topics.insert(topic.id.clone()),
+                Push::Config(key) => _ = found.config_keys.insert(String::from(&*key.data_id)),
+                _ => {}
+            }
+        }
+        found
+    }
+
     pub(super) fn has_unacknowledged(&self, is_wanted: impl Fn(&Push) -> bool) -> bool {
-        let state = self.0.lock();
+        let state = self.state.lock();
         state
             .waiting
             .iter()
@@ -118,12 +150,17 @@ impl PushQueue {
 
     /// Queues a request, unless it is waiting already.
     pub(super) fn push(&self, push: Push) {
-        self.0.lock().push(push);
+        self.push_change(push, Instant::now());
+    }
+
+    /// Like [`PushQueue::push`], for a change at an earlier time.
+    pub(super) fn push_change(&self, push: Push, changed_at: Instant) {
+        self.state.lock().push(push, changed_at);
     }
 
     /// Removes a request that is no longer needed.
     pub(super) fn remove(&self, push: &Push) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.queued.remove(push);
         state.waiting.retain(|waiting| waiting != push);
         state.sent.retain(|_, (sent, _)| sent != push);
@@ -131,7 +168,7 @@ impl PushQueue {
 
     /// Ends the stream of the client after the queued requests.
     pub(super) fn close(&self) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.is_closed = true;
         state.wake();
     }
@@ -139,7 +176,7 @@ impl PushQueue {
     /// The next request. `None` after [`PushQueue::close`].
     pub(super) fn poll_next(&self, context: &mut Context<'_>, now: Instant) -> Poll<Option<Bytes>> {
         let (next, PushMessage { id, message }) = loop {
-            let mut state = self.0.lock();
+            let mut state = self.state.lock();
             let Some(next) = state.waiting.pop_front() else {
                 if state.is_closed {
                     return Poll::Ready(None);
@@ -147,16 +184,19 @@ impl PushQueue {
                 state.waker = Some(context.waker().clone());
                 return Poll::Pending;
             };
-            state.queued.remove(&next);
+            let changed_at = state.queued.remove(&next).unwrap_or(now);
             // The instances of a service may have to be encoded first.
             drop(state);
             if let Some(message) = next.encode() {
+                if matches!(next, Push::Config(_) | Push::Service(_) | Push::Fuzzy(_)) {
+                    self.traffic.record_push(now.saturating_duration_since(changed_at));
+                }
                 break (next, message);
             }
         };
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         match next {
-            Push::Fuzzy(_) => state.push(next.clone()),
+            Push::Fuzzy(_) => state.push(next.clone(), now),
             Push::Service(_) => _ = SENT_LISTS.fetch_add(1, Ordering::Relaxed),
             _ => {}
         }
@@ -170,7 +210,7 @@ impl PushQueue {
 
     /// The client has answered a request.
     pub(super) fn acknowledge(&self, id: &str, is_success: bool) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let Some((push, _)) = id.parse().ok().and_then(|id: u64| state.sent.remove(&id)) else {
             return;
         };
@@ -186,7 +226,7 @@ impl PushQueue {
 
     /// Repeats the requests that were not acknowledged in time.
     pub(super) fn repeat_overdue(&self, now: Instant) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         if state.sent.values().all(|(_, deadline)| *deadline > now) {
             return;
         }
@@ -202,10 +242,11 @@ impl PushQueue {
 }
 
 impl QueueState {
-    fn push(&mut self, push: Push) {
+    fn push(&mut self, push: Push, changed_at: Instant) {
         // A watch queues itself again, so a closed stream would not end.
         let is_endless = self.is_closed && matches!(push, Push::Fuzzy(_));
-        if !is_endless && self.queued.insert(push.clone()) {
+        if !is_endless && let Entry::Vacant(entry) = self.queued.entry(push.clone()) {
+            entry.insert(changed_at);
             self.waiting.push_back(push);
             self.wake();
         }
@@ -219,7 +260,7 @@ impl QueueState {
         }
         // A client that does not answer the first two is recognised by its silence. Not all clients know the third.
         if !matches!(push, Push::Abilities | Push::Detection | Push::Reset) {
-            self.push(push);
+            self.push(push, Instant::now());
         }
     }
 

@@ -9,6 +9,7 @@ use orana_core::{BoxFuture, EncodedArguments, GrpcStatus, MethodKind, RpcError, 
 use orana_rpc::messages::request_stream;
 use orana_rpc::{Context, MethodDefinition, Service, ServiceDefinition};
 use orana_wire::nacos::Payload;
+use orana_wire::nacos::server_response::is_error;
 
 use super::NacosGrpcFrontend;
 use super::client_stream::ClientStream;
@@ -84,9 +85,12 @@ impl Service for RequestService {
     fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(async move {
             let caller = caller()?;
+            let traffic = &self.frontend.traffic;
             let payload = Payload::read(arguments.bytes())
+                .inspect_err(|_| traffic.record_request(true))
                 .map_err(|error| RpcError::from_status(GrpcStatus::INVALID_ARGUMENT, error))?;
             let answer = request::answer(&self.frontend, caller, &payload).await;
+            traffic.record_request(is_error(&answer));
             Ok(RpcReply::protobuf(answer.write().into()))
         })
     }

@@ -131,10 +131,10 @@ impl ServiceTopics {
         })
     }
 
-    fn publish(&self, topic: &Arc<ServiceTopic>) {
+    fn publish(&self, topic: &Arc<ServiceTopic>, changed_at: std::time::Instant) {
         if let Some(entry) = self.topics.lock().get(&topic.id) {
             for queue in entry.subscribers.values() {
-                queue.push(Push::Service(topic.clone()));
+                queue.push_change(Push::Service(topic.clone()), changed_at);
             }
         }
     }
@@ -159,6 +159,7 @@ async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSub
     let mut next_message = Instant::now();
     loop {
         changes.changed().await;
+        let changed_at = std::time::Instant::now();
         sleep_until(next_message).await;
         next_message = Instant::now() + MERGE_INTERVAL;
         let list = changes.current(&filter, NameStyle::Plain);
@@ -177,7 +178,7 @@ async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSub
         });
         *topic.latest.lock() = message;
         match topics.upgrade() {
-            Some(topics) => topics.publish(topic),
+            Some(topics) => topics.publish(topic, changed_at),
             None => return,
         }
     }

@@ -23,6 +23,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::frontend::gzip;
 use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingService, NamingSubscription};
+use crate::traffic::TrafficCounters;
 
 /// A subscription ends this time after the last question. Clients ask every 10 s.
 const SUBSCRIPTION_TIME: Duration = Duration::from_secs(25);
@@ -61,6 +62,7 @@ pub(crate) struct UdpPushTask {
     naming: Arc<NamingService>,
     subscriptions: mpsc::Receiver<PushRequest>,
     budget: Arc<SubscriptionBudget>,
+    traffic: Arc<TrafficCounters>,
     /// The clients of each list.
     clients: HashMap<PushTopic, HashMap<SocketAddr, PushClient, RandomState>, RandomState>,
 }
@@ -82,13 +84,18 @@ struct PushPacket<'a> {
 
 impl UdpPushes {
     /// The caller must run the task.
-    pub(crate) fn new(naming: Arc<NamingService>, budget: Arc<SubscriptionBudget>) -> (UdpPushes, UdpPushTask) {
+    pub(crate) fn new(
+        naming: Arc<NamingService>,
+        budget: Arc<SubscriptionBudget>,
+        traffic: Arc<TrafficCounters>,
+    ) -> (UdpPushes, UdpPushTask) {
         let (sender, receiver) = mpsc::channel(MAX_PENDING);
         let task = UdpPushTask {
             naming,
             subscriptions: receiver,
             clients: HashMap::default(),
             budget,
+            traffic,
         };
         (UdpPushes { subscriptions: sender }, task)
     }
@@ -124,14 +131,15 @@ impl UdpPushes {
 /// Returns the subscription after a change, or after a while.
 fn wait_for_change(topic: PushTopic, mut subscription: NamingSubscription) -> BoxFuture<'static, TopicChange> {
     Box::pin(async move {
-        let has_changed = timeout(SUBSCRIPTION_TIME, subscription.changed()).await.is_ok();
-        if has_changed {
+        let changed = timeout(SUBSCRIPTION_TIME, subscription.changed()).await;
+        let changed_at = changed.is_ok().then(Instant::now);
+        if changed_at.is_some() {
             sleep(PUSH_DELAY).await;
         }
         TopicChange {
             topic,
             subscription,
-            has_changed,
+            changed_at,
         }
     })
 }
@@ -139,7 +147,8 @@ fn wait_for_change(topic: PushTopic, mut subscription: NamingSubscription) -> Bo
 struct TopicChange {
     topic: PushTopic,
     subscription: NamingSubscription,
-    has_changed: bool,
+    /// `None` if the service has not changed.
+    changed_at: Option<Instant>,
 }
 
 impl UdpPushTask {
@@ -162,15 +171,16 @@ impl UdpPushTask {
                     }
                 }
                 Some(change) = changes.next() => {
-                    let TopicChange { topic, mut subscription, has_changed } = change;
+                    let TopicChange { topic, mut subscription, changed_at } = change;
                     let clients = self.live_clients(&topic);
                     if clients.is_empty() {
                         self.clients.remove(&topic);
                         continue;
                     }
-                    if has_changed && let Some(socket) = &socket {
+                    if let Some(changed_at) = changed_at && let Some(socket) = &socket {
                         let filter = InstanceFilter { clusters: topic.clusters.clone(), healthy_only: false };
                         push(socket, &subscription.current(&filter, NameStyle::Grouped), &clients).await;
+                        clients.iter().for_each(|_| self.traffic.record_push(changed_at.elapsed()));
                     }
                     changes.push(wait_for_change(topic, subscription));
                 }

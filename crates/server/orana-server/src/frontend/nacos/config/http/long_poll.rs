@@ -1,7 +1,7 @@
 //! The long poll of clients of Nacos 1.x: the response arrives when one of their configurations has changed.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -30,8 +30,15 @@ struct PolledConfig {
     subscription: ConfigSubscription,
 }
 
+/// Wakes the request after a change of one of its configurations.
+#[derive(Default)]
+struct ChangeSignal {
+    wakeup: Notify,
+    first_change: OnceLock<Instant>,
+}
+
 pub(super) async fn listen(request: ConfigRequest) -> Response {
-    let changed = Arc::new(Notify::new());
+    let changed = Arc::<ChangeSignal>::default();
     let polled = match subscribe(&request, &changed) {
         Ok(polled) => polled,
         Err(error) => return failure(ApiVersion::V1, &error),
@@ -48,7 +55,7 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
             if !keys.is_empty() {
                 return keys;
             }
-            changed.notified().await;
+            changed.wakeup.notified().await;
         }
     };
     let mut stopping = request.frontend.stopping.clone();
@@ -66,10 +73,13 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
             _ = stopping.wait_for(|stopping| *stopping) => Vec::new(),
         },
     };
+    if let Some(changed_at) = changed.first_change.get().filter(|_| !keys.is_empty()) {
+        request.frontend.grpc.traffic.record_push(changed_at.elapsed());
+    }
     write_changed_configs(keys).into_response()
 }
 
-fn subscribe(request: &ConfigRequest, changed: &Arc<Notify>) -> Result<Vec<PolledConfig>, ConfigError> {
+fn subscribe(request: &ConfigRequest, changed: &Arc<ChangeSignal>) -> Result<Vec<PolledConfig>, ConfigError> {
     let text = request.parameters.find(&["Listening-Configs"]).unwrap_or_default();
     let contexts =
         read_listening_configs(text).map_err(|error| ConfigError::Invalid(format!("invalid probeModify: {error}")))?;
@@ -93,7 +103,10 @@ fn subscribe(request: &ConfigRequest, changed: &Arc<Notify>) -> Result<Vec<Polle
     let polled = contexts.into_iter().map(|context| {
         let id = config_id_of_key(&context.key)?;
         let changed = changed.clone();
-        let on_change = move || changed.notify_one();
+        let on_change = move || {
+            changed.first_change.get_or_init(Instant::now);
+            changed.wakeup.notify_one();
+        };
         Ok(PolledConfig {
             key: context.key,
             md5: context.md5,

@@ -1,0 +1,237 @@
+//! The clients of each member with all that they follow.
+//!
+//! Thousands of clients follow the same few lists, so a report names each subject once, and its clients refer to it.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+use ahash::RandomState;
+use orana_access::Frontend;
+use orana_state::{LeaseId, ServiceDirectory};
+use serde::{Deserialize, Serialize};
+
+use super::{ClientLabel, ListReads, Question, TOPIC};
+use crate::{Catalog, ConfigId};
+
+/// What a report says about the subjects that clients follow.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ClientScope {
+    /// Only their number.
+    #[default]
+    Counts,
+    /// All of them.
+    All,
+    /// Which of these nodes ZooKeeper clients watch.
+    Nodes(Vec<Arc<str>>),
+}
+
+/// Something that clients follow.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum FollowedSubject {
+    /// A list of instances.
+    List {
+        /// Its directory.
+        directory: ServiceDirectory,
+        /// As in [`Subscriber::service`](super::Subscriber::service).
+        service: Option<Arc<str>>,
+    },
+    /// All applications at once, as Eureka clients read them.
+    AllApplications,
+    /// A configuration or a rule.
+    Config(ConfigId),
+    /// A node with a watch of a ZooKeeper client. It may be a list or a configuration.
+    Node(Arc<str>),
+}
+
+/// One subject of one client.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct FollowedEntry {
+    /// The position in [`ClientReport::subjects`].
+    pub subject: usize,
+    /// The client has all changes up to this revision; `None` if it has the present version.
+    pub revision: Option<i64>,
+}
+
+/// A connection, or all processes of one host that poll.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ReportedClient {
+    /// Its protocol.
+    pub frontend: Frontend,
+    /// Its connection; port 0 if it polls.
+    pub address: SocketAddr,
+    /// What it has said about itself.
+    pub label: ClientLabel,
+    /// The lease that owns its registrations.
+    pub lease: Option<LeaseId>,
+    /// The start of its connection, in milliseconds since 1970.
+    pub connected_at: Option<i64>,
+    /// The number of its subjects, in each scope.
+    pub follow_count: usize,
+    /// Its subjects within the scope.
+    pub follows: Vec<FollowedEntry>,
+}
+
+/// The clients of one member.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ClientReport {
+    /// What any of them follows.
+    pub subjects: Vec<FollowedSubject>,
+    /// In no order.
+    pub clients: Vec<ReportedClient>,
+}
+
+/// The answer of one member.
+#[derive(Debug)]
+pub struct MemberClients {
+    /// The address of the member; empty in a cluster of one.
+    pub address: String,
+    /// `None` if it did not answer.
+    pub report: Option<ClientReport>,
+}
+
+/// Collects the report of this member from its front-ends.
+pub struct ClientCollector<'s> {
+    scope: &'s ClientScope,
+    report: ClientReport,
+    subject_positions: HashMap<FollowedSubject, usize, RandomState>,
+    client_positions: HashMap<(Frontend, SocketAddr), usize, RandomState>,
+}
+
+/// Adds facts to one client of a [`ClientCollector`].
+pub struct CollectedClient<'c> {
+    client: &'c mut ReportedClient,
+    wants_all: bool,
+    subjects: &'c mut Vec<FollowedSubject>,
+    subject_positions: &'c mut HashMap<FollowedSubject, usize, RandomState>,
+}
+
+impl<'s> ClientCollector<'s> {
+    /// What the report must contain.
+    pub fn scope(&self) -> &'s ClientScope {
+        self.scope
+    }
+
+    /// The client with this connection, or with port 0 the pollers of a host. It is added if it is new.
+    pub fn client(&mut self, frontend: Frontend, address: SocketAddr) -> CollectedClient<'_> {
+        let address = SocketAddr::new(address.ip().to_canonical(), address.port());
+        let clients = &mut self.report.clients;
+        let position = *self.client_positions.entry((frontend, address)).or_insert_with(|| {
+            clients.push(ReportedClient {
+                frontend,
+                address,
+                label: ClientLabel::default(),
+                lease: None,
+                connected_at: None,
+                follow_count: 0,
+                follows: Vec::new(),
+            });
+            clients.len() - 1
+        });
+        CollectedClient {
+            client: &mut clients[position],
+            wants_all: *self.scope == ClientScope::All,
+            subjects: &mut self.report.subjects,
+            subject_positions: &mut self.subject_positions,
+        }
+    }
+
+    /// The client of an HTTP request. Only a stream of the API keeps its connection.
+    pub(crate) fn http_client(&mut self, frontend: Frontend, address: SocketAddr) -> CollectedClient<'_> {
+        let port = if frontend == Frontend::Http { address.port() } else { 0 };
+        self.client(frontend, SocketAddr::new(address.ip(), port))
+    }
+}
+
+impl CollectedClient<'_> {
+    /// Adds what the client has said about itself, as far as it is not known yet.
+    pub fn describe(&mut self, label: &ClientLabel) {
+        let known = &mut self.client.label;
+        known.application = known.application.take().or_else(|| label.application.clone());
+        known.version = known.version.take().or_else(|| label.version.clone());
+    }
+
+    /// Sets the start of its connection, in milliseconds since 1970, and the lease of that connection.
+    pub fn set_connection(&mut self, connected_at: i64, lease: Option<LeaseId>) {
+        self.client.connected_at = Some(connected_at);
+        self.client.lease = lease.or(self.client.lease);
+    }
+
+    /// Counts a subject, and names it if the scope has all subjects. `read` returns it with the value of
+    /// [`FollowedEntry::revision`].
+    pub fn follow(&mut self, read: impl FnOnce() -> (FollowedSubject, Option<i64>)) {
+        self.count(1);
+        if self.wants_all {
+            let (subject, revision) = read();
+            self.name(subject, revision);
+        }
+    }
+
+    /// Counts subjects without naming them.
+    pub fn count(&mut self, subjects: usize) {
+        self.client.follow_count += subjects;
+    }
+
+    /// Names a subject without counting it.
+    pub fn name(&mut self, subject: FollowedSubject, revision: Option<i64>) {
+        let subjects = &mut *self.subjects;
+        let subject = *self.subject_positions.entry(subject).or_insert_with_key(|subject| {
+            subjects.push(subject.clone());
+            subjects.len() - 1
+        });
+        self.client.follows.push(FollowedEntry { subject, revision });
+    }
+}
+
+impl ListReads {
+    fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
+        for ((frontend, address), reads) in &self.clients.lock().by_client {
+            let mut client = collector.http_client(*frontend, *address);
+            client.describe(&reads.label);
+            for last in reads.lists.values() {
+                client.follow(|| {
+                    let subject = match last.directory.clone() {
+                        Some(directory) => FollowedSubject::List {
+                            directory,
+                            service: last.service.clone(),
+                        },
+                        None => FollowedSubject::AllApplications,
+                    };
+                    (subject, Some(last.revision))
+                });
+            }
+        }
+    }
+}
+
+impl Catalog {
+    /// The clients of all members, this one first.
+    pub async fn clients(&self, scope: ClientScope) -> Vec<MemberClients> {
+        // Writing to memory cannot fail.
+        let question = postcard::to_allocvec(&Question::Clients(scope)).unwrap_or_default();
+        let answers = self.member.query_members(TOPIC, &question).await.into_iter();
+        let decoded = answers.map(|answer| MemberClients {
+            address: answer.address,
+            report: answer.result.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok()),
+        });
+        decoded.collect()
+    }
+
+    /// The clients of this member. Blocks.
+    pub fn own_clients(&self, scope: &ClientScope) -> ClientReport {
+        let mut collector = ClientCollector {
+            scope,
+            report: ClientReport::default(),
+            subject_positions: HashMap::default(),
+            client_positions: HashMap::default(),
+        };
+        for source in self.sources() {
+            source.collect_clients(&mut collector);
+        }
+        self.list_reads.prune(Instant::now());
+        self.list_reads.collect_clients(&mut collector);
+        self.feed.configs.collect_clients(&mut collector);
+        collector.report
+    }
+}

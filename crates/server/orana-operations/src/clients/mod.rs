@@ -1,0 +1,117 @@
+//! The clients of all members, with what they register and follow.
+//!
+//! ```text
+//!  reports of the members ─▶ subjects.rs: what the caller may see of them ─┐
+//!  registrations in the snapshot ──────────────────────────────────────────┴─▶ table.rs ─▶ rows of the API
+//! ```
+
+mod subjects;
+mod table;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::clients::{Client, ClientDetails, ClientList, GetClient, ListClients};
+use orana_api::message;
+use orana_catalog::{ClientScope, Snapshot};
+
+pub(crate) use self::table::{ClientTable, KnownClient};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations};
+
+fn has_words(client: &Client, words: &SearchWords) -> bool {
+    let application = client.application.as_deref().unwrap_or_default();
+    let sdk = client.sdk.as_deref().unwrap_or_default();
+    words.is_empty() || words.occur_in(&format!("{} {application} {sdk}", client.id))
+}
+
+/// The client with this id, or the only one with this address.
+fn find_client<'t>(table: &'t ClientTable, name: &str) -> OperationResult<&'t KnownClient> {
+    if let Some(client) = table.clients.iter().find(|client| client.id() == name) {
+        return Ok(client);
+    }
+    let at_address = table.clients.iter().filter(|client| client.is_at(name));
+    match at_address.collect::<Vec<_>>()[..] {
+        [client] => Ok(client),
+        [] => Err(OperationError::not_found(message!(
+            "unknown-client",
+            "there is no client `{name}`; it may have disconnected",
+            name = crate::shorten(&name)
+        ))),
+        ref several => Err(OperationError::conflict(message!(
+            "several-clients",
+            "{count} clients have the address `{name}`; name one by its id",
+            count = several.len(),
+            name = name
+        ))),
+    }
+}
+
+impl Operations {
+    /// Lists the clients of all members. A caller with patterns gets those that use something within them.
+    pub async fn list_clients(self: &Arc<Self>, caller: &Caller, request: ListClients) -> OperationResult<ClientList> {
+        let pages = self.pages(&request);
+        self.with_clients(caller, ClientScope::All, move |table, _, _| {
+            let namespace = request.namespace.as_deref();
+            let in_namespace = table.clients.iter().filter(|client| client.belongs_to(namespace));
+            let mut rows: Vec<Client> = in_namespace.map(|client| client.describe(namespace)).collect();
+            let mut protocols: BTreeMap<String, usize> = BTreeMap::new();
+            for row in &rows {
+                *protocols.entry(row.protocol.to_string()).or_default() += 1;
+            }
+            let behind = rows.iter().filter(|row| row.behind > 0).count();
+            let words = SearchWords::new(request.q.as_deref());
+            rows.retain(|row| request.protocol.is_none_or(|wanted| row.protocol == wanted) && has_words(row, &words));
+            let selected = pages.of(&rows)?;
+            Ok(ClientList {
+                page: selected.page,
+                protocols,
+                behind,
+                silent_members: table.silent_members,
+                clients: selected.rows,
+            })
+        })
+        .await
+    }
+
+    /// Shows one client with what it registers, follows and owns.
+    pub async fn get_client(self: &Arc<Self>, caller: &Caller, request: GetClient) -> OperationResult<ClientDetails> {
+        let pages = self.pages(&request);
+        self.with_clients(caller, ClientScope::All, move |table, snapshot, caller| {
+            let client = find_client(&table, &request.id)?;
+            let mut uses = client.uses();
+            if let Some(lease) = client.lease {
+                uses.extend(subjects::owned_nodes(&snapshot.state, lease, caller));
+            }
+            let words = SearchWords::new(request.q.as_deref());
+            uses.retain(|one| words.occur_in(&one.name));
+            uses.sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
+            let selected = pages.of(&uses)?;
+            Ok(ClientDetails {
+                page: selected.page,
+                client: client.describe(None),
+                uses: selected.rows,
+            })
+        })
+        .await
+    }
+
+    /// Asks all members for their clients, and runs `work` on a thread that may block.
+    pub(crate) async fn with_clients<T: Send + 'static>(
+        self: &Arc<Self>,
+        caller: &Caller,
+        scope: ClientScope,
+        work: impl FnOnce(ClientTable, &Snapshot, &Caller) -> OperationResult<T> + Send + 'static,
+    ) -> OperationResult<T> {
+        // The snapshot is older than the reports, so a client that was current counts as current.
+        let snapshot = self.catalog.snapshot().await?;
+        let mut answers = self.catalog.clients(scope).await;
+        for answer in &mut answers {
+            answer.address = self.member_name(&answer.address);
+        }
+        let caller = caller.clone();
+        self.blocking(move |_| work(ClientTable::new(answers, &snapshot, &caller), &snapshot, &caller))
+            .await
+    }
+}

@@ -1,0 +1,193 @@
+//! Translates what clients follow and own into services, configurations and nodes. It leaves out what the caller may
+//! not see.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use ahash::RandomState;
+use orana_access::Caller;
+use orana_api::clients::{ClientUse, UseKind, UseState};
+use orana_catalog::{Config, ConfigId, FollowedSubject, Service, ServiceId, Snapshot};
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceKey, percent};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{LeaseId, ServiceDirectory, State, is_service_directory, path};
+
+use crate::tree::rights;
+
+/// One subject, shared by all clients of a member that follow it.
+#[derive(Debug)]
+pub(super) struct ResolvedSubject {
+    /// With the state of a client that has the present version.
+    pub(super) row: ClientUse,
+    /// A client with an older revision is behind.
+    pub(super) revision: i64,
+    /// The path, if it is a watch of a ZooKeeper client.
+    pub(super) node: Option<Arc<str>>,
+}
+
+pub(super) struct SubjectResolver<'s> {
+    snapshot: &'s Snapshot,
+    caller: &'s Caller,
+    services: HashMap<&'s ServiceDirectory, Vec<&'s Service>, RandomState>,
+}
+
+pub(super) fn plain_use(kind: UseKind, namespace: &str, name: String) -> ClientUse {
+    ClientUse {
+        kind,
+        namespace: namespace.to_owned(),
+        name,
+        group: None,
+        service: None,
+        address: None,
+        state: None,
+        instances: None,
+        since: None,
+    }
+}
+
+pub(super) fn service_use(kind: UseKind, id: &ServiceId) -> ClientUse {
+    ClientUse {
+        group: Some(id.group.to_string()),
+        service: Some(id.to_string()),
+        ..plain_use(kind, &id.namespace, id.short_name().into_owned())
+    }
+}
+
+/// The ephemeral nodes of a lease that are no registrations.
+pub(super) fn owned_nodes(state: &State, lease: LeaseId, caller: &Caller) -> Vec<ClientUse> {
+    let others = state
+        .owned_paths(lease)
+        .filter(|owned| !is_service_directory(path::parent(owned)));
+    let rows = others.filter_map(|owned| {
+        Some(ClientUse {
+            since: state.node(&owned).map(|node| node.stat().ctime),
+            ..plain_use(
+                UseKind::Owns,
+                PUBLIC_NAMESPACE,
+                rights::shown_path(state, &owned, caller)?,
+            )
+        })
+    });
+    rows.collect()
+}
+
+/// The id that a service would have in this directory.
+fn missing_service(directory: &ServiceDirectory, name: Option<&str>) -> ServiceId {
+    let (_, interface) = path::split(path::parent(&directory.path)).unwrap_or_default();
+    let interface = percent::decode(interface).unwrap_or(interface.into());
+    let key = tree::category_of_directory(&directory.path).map(|_| ServiceKey::new(&interface, None, None));
+    let id = ServiceId::of_directory(directory, key.as_ref());
+    match name {
+        Some(name) => ServiceId::new(&id.namespace, &id.group, name),
+        None => id,
+    }
+}
+
+fn lists_instances(path: &str) -> bool {
+    tree::category_of_directory(path) == Some(Category::Providers) || tree::is_application_directory(path)
+}
+
+impl ResolvedSubject {
+    fn new(row: ClientUse, revision: i64) -> ResolvedSubject {
+        ResolvedSubject {
+            row,
+            revision,
+            node: None,
+        }
+    }
+}
+
+impl<'s> SubjectResolver<'s> {
+    pub(super) fn new(snapshot: &'s Snapshot, caller: &'s Caller) -> SubjectResolver<'s> {
+        let mut services: HashMap<_, Vec<&Service>, RandomState> = HashMap::default();
+        for service in snapshot.services.iter() {
+            services.entry(service.id.directory()).or_default().push(service);
+        }
+        SubjectResolver {
+            snapshot,
+            caller,
+            services,
+        }
+    }
+
+    /// A directory can have several versions of a service, so one subject can have several rows.
+    pub(super) fn resolve(&self, subject: &FollowedSubject) -> Vec<ResolvedSubject> {
+        match subject {
+            FollowedSubject::List { directory, service } => self.lists(directory, service.as_deref()),
+            FollowedSubject::Config(id) => Vec::from_iter(self.config(id)),
+            FollowedSubject::AllApplications if self.caller.patterns().is_some() => Vec::new(),
+            FollowedSubject::AllApplications => {
+                let row = plain_use(UseKind::SubscribesToAll, PUBLIC_NAMESPACE, String::new());
+                vec![ResolvedSubject::new(row, 0)]
+            }
+            FollowedSubject::Node(path) => {
+                let mut resolved = self.node(path);
+                for one in &mut resolved {
+                    one.node = Some(path.clone());
+                }
+                resolved
+            }
+        }
+    }
+
+    fn lists(&self, directory: &ServiceDirectory, name: Option<&str>) -> Vec<ResolvedSubject> {
+        let in_directory = self.services.get(directory).into_iter().flatten();
+        let followed = in_directory.filter(|service| name.is_none_or(|name| *service.id.name == *name));
+        let followed: Vec<&Service> = followed.copied().collect();
+        if followed.is_empty() && self.caller.sees(&directory.namespace, &directory.path) {
+            let row = ClientUse {
+                service: None,
+                state: Some(UseState::Missing),
+                ..service_use(UseKind::Subscribes, &missing_service(directory, name))
+            };
+            return vec![ResolvedSubject::new(row, 0)];
+        }
+        let visible = followed.into_iter().filter(|service| service.is_visible(self.caller));
+        let resolved = visible.map(|service| {
+            let row = ClientUse {
+                state: Some(UseState::Current),
+                instances: Some(service.taking_calls),
+                ..service_use(UseKind::Subscribes, &service.id)
+            };
+            ResolvedSubject::new(row, service.revision)
+        });
+        resolved.collect()
+    }
+
+    fn config(&self, id: &ConfigId) -> Option<ResolvedSubject> {
+        if !id.is_visible(&self.snapshot.services, self.caller) {
+            return None;
+        }
+        // A damaged record exists, too.
+        let is_missing = Config::read(&self.snapshot.state, id).is_ok_and(|config| !config.exists());
+        let row = ClientUse {
+            group: Some(id.group.to_string()),
+            state: Some(if is_missing {
+                UseState::Missing
+            } else {
+                UseState::Current
+            }),
+            ..plain_use(UseKind::Listens, &id.namespace, id.shown_key())
+        };
+        // Front-ends name a revision only for a listener that is behind.
+        Some(ResolvedSubject::new(row, i64::MAX))
+    }
+
+    fn node(&self, path: &str) -> Vec<ResolvedSubject> {
+        if lists_instances(path) {
+            return self.lists(&ServiceDirectory::new(PUBLIC_NAMESPACE, path), None);
+        }
+        if let Some(id) = rights::config_at(path) {
+            return Vec::from_iter(self.config(&id));
+        }
+        let shown = rights::shown_path(&self.snapshot.state, path, self.caller);
+        Vec::from_iter(shown.map(|shown| {
+            let row = ClientUse {
+                state: self.snapshot.state.node(path).is_none().then_some(UseState::Missing),
+                ..plain_use(UseKind::Watches, PUBLIC_NAMESPACE, shown)
+            };
+            ResolvedSubject::new(row, 0)
+        }))
+    }
+}

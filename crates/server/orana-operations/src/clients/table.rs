@@ -1,0 +1,319 @@
+//! Joins the reports of the members and the registrations in the state into one list of clients.
+//!
+//! A registration belongs to the connection that holds its lease. Without one, it belongs to its host: HTTP clients
+//! keep no connection, so nothing else ties their renewals to their polls.
+
+use std::collections::{BTreeSet, HashMap};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use ahash::RandomState;
+use orana_access::{Caller, Frontend};
+use orana_api::Protocol;
+use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
+use orana_catalog::{ClientLabel, ClientReport, Instance, MemberClients, Registration, Service, Snapshot};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{ClientProtocol, InstanceAddress, LeaseId};
+
+use super::subjects::{ResolvedSubject, SubjectResolver, service_use};
+use crate::inventory::{describe_frontend, may_read_details};
+
+/// The clients that the caller may see.
+pub(crate) struct ClientTable {
+    /// By address.
+    pub(crate) clients: Vec<KnownClient>,
+    pub(crate) silent_members: Vec<String>,
+}
+
+pub(crate) struct KnownClient {
+    key: ClientKey,
+    kind: ClientKind,
+    label: ClientLabel,
+    member: Option<String>,
+    /// Milliseconds since 1970.
+    since: Option<i64>,
+    /// That of its connection.
+    pub(crate) lease: Option<LeaseId>,
+    /// Those of its registrations.
+    registration_leases: Vec<LeaseId>,
+    follows: Vec<Following>,
+    registered: Vec<ClientUse>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct ClientKey {
+    protocol: Protocol,
+    host: String,
+    /// 0 for all clients of a host that keep no connection.
+    port: u16,
+}
+
+struct Following {
+    subject: Arc<ResolvedSubject>,
+    is_behind: bool,
+}
+
+#[derive(Default)]
+struct TableBuilder {
+    clients: Vec<KnownClient>,
+    by_key: HashMap<ClientKey, usize, RandomState>,
+    by_lease: HashMap<LeaseId, usize, RandomState>,
+}
+
+fn kind_of_connection(frontend: Frontend, port: u16) -> ClientKind {
+    match frontend {
+        _ if port == 0 => ClientKind::Poll,
+        Frontend::ZooKeeper => ClientKind::Session,
+        Frontend::Nacos => ClientKind::Grpc,
+        Frontend::Dubbo => ClientKind::Connection,
+        Frontend::Eureka | Frontend::Http => ClientKind::Stream,
+    }
+}
+
+/// The client of a registration whose lease no connection holds. An import is no client.
+fn unconnected_client(registration: &Registration) -> Option<(Protocol, ClientKind)> {
+    match registration.protocol {
+        None => Some((Protocol::ZooKeeper, ClientKind::Disconnected)),
+        Some(ClientProtocol::Nacos) if registration.client.is_some() => {
+            Some((Protocol::Nacos, ClientKind::Disconnected))
+        }
+        Some(ClientProtocol::Nacos) => Some((Protocol::Nacos, ClientKind::Renewal)),
+        Some(ClientProtocol::Eureka) => Some((Protocol::Eureka, ClientKind::Renewal)),
+        Some(ClientProtocol::Http) => Some((Protocol::Http, ClientKind::Renewal)),
+        Some(ClientProtocol::Import) => None,
+    }
+}
+
+impl ClientTable {
+    pub(super) fn new(answers: Vec<MemberClients>, snapshot: &Snapshot, caller: &Caller) -> ClientTable {
+        let resolver = SubjectResolver::new(snapshot, caller);
+        let mut builder = TableBuilder::default();
+        let mut silent_members = Vec::new();
+        for answer in answers {
+            match answer.report {
+                Some(report) => builder.add_report(&answer.address, report, &resolver),
+                None => silent_members.push(answer.address),
+            }
+        }
+        let readable = |service: &&Arc<Service>| service.is_visible(caller) && may_read_details(service, caller);
+        for service in snapshot.services.iter().filter(readable) {
+            for instance in service.instances.iter() {
+                builder.add_instance(service, instance, UseKind::Registers);
+            }
+            for instance in service.registered_consumers.iter() {
+                builder.add_instance(service, instance, UseKind::Calls);
+            }
+        }
+        let mut clients = builder.clients;
+        if caller.patterns().is_some() {
+            clients.retain(|client| client.rows().next().is_some());
+        }
+        clients.sort_by_cached_key(|client| {
+            let ClientKey { protocol, host, port } = client.key.clone();
+            (host.parse::<IpAddr>().ok(), host, protocol, port)
+        });
+        ClientTable {
+            clients,
+            silent_members,
+        }
+    }
+}
+
+impl TableBuilder {
+    /// The position of a client, which is added if it is new.
+    fn position(&mut self, key: ClientKey, kind: ClientKind) -> usize {
+        let clients = &mut self.clients;
+        *self.by_key.entry(key).or_insert_with_key(|key| {
+            clients.push(KnownClient {
+                key: key.clone(),
+                kind,
+                label: ClientLabel::default(),
+                member: None,
+                since: None,
+                lease: None,
+                registration_leases: Vec::new(),
+                follows: Vec::new(),
+                registered: Vec::new(),
+            });
+            clients.len() - 1
+        })
+    }
+
+    fn add_report(&mut self, member: &str, report: ClientReport, resolver: &SubjectResolver<'_>) {
+        let resolve = |subject| resolver.resolve(subject).into_iter().map(Arc::new).collect();
+        let subjects: Vec<Vec<Arc<ResolvedSubject>>> = report.subjects.iter().map(resolve).collect();
+        for reported in report.clients {
+            let key = ClientKey {
+                protocol: describe_frontend(reported.frontend),
+                host: reported.address.ip().to_string(),
+                port: reported.address.port(),
+            };
+            let position = self.position(key, kind_of_connection(reported.frontend, reported.address.port()));
+            self.by_lease.extend(reported.lease.map(|lease| (lease, position)));
+            let client = &mut self.clients[position];
+            client.add_label(reported.label);
+            client.member.get_or_insert_with(|| member.to_owned());
+            client.since = reported.connected_at;
+            client.lease = reported.lease;
+            for entry in reported.follows {
+                let resolved = subjects.get(entry.subject).into_iter().flatten();
+                client.follows.extend(resolved.map(|subject| Following {
+                    is_behind: entry.revision.is_some_and(|revision| revision < subject.revision),
+                    subject: subject.clone(),
+                }));
+            }
+            client.remove_repeated_follows();
+        }
+    }
+
+    fn add_instance(&mut self, service: &Service, instance: &Instance, kind: UseKind) {
+        for registration in &instance.registrations {
+            let Some(lease) = registration.lease else {
+                continue;
+            };
+            let Some(position) = self.owner(instance, registration, lease) else {
+                continue;
+            };
+            let client = &mut self.clients[position];
+            let release = instance.release();
+            let sdk = if release.is_empty() {
+                String::new()
+            } else {
+                format!("Dubbo {release}")
+            };
+            client.add_label(ClientLabel::new(instance.application(), &sdk));
+            if client.key.port == 0 {
+                let registered_at = registration.registered_at;
+                client.since = Some(client.since.map_or(registered_at, |since| since.min(registered_at)));
+                client.registration_leases.push(lease);
+            }
+            let mut row = service_use(kind, &service.id);
+            row.since = Some(registration.registered_at);
+            if kind == UseKind::Registers {
+                row.address = Some(instance.address.to_string());
+                row.state = Some(if instance.takes_calls() {
+                    UseState::TakesCalls
+                } else {
+                    UseState::TakesNoCalls
+                });
+            }
+            client.registered.push(row);
+        }
+    }
+
+    fn owner(&mut self, instance: &Instance, registration: &Registration, lease: LeaseId) -> Option<usize> {
+        if let Some(position) = self.by_lease.get(&lease) {
+            return Some(*position);
+        }
+        let (protocol, kind) = unconnected_client(registration)?;
+        let host = instance.address.host.to_string();
+        Some(self.position(
+            ClientKey {
+                protocol,
+                host,
+                port: 0,
+            },
+            kind,
+        ))
+    }
+}
+
+impl KnownClient {
+    pub(crate) fn id(&self) -> String {
+        format!("{}-{}", self.key.protocol, self.address())
+    }
+
+    fn address(&self) -> String {
+        let address = InstanceAddress {
+            host: self.key.host.as_str().into(),
+            port: self.key.port,
+        };
+        address.to_string()
+    }
+
+    /// `address` is a host, with or without a port.
+    pub(super) fn is_at(&self, address: &str) -> bool {
+        self.key.host == address || self.address() == address
+    }
+
+    pub(crate) fn holds(&self, lease: LeaseId) -> bool {
+        self.lease == Some(lease) || self.registration_leases.contains(&lease)
+    }
+
+    pub(crate) fn watches(&self, path: &str) -> bool {
+        let mut follows = self.follows.iter();
+        follows.any(|following| following.subject.node.as_deref() == Some(path))
+    }
+
+    /// `None` stands for all namespaces.
+    pub(super) fn belongs_to(&self, namespace: Option<&str>) -> bool {
+        let Some(namespace) = namespace else {
+            return true;
+        };
+        let is_idle = self.rows().next().is_none();
+        self.rows().any(|row| row.namespace == namespace) || (is_idle && namespace == PUBLIC_NAMESPACE)
+    }
+
+    /// With the counts of one namespace, or of all.
+    pub(crate) fn describe(&self, namespace: Option<&str>) -> Client {
+        let is_counted = |row: &ClientUse| namespace.is_none_or(|namespace| row.namespace == namespace);
+        let count = |kinds: &[UseKind]| {
+            let counted = self.rows().filter(|row| kinds.contains(&row.kind) && is_counted(row));
+            counted.count()
+        };
+        let behind = self.follows.iter().filter(|following| following.is_behind);
+        let namespaces: BTreeSet<&str> = self.rows().map(|row| row.namespace.as_str()).collect();
+        Client {
+            id: self.id(),
+            host: self.key.host.clone(),
+            port: Some(self.key.port).filter(|port| *port != 0),
+            protocol: self.key.protocol,
+            kind: self.kind,
+            application: self.label.application.clone(),
+            sdk: self.label.version.clone(),
+            member: self.member.clone(),
+            since: self.since,
+            lease: self.lease.map(|lease| lease.to_string()),
+            namespaces: namespaces.into_iter().map(str::to_owned).collect(),
+            registrations: count(&[UseKind::Registers]),
+            subscriptions: count(&[UseKind::Subscribes, UseKind::SubscribesToAll]),
+            configs: count(&[UseKind::Listens]),
+            behind: behind.filter(|following| is_counted(&following.subject.row)).count(),
+        }
+    }
+
+    /// All that it registers and follows, with its own state of each.
+    pub(super) fn uses(&self) -> Vec<ClientUse> {
+        let followed = self.follows.iter().map(|following| {
+            let mut row = following.subject.row.clone();
+            if following.is_behind {
+                row.state = Some(UseState::Behind);
+            }
+            row
+        });
+        followed.chain(self.registered.iter().cloned()).collect()
+    }
+
+    fn rows(&self) -> impl Iterator<Item = &ClientUse> {
+        let followed = self.follows.iter().map(|following| &following.subject.row);
+        followed.chain(&self.registered)
+    }
+
+    fn add_label(&mut self, label: ClientLabel) {
+        self.label.application = self.label.application.take().or(label.application);
+        self.label.version = self.label.version.take().or(label.version);
+    }
+
+    /// A host can poll one list at several members, and a connection can follow several clusters of one service.
+    /// The newest reading counts.
+    fn remove_repeated_follows(&mut self) {
+        fn identity(following: &Following) -> (UseKind, &str, Option<&str>, &str, Option<&str>) {
+            let row = &following.subject.row;
+            let node = following.subject.node.as_deref();
+            (row.kind, &row.namespace, row.group.as_deref(), &row.name, node)
+        }
+        self.follows
+            .sort_by(|one, other| (identity(one), one.is_behind).cmp(&(identity(other), other.is_behind)));
+        self.follows.dedup_by(|one, other| identity(one) == identity(other));
+    }
+}

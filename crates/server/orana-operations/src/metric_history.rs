@@ -1,0 +1,194 @@
+//! The main series of `/metrics` in the last hour, for the charts of the console. Each member keeps its own in memory.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_access::{Caller, Frontend};
+use orana_api::cluster::{GetMetricHistory, MemberLoad, MetricHistory, MetricSample};
+use orana_api::{ProblemCode, message};
+use orana_catalog::ClientScope;
+use orana_member::panic_policy::Mutex;
+use orana_member::{DurationCounts, unix_ms};
+
+use crate::members::MemberQuery;
+use crate::{OperationError, OperationResult, Operations};
+
+const STEP: Duration = Duration::from_secs(10);
+/// One hour.
+const MAX_SAMPLES: usize = 360;
+const QUANTILE: f64 = 0.99;
+
+/// What the front-ends of this member report.
+pub struct FrontendReport {
+    /// Their connections, and the certificates.
+    pub load: MemberLoad,
+    /// One for each front-end.
+    pub traffic: [FrontendTraffic; Frontend::ALL.len()],
+}
+
+/// The totals of one front-end since the start.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct FrontendTraffic {
+    /// The requests of clients.
+    pub requests: u64,
+    /// Those that were refused or have failed.
+    pub errors: u64,
+    /// The events, lists and notices that were sent.
+    pub pushes: u64,
+    /// The times from a change to its push.
+    pub push_delays: DurationCounts,
+}
+
+/// The samples of this member, the oldest one first.
+#[derive(Default)]
+pub(crate) struct SampleRing(Mutex<VecDeque<MetricSample>>);
+
+/// The counters of this member at one time.
+#[derive(Clone, Default)]
+struct MetricReading {
+    /// Milliseconds since 1970.
+    at: i64,
+    traffic: [FrontendTraffic; Frontend::ALL.len()],
+    flushes: DurationCounts,
+    commits: DurationCounts,
+    clients: BTreeMap<String, usize>,
+}
+
+impl SampleRing {
+    fn push(&self, sample: MetricSample) {
+        let mut samples = self.0.lock();
+        if samples.len() == MAX_SAMPLES {
+            samples.pop_front();
+        }
+        samples.push_back(sample);
+    }
+}
+
+/// `elapsed` is the time between both readings.
+fn sample_between(earlier: &MetricReading, later: &MetricReading, elapsed: Duration) -> MetricSample {
+    let pairs = || earlier.traffic.iter().zip(&later.traffic);
+    // The four-letter word `srst` resets the counters of ZooKeeper.
+    let rate = |total: fn(&FrontendTraffic) -> u64| {
+        let growth: u64 = pairs().map(|(old, new)| total(new).saturating_sub(total(old))).sum();
+        growth as f64 / elapsed.as_secs_f64()
+    };
+    let millis = |counts: DurationCounts| counts.quantile(QUANTILE).map(|time| time.as_secs_f64() * 1_000.0);
+    let push_delays = pairs().fold(DurationCounts::default(), |all, (old, new)| {
+        all.plus(&new.push_delays.since(&old.push_delays))
+    });
+    MetricSample {
+        at: later.at,
+        requests: rate(|traffic| traffic.requests),
+        errors: rate(|traffic| traffic.errors),
+        pushes: rate(|traffic| traffic.pushes),
+        flush_p99_ms: millis(later.flushes.since(&earlier.flushes)),
+        commit_p99_ms: millis(later.commits.since(&earlier.commits)),
+        push_p99_ms: millis(push_delays),
+        clients: later.clients.clone(),
+    }
+}
+
+impl Operations {
+    /// Shows the main metrics of one member in the last hour.
+    pub async fn metric_history(
+        self: &Arc<Self>,
+        _: &Caller,
+        request: GetMetricHistory,
+    ) -> OperationResult<MetricHistory> {
+        let own = self.member.status().member.to_string();
+        let Some(member) = request.member.filter(|member| *member != own) else {
+            return Ok(self.own_history());
+        };
+        let members = self.member.members();
+        if !members.iter().any(|(report, _)| report.member.to_string() == member) {
+            let cause = message!("unknown-member", "the cluster has no such member");
+            return Err(OperationError::not_found(cause));
+        }
+        let mut answers = self.ask_members::<MetricHistory>(&MemberQuery::History(member)).await;
+        answers.pop().ok_or_else(|| {
+            let cause = message!("silent-member", "this member does not answer");
+            OperationError::new(ProblemCode::Unavailable, cause)
+        })
+    }
+
+    pub(crate) fn own_history(&self) -> MetricHistory {
+        MetricHistory {
+            member: self.member.status().member.to_string(),
+            step_ms: STEP.as_millis() as i64,
+            samples: self.samples.0.lock().iter().cloned().collect(),
+        }
+    }
+
+    /// Takes a sample after each step. Runs until it is dropped.
+    pub(crate) async fn sample_metrics(self: &Arc<Self>) {
+        let mut earlier = MetricReading::default();
+        let mut read_at = tokio::time::Instant::now();
+        loop {
+            tokio::time::sleep(STEP).await;
+            let Ok(later) = self.blocking(|operations| Ok(operations.read_metrics())).await else {
+                continue;
+            };
+            self.samples.push(sample_between(&earlier, &later, read_at.elapsed()));
+            read_at = tokio::time::Instant::now();
+            earlier = later;
+        }
+    }
+
+    fn read_metrics(&self) -> MetricReading {
+        let report = self.catalog.own_clients(&ClientScope::Counts);
+        let count = |frontend: Frontend| {
+            let clients = report.clients.iter().filter(|client| client.frontend == frontend);
+            (frontend.name().to_owned(), clients.count())
+        };
+        MetricReading {
+            at: unix_ms(),
+            traffic: (self.frontend_load)().traffic,
+            flushes: self.member.timings().flushes.counts(),
+            commits: self.member.timings().commits.counts(),
+            clients: Frontend::ALL.map(count).into(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_member::DurationHistogram;
+
+    use super::*;
+
+    #[test]
+    fn a_sample_has_only_what_happened_during_its_step() {
+        let flushes = DurationHistogram::default();
+        flushes.record(Duration::from_secs(2));
+        let mut earlier = MetricReading {
+            flushes: flushes.counts(),
+            ..MetricReading::default()
+        };
+        earlier.traffic[0].requests = 500;
+        earlier.traffic[1].requests = 100;
+        flushes.record(Duration::from_millis(4));
+        let mut later = MetricReading {
+            flushes: flushes.counts(),
+            ..MetricReading::default()
+        };
+        later.traffic[1].requests = 150;
+        let sample = sample_between(&earlier, &later, STEP);
+        assert_eq!(sample.requests, 5.0, "a counter that was reset adds nothing");
+        assert!(sample.flush_p99_ms.is_some_and(|millis| millis <= 5.0));
+        assert_eq!(sample.commit_p99_ms, None);
+    }
+
+    #[test]
+    fn the_ring_forgets_its_oldest_sample() {
+        let ring = SampleRing::default();
+        for at in 0..=MAX_SAMPLES as i64 {
+            ring.push(MetricSample {
+                at,
+                ..MetricSample::default()
+            });
+        }
+        let samples = ring.0.lock();
+        assert_eq!((samples.len(), samples[0].at), (MAX_SAMPLES, 1));
+    }
+}

@@ -1,0 +1,179 @@
+//! The problems of the members and of the cluster as a whole.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_access::Caller;
+use orana_api::cluster::{CentreMember, MemberState};
+use orana_api::overview::{OpenProblem, OpenProblemKind};
+use orana_member::panic_policy::Mutex;
+use orana_member::{StateUsage, unix_ms};
+
+use crate::Operations;
+
+/// A certificate that expires within this time is a problem.
+const CERTIFICATE_WARNING_MS: i64 = 30 * 86_400_000;
+/// The precision of the start of a problem while no operator looks.
+const WATCH_INTERVAL: Duration = Duration::from_secs(30);
+
+/// When this member first saw each open problem, in milliseconds since 1970.
+#[derive(Default)]
+pub(crate) struct ProblemStarts(Mutex<BTreeMap<(OpenProblemKind, String), i64>>);
+
+impl ProblemStarts {
+    /// Gives each problem its start, and forgets those that have ended.
+    fn stamp(&self, problems: &mut [OpenProblem], now: i64) {
+        let mut starts = self.0.lock();
+        let known = std::mem::take(&mut *starts);
+        for problem in problems {
+            let key = (problem.kind, problem.subject.clone());
+            let start = known.get(&key).copied().unwrap_or(now);
+            problem.at = Some(start);
+            starts.insert(key, start);
+        }
+    }
+}
+
+/// The part of its limit that the state has, in per cent, if that is too much.
+fn storage_alarm(member: &CentreMember) -> Option<usize> {
+    let usage = StateUsage {
+        bytes: member.load.state_bytes?,
+        max_bytes: member.load.state_limit_bytes?,
+    };
+    let percent = usage.bytes.saturating_mul(100) / usage.max_bytes.max(1);
+    usage.is_nearly_full().then_some(percent as usize)
+}
+
+/// The most urgent one comes first. `cut_off` is the address of this member, if it reaches no majority.
+fn find_problems(members: &[CentreMember], cut_off: Option<&str>, now: i64) -> Vec<OpenProblem> {
+    let mut problems = Vec::from_iter(cut_off.map(|name| OpenProblem::new(OpenProblemKind::NoMajority, name)));
+    for member in members {
+        let problem = |kind| OpenProblem::new(kind, &member.name);
+        match member.state {
+            MemberState::Unreachable => problems.push(problem(OpenProblemKind::Unreachable)),
+            MemberState::ReadOnly => problems.push(problem(OpenProblemKind::ReadOnly)),
+            MemberState::Ok => {}
+        }
+    }
+    for member in members {
+        problems.extend(member.load.slow_flush_ms.map(|millis| OpenProblem {
+            count: Some(millis as usize),
+            ..OpenProblem::new(OpenProblemKind::SlowDisk, &member.name)
+        }));
+    }
+    // All members have the same state, so one problem is enough.
+    let full = members
+        .iter()
+        .filter_map(|member| Some((storage_alarm(member)?, member)));
+    problems.extend(
+        full.max_by_key(|(percent, _)| *percent)
+            .map(|(percent, member)| OpenProblem {
+                count: Some(percent),
+                ..OpenProblem::new(OpenProblemKind::StorageNearLimit, &member.name)
+            }),
+    );
+    for member in members {
+        let expiry = member.load.certificate_expires_at;
+        if expiry.is_some_and(|at| at < now + CERTIFICATE_WARNING_MS) {
+            problems.push(OpenProblem {
+                until: expiry,
+                ..OpenProblem::new(OpenProblemKind::CertificateExpiry, &member.name)
+            });
+        }
+    }
+    problems
+}
+
+impl Operations {
+    /// The problems of members and cluster, the most urgent one first.
+    pub(crate) async fn server_problems(self: &Arc<Self>, caller: &Caller) -> Vec<OpenProblem> {
+        let mut problems = self.problems_of(&self.describe_members().await);
+        if !caller.is_guest() && !self.access.has_administrator() {
+            problems.push(OpenProblem::new(OpenProblemKind::NoAdministrator, &self.own_name()));
+        }
+        problems
+    }
+
+    pub(crate) fn problems_of(&self, members: &[CentreMember]) -> Vec<OpenProblem> {
+        // A server without other members has no majority only if its disk has failed, which is a problem of its own.
+        let is_cut_off = self.member.has_other_members() && !self.member.has_majority();
+        let now = unix_ms();
+        let mut problems = find_problems(members, is_cut_off.then(|| self.own_name()).as_deref(), now);
+        self.problem_starts.stamp(&mut problems, now);
+        problems
+    }
+
+    /// Notes when problems begin. Runs until it is dropped.
+    pub(crate) async fn watch_members(&self) {
+        loop {
+            tokio::time::sleep(WATCH_INTERVAL).await;
+            self.problems_of(&self.describe_members().await);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_api::cluster::{MemberLoad, MemberRole};
+
+    use super::*;
+
+    fn member(name: &str, state: MemberState, load: MemberLoad) -> CentreMember {
+        CentreMember {
+            id: String::new(),
+            state,
+            role: MemberRole::Follower,
+            address: name.to_owned(),
+            name: name.to_owned(),
+            lag: None,
+            version: None,
+            connections: None,
+            disk_free_bytes: None,
+            load,
+        }
+    }
+
+    #[test]
+    fn each_signal_of_a_member_is_a_problem_and_the_state_counts_once() {
+        let load = |state_bytes, slow_flush_ms, expires_at| MemberLoad {
+            state_bytes: Some(state_bytes),
+            state_limit_bytes: Some(1_000),
+            slow_flush_ms,
+            certificate_expires_at: Some(expires_at),
+            ..MemberLoad::default()
+        };
+        let healthy = member("a", MemberState::Ok, load(790, None, CERTIFICATE_WARNING_MS));
+        assert_eq!(find_problems(&[healthy], None, 0), []);
+        let members = [
+            member("a", MemberState::Ok, load(850, Some(2_000), 5)),
+            member("b", MemberState::ReadOnly, load(860, None, i64::MAX)),
+            member("c", MemberState::Unreachable, MemberLoad::default()),
+        ];
+        let problems = find_problems(&members, Some("a"), 0);
+        let found = problems.iter().map(|one| (one.kind, &*one.subject, one.count));
+        let expected = [
+            (OpenProblemKind::NoMajority, "a", None),
+            (OpenProblemKind::ReadOnly, "b", None),
+            (OpenProblemKind::Unreachable, "c", None),
+            (OpenProblemKind::SlowDisk, "a", Some(2_000)),
+            (OpenProblemKind::StorageNearLimit, "b", Some(86)),
+            (OpenProblemKind::CertificateExpiry, "a", None),
+        ];
+        assert_eq!(Vec::from_iter(found), expected);
+    }
+
+    #[test]
+    fn a_problem_keeps_its_start_until_it_ends() {
+        let starts = ProblemStarts::default();
+        let start_at = |now| {
+            let mut problems = [OpenProblem::new(OpenProblemKind::SlowDisk, "a")];
+            starts.stamp(&mut problems, now);
+            problems[0].at
+        };
+        assert_eq!(start_at(1), Some(1));
+        assert_eq!(start_at(2), Some(1));
+        starts.stamp(&mut [], 3);
+        assert_eq!(start_at(4), Some(4));
+    }
+}

@@ -1,0 +1,165 @@
+//! The metrics that all front-ends share, and those of the catalog, the writes and the process.
+
+use std::time::Instant;
+
+use orana_access::{AccessControl, Frontend};
+use orana_catalog::{Catalog, ClientScope, ConfigId, Health};
+use orana_member::{DurationCounts, MemberHandle, unix_ms};
+use prometheus_client::encoding::EncodeMetric;
+use prometheus_client::metrics::TypedMetric;
+use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::registry::{Metric, Registry, Unit};
+use rustix::process::{Resource, getrlimit};
+
+use super::labelled::{ConstHistogram, LabelledMetric};
+use super::{MetricEntry, MetricsPage};
+use crate::app::frontends::ConnectedFrontends;
+
+/// The values of the label `health`: the states of an instance in the API.
+const HEALTH_LABELS: [&str; 6] = ["up", "starting", "suspect", "unhealthy", "switched_off", "drained"];
+
+/// The position in [`HEALTH_LABELS`].
+fn health_position(health: &Health) -> usize {
+    match health {
+        Health::Up => 0,
+        Health::Starting(_) => 1,
+        Health::Suspect | Health::Disconnected | Health::Hidden => 2,
+        Health::Unhealthy(_) => 3,
+        Health::SwitchedOff(_) => 4,
+        Health::Drained => 5,
+    }
+}
+
+fn count(value: usize) -> ConstGauge<u64> {
+    ConstGauge::new(value as u64)
+}
+
+fn by_frontend<M: EncodeMetric + TypedMetric>(read: impl Fn(Frontend) -> M) -> LabelledMetric<M> {
+    LabelledMetric {
+        label: "frontend",
+        series: Frontend::ALL.map(|frontend| (frontend.name(), read(frontend))).into(),
+    }
+}
+
+/// These have the names that Prometheus' own libraries use, so that common alerts work.
+pub(super) fn add_process(registry: &mut Registry) {
+    if let Ok(open) = std::fs::read_dir("/proc/self/fd") {
+        registry.register("process_open_fds", "Open file descriptors", count(open.count()));
+    }
+    if let Some(limit) = getrlimit(Resource::Nofile).current {
+        registry.register(
+            "process_max_fds",
+            "Limit of the file descriptors",
+            ConstGauge::new(limit),
+        );
+    }
+}
+
+impl MetricEntry<'_> {
+    fn metric(self, name: &str, metric: impl Metric) {
+        self.page.register(name, self.help, metric);
+    }
+
+    fn in_seconds(self, name: &str, metric: impl Metric) {
+        self.page.register_with_unit(name, self.help, Unit::Seconds, metric);
+    }
+
+    fn histogram(self, name: &str, counts: DurationCounts) {
+        self.in_seconds(name, ConstHistogram(counts));
+    }
+}
+
+impl MetricsPage<'_> {
+    pub(super) fn add_frontends(&mut self, server: &ConnectedFrontends, access: &AccessControl) {
+        let connections = by_frontend(|frontend| count(server.connections(frontend)));
+        self.about("Open connections on the ports of a front-end")
+            .metric("frontend_connections", connections);
+        let requests = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).requests));
+        self.about("Requests of clients").metric("frontend_requests", requests);
+        let errors = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).errors));
+        self.about("Requests that were refused or have failed")
+            .metric("frontend_errors", errors);
+        let pushes = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).pushes));
+        self.about("Events, lists and notices of changes that were sent to clients")
+            .metric("frontend_pushes", pushes);
+        let delays = by_frontend(|frontend| ConstHistogram(server.traffic(frontend).push_delays));
+        self.about("Time from a change to its push")
+            .in_seconds("frontend_push_delay", delays);
+        let logins = by_frontend(|frontend| ConstCounter::new(access.failed_logins(frontend)));
+        self.about("Passwords, tokens and tickets that were refused")
+            .metric("logins_failed", logins);
+    }
+
+    pub(super) fn add_clients(&mut self, catalog: &Catalog) {
+        let report = catalog.own_clients(&ClientScope::Counts);
+        let follow_counts = |frontend: Frontend| {
+            let clients = report.clients.iter().filter(move |client| client.frontend == frontend);
+            clients.map(|client| client.follow_count)
+        };
+        let clients = by_frontend(|frontend| count(follow_counts(frontend).count()));
+        self.about("Sessions, connections, streams, and hosts that poll")
+            .metric("frontend_clients", clients);
+        let subscribers = by_frontend(|frontend| count(follow_counts(frontend).filter(|count| *count > 0).count()));
+        self.about("Clients that follow a list, a configuration or a node")
+            .metric("subscribers", subscribers);
+        let subscriptions = by_frontend(|frontend| count(follow_counts(frontend).sum()));
+        self.about("Lists, configurations and nodes that clients follow")
+            .metric("subscriptions", subscriptions);
+    }
+
+    pub(super) fn add_inventory(&mut self, catalog: &Catalog) {
+        let snapshot = catalog.snapshot_blocking();
+        let now = unix_ms();
+        let mut instances = [0; HEALTH_LABELS.len()];
+        for instance in snapshot.services.iter().flat_map(|service| service.instances.iter()) {
+            instances[health_position(&instance.health(now))] += 1;
+        }
+        self.about("Services in all namespaces")
+            .gauge("services", snapshot.services.len() as u64);
+        let instances = LabelledMetric {
+            label: "health",
+            series: HEALTH_LABELS.into_iter().zip(instances.map(count)).collect(),
+        };
+        self.about("Instances of all services").metric("instances", instances);
+        self.about("Configurations and rules in all namespaces")
+            .gauge("configs", ConfigId::all(&snapshot.state, None).len() as u64);
+    }
+
+    pub(super) fn add_writes(&mut self, member: &MemberHandle) {
+        let timings = member.timings();
+        self.about("Time of a flush of the log")
+            .histogram("disk_flush_duration", timings.flushes.counts());
+        self.about("Time from the submission of a batch of writes until it is applied")
+            .histogram("commit_duration", timings.commits.counts());
+        self.about("1 while the flushes of the log are slow or hang")
+            .gauge("disk_slow", u64::from(timings.slow_flush(Instant::now()).is_some()));
+    }
+
+    /// Certificates and backups.
+    pub(super) fn add_upkeep(&mut self, server: &ConnectedFrontends) {
+        if let Some(identity) = &server.identity {
+            let expiry = identity.expiry();
+            let times = [
+                ("member", expiry.member),
+                ("authority", expiry.authority),
+                ("client_authority", expiry.client_authority),
+            ];
+            let known = times
+                .into_iter()
+                .filter_map(|(name, at)| Some((name, ConstGauge::new(at?))));
+            let times = LabelledMetric {
+                label: "certificate",
+                series: known.collect(),
+            };
+            self.about("Time at which a certificate expires, since 1970")
+                .in_seconds("certificate_expiry_timestamp", times);
+        }
+        if let Some(at) = server.member.clone_state().last_backup_at() {
+            self.about("Time at which a member last began to send a backup, since 1970")
+                .seconds("last_backup_timestamp", at as f64 / 1_000.0);
+            self.about("Time since then")
+                .seconds("last_backup_age", (unix_ms() - at).max(0) as f64 / 1_000.0);
+        }
+    }
+}

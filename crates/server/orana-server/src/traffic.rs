@@ -1,0 +1,59 @@
+//! The counters that every front-end has: requests, errors and pushes.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use orana_access::Frontend;
+use orana_member::DurationHistogram;
+
+/// Totals of one front-end since the start of the server.
+#[derive(Debug, Default)]
+pub(crate) struct TrafficCounters {
+    pub(crate) requests: AtomicU64,
+    pub(crate) errors: AtomicU64,
+    /// One duration for each push: from the change until the push leaves.
+    pub(crate) pushes: DurationHistogram,
+}
+
+/// The counters of the front-ends that share the HTTP ports.
+#[derive(Clone)]
+pub(crate) struct HttpTraffic {
+    pub(crate) nacos: Arc<TrafficCounters>,
+    pub(crate) eureka: Arc<TrafficCounters>,
+    pub(crate) api: Arc<TrafficCounters>,
+}
+
+impl TrafficCounters {
+    pub(crate) fn record_request(&self, is_error: bool) {
+        self.requests.fetch_add(1, Relaxed);
+        if is_error {
+            self.errors.fetch_add(1, Relaxed);
+        }
+    }
+
+    pub(crate) fn record_push(&self, delay: Duration) {
+        self.pushes.record(delay);
+    }
+}
+
+impl HttpTraffic {
+    pub(crate) fn of(&self, frontend: Frontend) -> &TrafficCounters {
+        match frontend {
+            Frontend::Nacos => &self.nacos,
+            Frontend::Eureka => &self.eureka,
+            _ => &self.api,
+        }
+    }
+
+    pub(crate) fn record(&self, frontend: Frontend, status: StatusCode) {
+        // Clients ask for things that do not exist, and write on a condition, in their normal work.
+        let is_answer = matches!(
+            status,
+            StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED
+        );
+        let is_failure = status.is_client_error() || status.is_server_error();
+        self.of(frontend).record_request(is_failure && !is_answer);
+    }
+}

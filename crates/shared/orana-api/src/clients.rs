@@ -1,0 +1,181 @@
+//! The clients of all members: sessions, connections, streams and pollers, with what they register and follow.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Page, Protocol};
+
+list_request! {
+    /// Lists the clients of all members, by address. `q` searches address, application and SDK.
+    pub struct ListClients {
+        /// Only clients that use something in this namespace; all if absent. A client that uses nothing belongs to
+        /// `public`.
+        pub namespace: Option<String>,
+        /// Only clients of this protocol.
+        pub protocol: Option<Protocol>,
+    }
+}
+endpoint!(ListClients => ClientList, GET "/v1/clients", Query);
+
+/// A page of clients.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ClientList {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The number of clients of each protocol in the namespace, whatever `q` and `protocol` are.
+    pub protocols: BTreeMap<String, usize>,
+    /// The number of those that lack the newest version of a list or a configuration.
+    pub behind: usize,
+    /// The addresses of the members that did not answer. Their clients are missing.
+    pub silent_members: Vec<String>,
+    /// The rows.
+    pub clients: Vec<Client>,
+}
+
+/// How a client is connected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum ClientKind {
+    /// A ZooKeeper session.
+    Session,
+    /// A gRPC connection of Nacos.
+    Grpc,
+    /// A connection to the `dubbo://` registry port.
+    Connection,
+    /// A stream of `/v1/events`.
+    Stream,
+    /// All processes of one host that ask over HTTP again and again.
+    Poll,
+    /// A host whose instances are renewed over HTTP, and which follows nothing.
+    Renewal,
+    /// A session or a connection that has ended. Its registrations stay until its lease expires.
+    Disconnected,
+}
+display_as_name!(ClientKind);
+
+/// One client. The counts are those of the namespace of the request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Client {
+    /// `PROTOCOL-ADDRESS`.
+    pub id: String,
+    /// Its host, as the server sees it.
+    pub host: String,
+    /// Its end of the connection; `null` if it keeps none.
+    pub port: Option<u16>,
+    /// Its protocol.
+    pub protocol: Protocol,
+    /// How it is connected.
+    pub kind: ClientKind,
+    /// The application that it has named or registered.
+    pub application: Option<String>,
+    /// Its library and version.
+    pub sdk: Option<String>,
+    /// The address of the member that serves it.
+    pub member: Option<String>,
+    /// The start of its connection, or else its first registration, in milliseconds since 1970.
+    pub since: Option<i64>,
+    /// The lease of its connection. That of a ZooKeeper session is the id of the session.
+    pub lease: Option<String>,
+    /// The namespaces in which it uses something.
+    pub namespaces: Vec<String>,
+    /// The number of instances that it has registered.
+    pub registrations: usize,
+    /// The number of lists that it follows.
+    pub subscriptions: usize,
+    /// The number of configurations and rules that it listens to.
+    pub configs: usize,
+    /// The number of these lists and configurations whose newest version it lacks.
+    pub behind: usize,
+}
+
+list_request! {
+    /// Shows one client with all that it uses. `q` searches the names.
+    pub struct GetClient {
+        /// As in [`Client::id`], or an address that only one client has.
+        #[serde(skip)]
+        pub id: String,
+    }
+}
+endpoint!(GetClient => ClientDetails, GET "/v1/clients/{id}", Query, path(id));
+
+/// A client with a page of what it uses.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ClientDetails {
+    /// The position in the list.
+    #[serde(flatten)]
+    pub page: Page,
+    /// The client, with the counts of all namespaces.
+    pub client: Client,
+    /// The rows.
+    pub uses: Vec<ClientUse>,
+}
+
+/// What a client does with something.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum UseKind {
+    /// It has registered an instance of a service.
+    Registers,
+    /// It has registered as a consumer of a service.
+    Calls,
+    /// It follows the list of a service.
+    Subscribes,
+    /// It follows the list of all applications, as Eureka clients do.
+    SubscribesToAll,
+    /// It follows a configuration or a rule.
+    Listens,
+    /// It owns another ephemeral node, such as a lock.
+    Owns,
+    /// It watches another node.
+    Watches,
+}
+display_as_name!(UseKind);
+
+/// The state of something that a client uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum UseState {
+    /// The instance takes calls.
+    TakesCalls,
+    /// The instance is registered, but takes no calls.
+    TakesNoCalls,
+    /// The client has the newest version.
+    Current,
+    /// It has not received or confirmed the newest version.
+    Behind,
+    /// What it follows does not exist.
+    Missing,
+}
+display_as_name!(UseState);
+
+/// A service, a configuration or a node that a client uses.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ClientUse {
+    /// What the client does with it.
+    pub kind: UseKind,
+    /// Its namespace.
+    pub namespace: String,
+    /// The name of a service, the key of a configuration, or the path of a node; empty for all applications.
+    pub name: String,
+    /// The group of a service or a configuration.
+    pub group: Option<String>,
+    /// The id of the service, if it exists.
+    pub service: Option<String>,
+    /// The address of a registered instance.
+    pub address: Option<String>,
+    /// `null` if there is nothing to say.
+    pub state: Option<UseState>,
+    /// The number of instances of a followed service that take calls.
+    pub instances: Option<usize>,
+    /// The time of a registration, in milliseconds since 1970.
+    pub since: Option<i64>,
+}
