@@ -152,10 +152,9 @@ fn check_clients(own: u16, other: u16) -> Result<()> {
 fn check_configurations(port: u16) -> Result<()> {
     eventually(TIMEOUT, || {
         let listeners = send(port, "GET", "v1/cs/configs/listener?dataId=watcher&group=G")?;
-        ensure!(
-            listeners["lisentersGroupkeyStatus"] == json!({"127.0.0.1": content_md5("c")}),
-            "{listeners}"
-        );
+        // The keys are the addresses that the clients declare, which depend on the machine.
+        let checksums = listeners["lisentersGroupkeyStatus"].as_object().context("listeners")?;
+        ensure!(checksums.values().eq([&json!(content_md5("c"))]), "{listeners}");
         Ok(())
     })?;
     ensure!(send(port, "GET", "v1/cs/configs/catalog?dataId=stock&group=G")?["data"]["desc"] == "d");

@@ -26,7 +26,7 @@ use crate::CatalogError;
 
 const CONFIG_ROOT: &str = "/dubbo/config";
 const MAPPING_ROOT: &str = "/dubbo/mapping";
-const METADATA_ROOT: &str = "/dubbo/metadata";
+pub(super) const METADATA_ROOT: &str = "/dubbo/metadata";
 /// The area of the gray releases: `NAMESPACE`, `GROUP`, `KEY`, and the name of the release.
 pub(super) const GRAY_AREA: &str = "nacos-config-releases";
 const GRAY_AREA_PATH: &str = "\0/nacos-config-releases/";
@@ -34,7 +34,7 @@ const GRAY_AREA_PATH: &str = "\0/nacos-config-releases/";
 /// The group of the mapping from interfaces to applications.
 pub(super) const MAPPING_GROUP: &str = "mapping";
 /// The group of rules and of the definitions of services.
-const DUBBO_GROUP: &str = "dubbo";
+pub(super) const DUBBO_GROUP: &str = "dubbo";
 const MIGRATION_GROUP: &str = "DUBBO_SERVICEDISCOVERY_MIGRATION";
 
 const MAX_NAME_BYTES: usize = 512;

@@ -8,6 +8,7 @@
 //! The configurations of the namespace `public` are nodes of the tree, which ZooKeeper clients read and write
 //! directly. The state records their versions and audits their changes, whichever protocol has made them.
 
+mod definitions;
 mod dubbo;
 mod history;
 mod id;

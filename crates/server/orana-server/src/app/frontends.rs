@@ -130,7 +130,7 @@ impl Frontends {
     /// The routes of the port of a front-end. That of the HTTP API has the paths of Nacos and Eureka, too.
     pub(super) fn routes(&self, frontend: Frontend, site: &HttpSite) -> SiteRoutes {
         let router = match frontend {
-            Frontend::Nacos => self.connected.nacos.routes(),
+            Frontend::Nacos => self.connected.nacos.routes(&self.operations),
             Frontend::Eureka => self.eureka.routes(),
             _ => {
                 let for_status = self.connected.clone();
@@ -145,7 +145,9 @@ impl Frontends {
                     status: Arc::new(move || status::read(&for_status)),
                     metrics: Arc::new(move || metrics::render(&for_metrics, &catalog, &access)),
                 });
-                of_api.merge(self.connected.nacos.routes()).merge(self.eureka.routes())
+                of_api
+                    .merge(self.connected.nacos.routes(&self.operations))
+                    .merge(self.eureka.routes())
             }
         };
         SiteRoutes {

@@ -8,7 +8,7 @@ use std::time::Instant;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
-use axum::http::{HeaderValue, StatusCode, Version, header};
+use axum::http::{HeaderValue, StatusCode, Uri, Version, header};
 use axum::response::{IntoResponse, Response};
 use http_body::Body as _;
 use orana_member::panic_policy::{Mutex, isolate_future};
@@ -74,11 +74,17 @@ impl ConnectionHandler {
         {
             return response;
         }
-        let method = request.method();
-        let uri = request.uri();
-        let Some(protocol) = self.site.protocol_of(uri.path()) else {
+        let Some(protocol) = self.site.protocol_of(request.uri().path()) else {
             return StatusCode::NOT_FOUND.into_response();
         };
+        // Before the check of rights, so that it sees the same path as the routes.
+        if protocol.ignores_final_slash
+            && let Some(uri) = without_final_slash(request.uri(), protocol.prefix)
+        {
+            *request.uri_mut() = uri;
+        }
+        let method = request.method();
+        let uri = request.uri();
         // Without the accounts, no request can be checked.
         let routes = match self.site.running() {
             Ok(routes) => routes,
@@ -143,6 +149,18 @@ async fn dispatch(router: &Router, request: Request, only_reads: bool) -> Respon
         Ok(Ok(response)) => response,
         Err(panicked) => ApiError::internal(panicked).into_response(),
     }
+}
+
+/// `None` if the path has no such slash after its `prefix`.
+fn without_final_slash(uri: &Uri, prefix: &str) -> Option<Uri> {
+    let rest = uri.path().strip_prefix(prefix)?.strip_suffix('/')?;
+    let target = match uri.query() {
+        Some(query) => format!("{prefix}{rest}?{query}"),
+        None => format!("{prefix}{rest}"),
+    };
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = Some(target.parse().ok()?);
+    Uri::from_parts(parts).ok()
 }
 
 fn is_probe(path: &str) -> bool {

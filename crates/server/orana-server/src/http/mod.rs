@@ -41,6 +41,8 @@ pub(crate) struct HttpProtocol {
     pub(crate) frontend: Frontend,
     /// The beginning of its paths.
     pub(crate) prefix: &'static str,
+    /// Whether a path with a slash at its end is the same as that without.
+    pub(crate) ignores_final_slash: bool,
     pub(crate) access: fn(&Method, &str) -> PathAccess,
     /// Whether a request changes no data.
     pub(crate) only_reads: fn(&Method, &str) -> bool,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use orana_access::Caller;
+use orana_access::{Caller, Role};
 use orana_api::transfers::{ConflictPolicy, LeftOutFile, LeftOutReason, PlannedConfig, TransferStatus};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_rights};
@@ -98,9 +98,9 @@ impl ArrivingContent {
 }
 
 /// A viewer compares masked texts. It could otherwise guess a secret, by trying texts until one is the same.
-fn status_of(present: Option<&Version>, arriving: &Version, sees_secrets: bool) -> TransferStatus {
+fn status_of(present: Option<&Version>, arriving: &Version, may_write: bool) -> TransferStatus {
     let shown = |version: &Version| Version {
-        text: mask_text(&version.text, sees_secrets).into_owned(),
+        text: mask_text(&version.text, may_write).into_owned(),
         attributes: version.attributes.clone(),
     };
     match present {
@@ -119,8 +119,13 @@ fn is_written(status: TransferStatus, policy: ConflictPolicy, has_conflicts: boo
 }
 
 fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
-    let problem = validation::check_version(id, version).err()?.into_problem();
-    Some(problem.errors.first().map_or(1, |error| error.line))
+    match validation::check_version(id, version) {
+        Ok(findings) => {
+            let invalid = findings.iter().find(|finding| finding.code == "invalid-syntax")?;
+            invalid.arguments.get("line")?.parse().ok()
+        }
+        Err(error) => Some(error.into_problem().errors.first().map_or(1, |error| error.line)),
+    }
 }
 
 fn check_unchanged(arrival: &Arrival, present: &Config, planned_at: Option<i64>) -> OperationResult<()> {
@@ -176,7 +181,7 @@ pub(super) fn plan_transfer(
         if replaced_bytes.max(arriving_bytes) > MAX_CONFIG_BYTES {
             return Err(too_large());
         }
-        let status = status_of(present.version(), &version, sees_secrets(caller));
+        let status = status_of(present.version(), &version, caller.role() > Some(Role::Viewer));
         let mut row = PlannedConfig {
             name: describe_config_id(&id),
             status,

@@ -51,6 +51,7 @@ const LIVE: &str = "live\n";
 pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     frontend: Frontend::Http,
     prefix: "",
+    ignores_final_slash: false,
     access: path_access,
     only_reads: |method, _| is_read(method),
     refuse,

@@ -41,6 +41,7 @@ use crate::http::{ApiError, HttpProtocol, PathAccess, is_read, unavailable};
 pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     frontend: Frontend::Eureka,
     prefix: "/eureka/",
+    ignores_final_slash: false,
     access: |method, _| PathAccess::Role(if is_read(method) { Role::Viewer } else { Role::Client }),
     only_reads: |method, _| is_read(method),
     refuse: |denial, uri| ApiError::from(denial).at(uri.path()).into_response(),

@@ -9,14 +9,17 @@ mod config;
 pub(crate) mod grpc;
 mod http;
 mod naming;
+mod unsupported;
 
 use std::sync::Arc;
 
 use axum::Router;
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
+use axum::routing::any;
 use orana_access::{AccessControl, Frontend, Role};
 use orana_catalog::Catalog;
+use orana_operations::Operations;
 use tokio::sync::watch;
 
 pub(crate) use naming::{beat_interval, imported_registration};
@@ -34,6 +37,7 @@ const LONG_POLL: &str = "/nacos/v1/cs/configs/listener";
 pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     frontend: Frontend::Nacos,
     prefix: "/nacos/",
+    ignores_final_slash: true,
     access,
     only_reads,
     // After this status, Nacos clients log in again.
@@ -74,8 +78,13 @@ impl NacosFrontend {
         (frontend, push_task.run(stopping))
     }
 
-    pub(crate) fn routes(self: &Arc<Self>) -> Router {
-        http::routes().merge(config::routes()).with_state(self.clone())
+    /// `operations` makes imports and clones, so that they have the plan and the undo of those of the console.
+    pub(crate) fn routes(self: &Arc<Self>, operations: &Arc<Operations>) -> Router {
+        http::routes()
+            .merge(config::routes(operations))
+            .method_not_allowed_fallback(unsupported::refuse_path)
+            .route("/nacos/{*path}", any(unsupported::refuse_path))
+            .with_state(self.clone())
     }
 }
 
@@ -88,7 +97,7 @@ fn access(method: &Method, path: &str) -> PathAccess {
         PathAccess::Public
     } else if only_reads(method, path) {
         PathAccess::Role(Role::Viewer)
-    } else if path.contains("/console/") {
+    } else if path.contains("/console/") || path.contains("/core/") {
         PathAccess::Role(Role::Operator)
     } else {
         PathAccess::Role(Role::Client)

@@ -19,6 +19,9 @@ pub(crate) enum ConfigError {
     /// The state refused the write, or a record cannot be read.
     #[error("{0}")]
     Failed(String),
+    /// The request concerns something that this server cannot do.
+    #[error("{0}")]
+    Unsupported(String),
     /// This member cannot write now.
     #[error("the registry cannot write now: {0}; retry later")]
     Unavailable(#[from] MemberError),
@@ -32,6 +35,7 @@ impl ConfigError {
         match self {
             ConfigError::Invalid(_) => StatusCode::BAD_REQUEST,
             ConfigError::Denied(_) => StatusCode::FORBIDDEN,
+            ConfigError::Unsupported(_) => StatusCode::NOT_IMPLEMENTED,
             // Clients of 1.x expect 500 when the text was replaced.
             ConfigError::Replaced | ConfigError::Contested | ConfigError::Failed(_) => {
                 StatusCode::INTERNAL_SERVER_ERROR
@@ -46,7 +50,7 @@ impl ConfigError {
             ConfigError::Invalid(_) => 20002,
             ConfigError::Denied(_) => 10001,
             ConfigError::Replaced | ConfigError::Contested => 20005,
-            ConfigError::Failed(_) | ConfigError::Unavailable(_) => 30000,
+            ConfigError::Failed(_) | ConfigError::Unsupported(_) | ConfigError::Unavailable(_) => 30000,
         }
     }
 

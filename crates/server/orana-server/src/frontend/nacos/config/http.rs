@@ -1,8 +1,10 @@
 //! The configuration service over HTTP: the first API with plain texts, the second and third one with JSON.
 
+mod admin;
 mod console;
 mod history;
 mod long_poll;
+mod transfer;
 
 use std::sync::Arc;
 
@@ -11,13 +13,15 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use orana_catalog::{Audience, ConfigId, StoredVersion};
+use orana_operations::Operations;
+use orana_wire::nacos::archive::ArchiveForm;
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::{ConfigPublication, content_md5};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::http_request::ConfigRequest;
-use super::search::ConfigSearch;
+use super::search::{ConfigPage, ConfigSearch, numeric_id};
 use super::{ConfigError, find_release, format_of};
 use crate::frontend::nacos::NacosFrontend;
 
@@ -28,6 +32,8 @@ enum ApiVersion {
     V1,
     /// `{"code":0,"message":"success","data":…}`.
     V2,
+    /// The same envelope. The admin API has other names for many fields.
+    V3,
 }
 
 /// The parameters that belong to a text. Some clients send them as headers.
@@ -46,8 +52,10 @@ const ATTRIBUTES: [&str; 11] = [
 ];
 
 /// The paths below `/nacos`.
-pub(crate) fn routes() -> Router<Arc<NacosFrontend>> {
-    let v1 = get(get_or_search).post(publish_v1).delete(remove_v1);
+pub(crate) fn routes(operations: &Arc<Operations>) -> Router<Arc<NacosFrontend>> {
+    let shared = operations.clone();
+    let write = move |request: ConfigRequest| publish_or_transfer(shared.clone(), request);
+    let v1 = get(get_or_search).post(write).delete(remove_v1);
     Router::new()
         .route("/nacos/v1/cs/configs", v1)
         .route(
@@ -61,6 +69,7 @@ pub(crate) fn routes() -> Router<Arc<NacosFrontend>> {
         .route("/nacos/v2/cs/config/searchDetail", get(search_v2))
         .route("/nacos/v3/client/cs/config", get(get_v3))
         .merge(history::routes())
+        .merge(admin::routes(operations))
 }
 
 fn success(data: impl Serialize) -> Response {
@@ -71,7 +80,7 @@ fn failure(version: ApiVersion, error: &ConfigError) -> Response {
     let status = error.status();
     match version {
         ApiVersion::V1 => (status, format!("{error}\n")).into_response(),
-        ApiVersion::V2 => {
+        ApiVersion::V2 | ApiVersion::V3 => {
             let body = json!({"code": error.code(), "message": error.to_string(), "data": null});
             (status, axum::Json(body)).into_response()
         }
@@ -83,16 +92,25 @@ fn done(version: ApiVersion, result: Result<(), ConfigError>) -> Response {
     match (result, version) {
         (Err(error), _) => failure(version, &error),
         (Ok(()), ApiVersion::V1) => "true".into_response(),
-        (Ok(()), ApiVersion::V2) => success(true),
+        (Ok(()), ApiVersion::V2 | ApiVersion::V3) => success(true),
     }
 }
 
-/// `GET /v1/cs/configs` reads one text, or with `search` a page of configurations.
+/// `GET /v1/cs/configs` reads one text, unless a parameter selects another function.
 async fn get_or_search(request: ConfigRequest) -> Response {
-    let found = match request.text(&["search"]) {
-        "" if request.text(&["beta"]) == "true" => get_beta(&request),
-        "" => return get_text(&request),
-        _ => search(&request).await.map(|page| axum::Json(page).into_response()),
+    let is_set = |name: &str| request.text(&[name]) == "true";
+    let found = if is_set("exportV2") {
+        Box::pin(transfer::export(&request, ArchiveForm::New)).await
+    } else if is_set("export") {
+        Box::pin(transfer::export(&request, ArchiveForm::Old)).await
+    } else if !matches!(request.text(&["search"]), "" | "false") {
+        search(&request).await.map(|page| axum::Json(page).into_response())
+    } else if request.text(&["show"]) == "all" {
+        console::show_all(&request)
+    } else if is_set("beta") {
+        get_beta(&request)
+    } else {
+        return get_text(&request);
     };
     found.unwrap_or_else(|error| failure(ApiVersion::V1, &error))
 }
@@ -186,33 +204,47 @@ async fn get_v3(request: ConfigRequest) -> Response {
     }))
 }
 
-async fn search(request: &ConfigRequest) -> Result<Value, ConfigError> {
-    let text = |name: &str| request.text(&[name]).to_owned();
-    let first = |names: [&str; 2]| {
-        names
-            .into_iter()
-            .map(text)
-            .find(|text| !text.is_empty())
-            .unwrap_or_default()
-    };
-    let search = ConfigSearch {
-        tenant: first(["tenant", "namespaceId"]),
-        group: first(["group", "groupName"]),
-        data_id: text("dataId"),
-        application: text("appName"),
-        config_tags: text("config_tags"),
+/// The search that the parameters describe, in the words of any version.
+fn requested_search(request: &ConfigRequest) -> Result<ConfigSearch, ConfigError> {
+    let text = |names: &[&str]| request.text(names).to_owned();
+    Ok(ConfigSearch {
+        tenant: text(&["tenant", "namespaceId"]),
+        group: text(&["group", "groupName"]),
+        data_id: text(&["dataId"]),
+        application: text(&["appName"]),
+        config_tags: text(&["config_tags", "configTags"]),
+        formats: text(&["types", "type"]),
+        content: text(&["config_detail", "configDetail"]),
+        numbers: request.numeric_ids()?,
         has_wildcards: request.text(&["search"]) != "accurate",
         page: request.number("pageNo", 1)?,
         size: request.number("pageSize", 100)?,
-    };
-    let page = search.run(request.catalog(), &request.caller).await?;
-    let items = page.items.iter().map(|(id, text)| describe(id, text));
-    Ok(json!({
+    })
+}
+
+fn describe_page(page: &ConfigPage, describe: fn(&ConfigId, &StoredVersion) -> Value) -> Value {
+    let items = page.items.iter().map(|(id, stored)| describe(id, stored));
+    json!({
         "totalCount": page.total,
         "pageNumber": page.page,
         "pagesAvailable": page.pages,
         "pageItems": items.collect::<Vec<_>>(),
-    }))
+    })
+}
+
+async fn search(request: &ConfigRequest) -> Result<Value, ConfigError> {
+    let page = requested_search(request)?
+        .run(request.catalog(), &request.caller)
+        .await?;
+    Ok(describe_page(&page, describe))
+}
+
+/// `base` with the fields of `more`. Both are objects.
+fn extended(mut base: Value, more: Value) -> Value {
+    if let (Value::Object(base), Value::Object(more)) = (&mut base, more) {
+        base.extend(more);
+    }
+    base
 }
 
 async fn search_v2(request: ConfigRequest) -> Response {
@@ -226,7 +258,7 @@ async fn search_v2(request: ConfigRequest) -> Response {
 fn describe(id: &ConfigId, stored: &StoredVersion) -> Value {
     let version = &stored.version;
     json!({
-        "id": stored.created.0.to_string(),
+        "id": numeric_id(id, stored).to_string(),
         "dataId": id.key,
         "group": id.group,
         "tenant": tenant(id),
@@ -248,8 +280,15 @@ fn tenant(id: &ConfigId) -> &str {
     }
 }
 
-async fn publish_v1(request: ConfigRequest) -> Response {
-    done(ApiVersion::V1, publish(request).await)
+/// `POST /v1/cs/configs`
+async fn publish_or_transfer(operations: Arc<Operations>, request: ConfigRequest) -> Response {
+    if request.text(&["import"]) == "true" {
+        Box::pin(transfer::import(ApiVersion::V1, operations, request)).await
+    } else if request.text(&["clone"]) == "true" {
+        Box::pin(transfer::clone(ApiVersion::V1, operations, request)).await
+    } else {
+        done(ApiVersion::V1, publish(request).await)
+    }
 }
 
 async fn publish_v2(request: ConfigRequest) -> Response {
@@ -264,7 +303,13 @@ async fn publish(request: ConfigRequest) -> Result<(), ConfigError> {
         ));
     };
     let attributes = ATTRIBUTES.iter().filter_map(|name| {
-        let value = request.header(name).or_else(|| request.parameters.find(&[name]))?;
+        let newer_name = match *name {
+            "config_tags" => "configTags",
+            "src_user" => "srcUser",
+            same => same,
+        };
+        let in_form = || request.parameters.find(&[name, newer_name]);
+        let value = request.header(name).or_else(in_form)?;
         Some(((*name).to_owned(), value.to_owned()))
     });
     let publication = ConfigPublication {
@@ -278,7 +323,7 @@ async fn publish(request: ConfigRequest) -> Result<(), ConfigError> {
 
 async fn remove_v1(request: ConfigRequest) -> Response {
     if request.text(&["delType"]) == "ids" {
-        return console::remove_by_ids(request).await;
+        return console::wrap_v1(console::remove_by_ids(&request).await.map(|()| true.into()));
     }
     if request.text(&["beta"]) != "true" {
         return done(ApiVersion::V1, remove(&request).await);

@@ -1,9 +1,10 @@
 //! An HTTP request to the configuration service.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::{FromRequest, Request};
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use orana_catalog::{Catalog, Config, ConfigClient, ConfigId, MAX_CONFIG_BYTES};
@@ -11,7 +12,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{ConfigError, config_id};
 use crate::frontend::nacos::NacosFrontend;
-use crate::frontend::nacos::http::{RequestParameters, admitted_caller};
+use crate::frontend::nacos::http::{RequestParameters, admitted_caller, read_supported};
 
 /// A form has up to three bytes for each one of a text.
 const MAX_FORM_BYTES: usize = 3 * MAX_CONFIG_BYTES + (64 << 10);
@@ -43,6 +44,17 @@ impl ConfigRequest {
                 .parse()
                 .map_err(|_| ConfigError::Invalid(format!("Param '{name}' is illegal, it must be a number."))),
         }
+    }
+
+    /// The numbers in `ids`.
+    pub(super) fn numeric_ids(&self) -> Result<BTreeSet<i64>, ConfigError> {
+        let ids = self
+            .text(&["ids"])
+            .split(',')
+            .map(str::trim)
+            .filter(|id| !id.is_empty());
+        let invalid = |_| ConfigError::Invalid("Param 'ids' is illegal, it must be a list of numbers.".to_owned());
+        ids.map(|id| id.parse().map_err(invalid)).collect()
     }
 
     /// A header, unless it is empty.
@@ -95,8 +107,7 @@ impl FromRequest<Arc<NacosFrontend>> for ConfigRequest {
         } else {
             None
         };
-        let parameters = RequestParameters::read(Request::from_parts(parts, body), MAX_FORM_BYTES).await;
-        let parameters = parameters.map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()).into_response())?;
+        let parameters = read_supported(Request::from_parts(parts, body), MAX_FORM_BYTES).await?;
         Ok(ConfigRequest {
             frontend: frontend.clone(),
             caller,

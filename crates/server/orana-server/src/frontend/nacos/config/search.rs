@@ -7,13 +7,13 @@ use orana_access::Caller;
 use orana_catalog::{Catalog, CatalogError, Config, ConfigId, StoredVersion};
 use orana_state::State;
 use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_wire::nacos::content_md5;
 use tokio::sync::Semaphore;
 
 use super::ConfigError;
-use super::publication::{config_id, namespace};
+use super::publication::{config_id, format_of, namespace};
+use crate::frontend::nacos::http::MAX_PAGE_ROWS;
 
-/// Maximum number of configurations on a page. Each one has its text.
-const MAX_PAGE_SIZE: usize = 500;
 /// Maximum size of the texts of a page. One text always fits.
 const MAX_PAGE_BYTES: usize = 16 << 20;
 
@@ -46,6 +46,12 @@ pub(crate) struct ConfigSearch {
     pub(crate) application: String,
     /// Separated by commas. One of them is enough.
     pub(crate) config_tags: String,
+    /// Types, separated by commas. One of them is enough.
+    pub(crate) formats: String,
+    /// A part of the text, with `*` for any characters.
+    pub(crate) content: String,
+    /// Values of [`numeric_id`].
+    pub(crate) numbers: BTreeSet<i64>,
     /// Whether `*` in group and id stands for any characters.
     pub(crate) has_wildcards: bool,
     /// From 1 on.
@@ -75,6 +81,24 @@ pub(crate) fn config_ids(state: &State, tenant: Option<&str>) -> Vec<ConfigId> {
     ids
 }
 
+/// [`config_ids`], and the definitions of Dubbo services. dubbo-admin finds services by searching for those.
+fn searchable_ids(state: &State, tenant: Option<&str>) -> Vec<ConfigId> {
+    let mut ids = config_ids(state, tenant);
+    if tenant.is_none_or(|tenant| namespace(tenant) == PUBLIC_NAMESPACE) {
+        let definitions = ConfigId::definitions(state).into_iter();
+        ids.extend(definitions.filter(|id| config_id(&id.namespace, &id.group, &id.key).is_ok()));
+    }
+    ids
+}
+
+/// The number by which consoles name a configuration. The command that has created it is not enough, because an
+/// import creates many. It has 52 bits, so that JavaScript reads it exactly.
+pub(super) fn numeric_id(id: &ConfigId, stored: &StoredVersion) -> i64 {
+    let checksum = content_md5(&format!("{id}/{}", stored.created.0));
+    let digits = checksum.chars().take(13).filter_map(|digit| digit.to_digit(16));
+    digits.fold(0, |number, digit| number * 16 + i64::from(digit))
+}
+
 /// The version for all clients, if the caller may see one.
 fn visible_version(state: &State, caller: &Caller, id: &ConfigId) -> Result<Option<StoredVersion>, CatalogError> {
     if !id.is_visible(&[], caller) {
@@ -95,7 +119,7 @@ pub(super) async fn list(
     let tenant = tenant.map(str::to_owned);
     let found = search_blocking(catalog, move |state| {
         let mut found = Vec::new();
-        for id in config_ids(state, tenant.as_deref()) {
+        for id in searchable_ids(state, tenant.as_deref()) {
             if let Some(mut stored) = visible_version(state, &caller, &id)? {
                 stored.version.text = String::new();
                 found.push((id, stored));
@@ -109,8 +133,16 @@ pub(super) async fn list(
 impl ConfigSearch {
     /// Finds configurations. Works on an immutable copy of the state, because a search can take long.
     pub(super) async fn run(self, catalog: &Arc<Catalog>, caller: &Caller) -> Result<ConfigPage, ConfigError> {
-        if self.group.len() + self.data_id.len() + self.config_tags.len() > MAX_CRITERIA_BYTES {
-            let reason = format!("`group`, `dataId` and `config_tags` can have {MAX_CRITERIA_BYTES} bytes together");
+        let criteria = [
+            &self.group,
+            &self.data_id,
+            &self.config_tags,
+            &self.formats,
+            &self.content,
+        ];
+        if criteria.iter().map(|text| text.len()).sum::<usize>() > MAX_CRITERIA_BYTES {
+            let reason =
+                format!("the patterns, tags and types of a search can have {MAX_CRITERIA_BYTES} bytes together");
             return Err(ConfigError::Invalid(reason));
         }
         let caller = caller.clone();
@@ -121,12 +153,14 @@ impl ConfigSearch {
         let mut found = Vec::new();
         for id in self.candidates(state).into_iter().filter(|id| self.matches_name(id)) {
             let stored = visible_version(state, caller, &id)?;
-            if let Some(stored) = stored.filter(|stored| self.matches_attributes(stored)) {
+            if let Some(stored) =
+                stored.filter(|stored| self.matches_attributes(stored) && self.matches_version(&id, stored))
+            {
                 found.push((stored.created, id, stored.version.text.len()));
             }
         }
         found.sort();
-        let size = self.size.clamp(1, MAX_PAGE_SIZE);
+        let size = self.size.max(1);
         let page = self.page.max(1);
         let total = found.len();
         let on_page: Vec<_> = found
@@ -135,6 +169,11 @@ impl ConfigSearch {
             .take(size)
             .collect();
         let bytes: usize = on_page.iter().map(|(.., bytes)| bytes).sum();
+        if on_page.len() > MAX_PAGE_ROWS {
+            return Err(CatalogError::Invalid(format!(
+                "a page can have {MAX_PAGE_ROWS} rows; choose a smaller `pageSize`"
+            )));
+        }
         if bytes > MAX_PAGE_BYTES {
             return Err(CatalogError::Invalid(format!(
                 "the texts of this page have {bytes} bytes, and the limit is {MAX_PAGE_BYTES}; choose a smaller `pageSize`"
@@ -158,7 +197,7 @@ impl ConfigSearch {
         if !self.has_wildcards && !self.group.is_empty() && !self.data_id.is_empty() {
             return Vec::from_iter(config_id(&self.tenant, &self.group, &self.data_id));
         }
-        config_ids(state, Some(&self.tenant))
+        searchable_ids(state, Some(&self.tenant))
     }
 
     fn matches_name(&self, id: &ConfigId) -> bool {
@@ -166,6 +205,18 @@ impl ConfigSearch {
             wanted.is_empty() || wanted == name || (self.has_wildcards && matches_pattern(wanted, name))
         };
         matches(&self.group, &id.group) && matches(&self.data_id, &id.key)
+    }
+
+    fn matches_version(&self, id: &ConfigId, stored: &StoredVersion) -> bool {
+        let version = &stored.version;
+        let has_format = || {
+            self.formats
+                .split(',')
+                .any(|format| format.trim() == format_of(version))
+        };
+        (self.formats.is_empty() || has_format())
+            && (self.content.is_empty() || matches_pattern(&format!("*{}*", self.content), &version.text))
+            && (self.numbers.is_empty() || self.numbers.contains(&numeric_id(id, stored)))
     }
 
     fn matches_attributes(&self, stored: &StoredVersion) -> bool {

@@ -11,8 +11,8 @@ use orana_catalog::{Catalog, ServiceId};
 use serde_json::{Value, json};
 
 use super::parameters::RequestParameters;
-use crate::frontend::nacos::NacosFrontend;
 use crate::frontend::nacos::naming::{NamedInstance, NamingError, NamingService, service_id};
+use crate::frontend::nacos::{NacosFrontend, unsupported};
 use crate::http::shorten;
 
 /// Maximum size of a body. Metadata are small.
@@ -44,13 +44,23 @@ impl FromRequest<Arc<NacosFrontend>> for NamingRequest {
 
     async fn from_request(request: Request, frontend: &Arc<NacosFrontend>) -> Result<NamingRequest, Response> {
         let caller = admitted_caller(frontend, &request).map_err(IntoResponse::into_response)?;
-        let parameters = RequestParameters::read(request, MAX_BODY_BYTES).await;
         Ok(NamingRequest {
             frontend: frontend.clone(),
             caller,
-            parameters: parameters.map_err(|error| plain(Err(error)))?,
+            parameters: read_supported(request, MAX_BODY_BYTES).await?,
         })
     }
+}
+
+/// The parameters of a request, unless they ask for something that is not supported. Every handler gets them here.
+pub(crate) async fn read_supported(request: Request, max_bytes: usize) -> Result<RequestParameters, Response> {
+    let method = request.method().clone();
+    let uri = request.uri().clone();
+    let parameters = match RequestParameters::read(request, max_bytes).await {
+        Ok(parameters) => parameters,
+        Err(error) => return Err(plain(Err(error))),
+    };
+    unsupported::refuse_function(&method, &uri, &parameters).map_or(Ok(parameters), Err)
 }
 
 /// The client of a request, if this member can answer it.

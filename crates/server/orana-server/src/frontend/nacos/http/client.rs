@@ -12,6 +12,7 @@ use orana_state::LeaseId;
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
+use super::paging::ListPage;
 use crate::frontend::nacos::grpc::{ConnectedClient, connection_id};
 use crate::frontend::nacos::naming::{NamingError, PublishedInstance};
 
@@ -204,4 +205,23 @@ pub(super) async fn subscribers_v1(request: NamingRequest) -> Answered {
     Ok(Answer::Json(
         json!({"subscribers": rows.collect::<Value>(), "count": subscribers.len()}),
     ))
+}
+
+/// `GET /v3/admin/ns/service/subscribers`
+pub(super) async fn subscribers_v3(request: NamingRequest) -> Answered {
+    let service = request.service()?;
+    let page = ListPage::select(nacos_subscribers(&request, &service).await, &request.parameters, 100)?;
+    let items = page.rows.iter().map(|subscriber| {
+        let Subscriber { address, label, .. } = &**subscriber;
+        json!({
+            "namespaceId": service.namespace,
+            "groupName": service.group,
+            "serviceName": service.name,
+            "ip": address.ip().to_canonical().to_string(),
+            "port": address.port(),
+            "agent": label.version.as_deref().unwrap_or("unknown"),
+            "appName": label.application.as_deref().unwrap_or("unknown"),
+        })
+    });
+    Ok(Answer::Json(page.describe(items.collect())))
 }

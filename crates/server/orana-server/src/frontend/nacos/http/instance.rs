@@ -336,7 +336,7 @@ pub(super) async fn change_instance(
     Ok(())
 }
 
-fn is_same(named: &NamedInstance, wanted: &Instance) -> bool {
+pub(super) fn is_same(named: &NamedInstance, wanted: &Instance) -> bool {
     named.ip == wanted.ip && named.port == wanted.port && named.cluster == cluster_or_default(&wanted.cluster_name)
 }
 
@@ -348,7 +348,7 @@ fn cluster_or_default(cluster: &str) -> &str {
 }
 
 /// The instance that the parameters describe.
-fn instance(parameters: &RequestParameters) -> Result<Instance, NamingError> {
+pub(super) fn instance(parameters: &RequestParameters) -> Result<Instance, NamingError> {
     let ip = parameters.required("ip")?;
     let port = parameters
         .number("port")?

@@ -5,11 +5,13 @@
 //!  request ─▶ NamingRequest (query and form) ─▶ handler ─▶ Answer ─▶ plain (v1) or enveloped (v2, v3)
 //! ```
 
+mod admin;
 mod answer;
 mod client;
 mod instance;
 mod namespace;
 mod operator;
+mod paging;
 mod parameters;
 mod service;
 mod udp_push;
@@ -17,17 +19,24 @@ mod udp_push;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::routing::{any, get, post, put};
+use axum::routing::{get, post, put};
 
 use super::NacosFrontend;
 use answer::{NamingRequest, enveloped, plain};
 
-pub(super) use answer::{admitted_caller, server_down};
+pub(super) use answer::{admitted_caller, read_supported, server_down};
+pub(super) use paging::MAX_PAGE_ROWS;
 pub(super) use parameters::RequestParameters;
 pub(super) use udp_push::UdpPushes;
 
 const LOGIN_PATHS: [&str; 3] = ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"];
-const PROBE_PATHS: [&str; 3] = ["v1/console/health", "v2/console/health", "v3/admin/core/state"];
+/// The maintainer client asks for the readiness at the last one.
+const PROBE_PATHS: [&str; 4] = [
+    "v1/console/health",
+    "v2/console/health",
+    "v3/admin/core/state",
+    "v3/admin/core/ops",
+];
 
 /// Whether a client without rights may use the path.
 pub(super) fn is_public(path: &str) -> bool {
@@ -57,6 +66,7 @@ pub(super) fn routes() -> Router<Arc<NacosFrontend>> {
     naming_v1()
         .merge(naming_v2())
         .merge(naming_v3())
+        .merge(admin_v3())
         .merge(operators())
         .merge(console())
 }
@@ -94,7 +104,6 @@ fn naming_v1() -> Router<Arc<NacosFrontend>> {
         .route("/nacos/v1/ns/health/server", get(v1!(operator::naming_health)))
         .route("/nacos/v1/ns/health/checkers", get(v1!(operator::checkers)))
         .route("/nacos/v1/ns/service/subscribers", get(v1!(client::subscribers_v1)))
-        .route("/nacos/v1/ns/{*path}", any(operator::unknown_path))
 }
 
 fn naming_v2() -> Router<Arc<NacosFrontend>> {
@@ -140,11 +149,53 @@ fn naming_v3() -> Router<Arc<NacosFrontend>> {
         .route("/nacos/v3/client/ns/instance/list", get(v2!(instance::list_array)))
 }
 
+/// The part that `nacos-maintainer-client` uses for namespaces, services and instances.
+fn admin_v3() -> Router<Arc<NacosFrontend>> {
+    let namespace = get(v2!(namespace::get_v3))
+        .post(v2!(namespace::create))
+        .put(v2!(namespace::update))
+        .delete(v2!(namespace::delete));
+    let service = get(v2!(admin::get_service))
+        .post(v2!(service::create))
+        .put(v2!(service::update))
+        .delete(v2!(service::delete));
+    let instance = get(v2!(admin::get_instance))
+        .post(v2!(instance::register))
+        .put(v2!(instance::update))
+        .delete(v2!(instance::deregister));
+    let metadata = put(v2!(instance::add_metadata)).delete(v2!(instance::remove_metadata));
+    Router::new()
+        .route("/nacos/v3/admin/core/namespace", namespace)
+        .route("/nacos/v3/admin/core/namespace/list", get(v2!(namespace::list_v3)))
+        .route(
+            "/nacos/v3/admin/core/namespace/check",
+            get(v2!(namespace::count_created)),
+        )
+        .route("/nacos/v3/admin/ns/service", service)
+        .route("/nacos/v3/admin/ns/service/list", get(v2!(admin::list_services)))
+        .route(
+            "/nacos/v3/admin/ns/service/subscribers",
+            get(v2!(client::subscribers_v3)),
+        )
+        .route(
+            "/nacos/v3/admin/ns/service/selector/types",
+            get(v2!(admin::selector_types)),
+        )
+        .route("/nacos/v3/admin/ns/instance", instance)
+        .route("/nacos/v3/admin/ns/instance/list", get(v2!(admin::list_instances)))
+        .route("/nacos/v3/admin/ns/instance/partial", put(v2!(instance::patch)))
+        .route("/nacos/v3/admin/ns/instance/metadata/batch", metadata)
+        .route("/nacos/v3/admin/ns/cluster", put(v2!(service::update_cluster)))
+        .route("/nacos/v3/admin/ns/health/instance", put(v2!(operator::set_health)))
+        .route("/nacos/v3/admin/ns/health/checkers", get(v2!(operator::checkers)))
+        .route("/nacos/v3/admin/ns/ops/metrics", get(v2!(operator::metrics)))
+}
+
 /// The state of the server and of its members.
 fn operators() -> Router<Arc<NacosFrontend>> {
     let (metrics, metrics_v2) = (get(v1!(operator::metrics)), get(v2!(operator::metrics)));
-    let switches = get(v1!(operator::switches)).put(operator::refuse_setting);
-    let switches_v2 = get(v2!(operator::switches)).put(operator::refuse_setting);
+    let switches = get(v1!(operator::switches));
+    let switches_v2 = get(v2!(operator::switches));
     Router::new()
         .route("/nacos/v1/ns/operator/metrics", metrics.clone())
         .route("/nacos/v1/ns/ops/metrics", metrics)
@@ -154,7 +205,6 @@ fn operators() -> Router<Arc<NacosFrontend>> {
         .route("/nacos/v1/ns/ops/switches", switches)
         .route("/nacos/v2/ns/operator/switches", switches_v2.clone())
         .route("/nacos/v2/ns/ops/switches", switches_v2)
-        .route("/nacos/v1/ns/operator/log", put(operator::refuse_setting))
         .route("/nacos/v1/ns/operator/push/state", get(v1!(operator::push_state)))
         .route(
             "/nacos/v1/ns/operator/distro/client",
@@ -180,7 +230,6 @@ fn console() -> Router<Arc<NacosFrontend>> {
         .route("/nacos/v1/console/namespaces", namespaces_v1)
         .route("/nacos/v2/console/namespace", namespace_v2)
         .route("/nacos/v2/console/namespace/list", get(v2!(namespace::list_v2)))
-        .route("/nacos/v3/admin/core/namespace/list", get(v2!(namespace::list_v3)))
         .route("/nacos/v1/console/server/state", get(v1!(operator::server_state)))
         .route("/nacos/v3/admin/core/state", get(v2!(operator::server_state)));
     for path in LOGIN_PATHS {

@@ -41,11 +41,27 @@ pub(super) async fn list_v3(request: NamingRequest) -> Answered {
 }
 
 pub(super) async fn get(request: NamingRequest) -> Answered {
-    let id = request.parameters.text("namespaceId");
-    let found = namespaces(&request, "")
-        .await?
-        .into_iter()
-        .find(|namespace| namespace["namespace"] == id);
+    find(&request, "").await
+}
+
+pub(super) async fn get_v3(request: NamingRequest) -> Answered {
+    find(&request, PUBLIC_NAMESPACE).await
+}
+
+/// `GET /v3/admin/core/namespace/check`: 1 or 0.
+pub(super) async fn count_created(request: NamingRequest) -> Answered {
+    let id = request.parameters.required("namespaceId")?;
+    let exists = id == PUBLIC_NAMESPACE || created(&request)?.iter().any(|namespace| namespace.id == id);
+    Ok(Answer::Json(u8::from(exists).into()))
+}
+
+async fn find(request: &NamingRequest, public_id: &str) -> Answered {
+    let id = match request.namespace() {
+        "" | PUBLIC_NAMESPACE => public_id,
+        id => id,
+    };
+    let all = namespaces(request, public_id).await?;
+    let found = all.into_iter().find(|namespace| namespace["namespace"] == id);
     found
         .map(Answer::Json)
         .ok_or_else(|| NamingError::UnknownNamespace(id.to_owned()))
@@ -85,10 +101,9 @@ async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Valu
         let label = label.unwrap_or_default();
         let name = if label.name.is_empty() { &id } else { &label.name };
         let row = describe(&id, name, Some(&label.description));
-        if id == PUBLIC_NAMESPACE {
-            namespaces[0] = row;
-        } else {
-            namespaces.push(row);
+        match namespaces.first_mut() {
+            Some(public) if id == PUBLIC_NAMESPACE => *public = row,
+            _ => namespaces.push(row),
         }
     }
     Ok(namespaces)

@@ -59,12 +59,6 @@ pub(super) async fn switches(_request: NamingRequest) -> Answered {
     })))
 }
 
-/// `PUT …/switches` and `PUT …/log`. An `ok` without an effect would mislead the operator.
-pub(super) async fn refuse_setting(_request: NamingRequest) -> Response {
-    let text = "this server has neither the switches nor the logs of Nacos; `orana server --help` lists its settings";
-    (StatusCode::NOT_IMPLEMENTED, text).into_response()
-}
-
 /// `GET /v1/ns/operator/push/state`: the pushes of this member over gRPC.
 pub(super) async fn push_state(_request: NamingRequest) -> Answered {
     let [acknowledged, sent] = push_counts();
@@ -203,10 +197,4 @@ pub(super) async fn login(request: NamingRequest) -> Response {
     let is_admin = caller.account().is_none_or(|account| account.role == Role::Admin);
     let body = json!({"accessToken": token, "tokenTtl": TOKEN_TTL, "globalAdmin": is_admin, "username": name});
     ([(header::AUTHORIZATION, format!("Bearer {token}"))], axum::Json(body)).into_response()
-}
-
-/// A path below `/v1/ns` that does not exist.
-pub(super) async fn unknown_path(method: axum::http::Method, uri: axum::http::Uri) -> Response {
-    let text = format!("no such api:{method}:{}", uri.path());
-    (StatusCode::NOT_IMPLEMENTED, text).into_response()
 }

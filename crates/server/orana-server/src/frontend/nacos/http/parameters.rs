@@ -1,4 +1,5 @@
-//! The parameters of a request. Clients put them into the query, into a form in the body, or into both.
+//! The parameters of a request. Clients put them into the query, into a form in the body, or into both. The form
+//! can be a multipart form.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -7,6 +8,8 @@ use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
+use bytes::Bytes;
+use orana_core::percent;
 use orana_wire::nacos::{FormError, FormFields};
 
 use crate::frontend::nacos::naming::NamingError;
@@ -19,6 +22,8 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) struct RequestParameters {
     fields: FormFields,
     pub(crate) headers: HeaderMap,
+    /// The part `file` of a multipart form, or a body of JSON.
+    pub(crate) upload: Bytes,
 }
 
 impl RequestParameters {
@@ -37,26 +42,45 @@ impl RequestParameters {
         let mut parameters = RequestParameters {
             fields: FormFields::default(),
             headers: head.headers,
+            upload: Bytes::new(),
         };
         parameters.fields.add(head.uri.query().unwrap_or_default())?;
         Ok(parameters)
     }
 
     async fn add_form(&mut self, body: Body, max_bytes: usize) -> Result<(), NamingError> {
+        let body = tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, max_bytes)).await;
+        let body = body.map_err(|_| unreadable("it did not arrive in time"))?;
+        let body = body.map_err(unreadable)?;
         let content_type = self.header(header::CONTENT_TYPE);
-        if ["application/json", "multipart/"]
-            .iter()
-            .any(|other| content_type.starts_with(other))
-        {
+        if content_type.starts_with("multipart/") {
+            let boundary = multer::parse_boundary(content_type).map_err(unreadable)?;
+            return Box::pin(self.add_parts(body, boundary)).await;
+        }
+        if content_type.starts_with("application/json") {
+            self.upload = body;
             return Ok(());
         }
-        let invalid = |reason: String| NamingError::InvalidParameter(format!("cannot read the body: {reason}"));
-        let body = tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, max_bytes)).await;
-        let body = body.map_err(|_| invalid("it did not arrive in time".to_owned()))?;
-        let body = body.map_err(|error| invalid(error.to_string()))?;
-        Ok(self
-            .fields
-            .add(std::str::from_utf8(&body).map_err(|error| invalid(error.to_string()))?)?)
+        Ok(self.fields.add(std::str::from_utf8(&body).map_err(unreadable)?)?)
+    }
+
+    async fn add_parts(&mut self, body: Bytes, boundary: String) -> Result<(), NamingError> {
+        let whole = futures_util::stream::iter([Ok::<_, std::convert::Infallible>(body)]);
+        let mut parts = multer::Multipart::new(whole, boundary);
+        while let Some(part) = parts.next_field().await.map_err(unreadable)? {
+            let name = part.name().unwrap_or_default().to_owned();
+            let content = part.bytes().await.map_err(unreadable)?;
+            // The file has an empty field, so that it counts for the limit of fields.
+            let text = if name == "file" {
+                self.upload = content;
+                ""
+            } else {
+                std::str::from_utf8(&content).map_err(unreadable)?
+            };
+            let field = format!("{}={}", percent::encode(&name), percent::encode(text));
+            self.fields.add(&field)?;
+        }
+        Ok(())
     }
 
     /// The first value with one of these names; `None` if there is none.
@@ -102,6 +126,10 @@ impl RequestParameters {
         let value = self.headers.get(name).and_then(|value| value.to_str().ok());
         value.unwrap_or_default()
     }
+}
+
+fn unreadable(reason: impl std::fmt::Display) -> NamingError {
+    NamingError::InvalidParameter(format!("cannot read the body: {reason}"))
 }
 
 impl From<FormError> for NamingError {

@@ -8,10 +8,8 @@ use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::metadata;
+use super::paging::ListPage;
 use crate::frontend::nacos::naming::{NamedInstance, NamingError, check_group, instance_id};
-
-/// Of the v2 API.
-const MAX_PAGE_SIZE: u64 = 500;
 
 /// The settings in the parameters of a request.
 fn service_metadata(request: &NamingRequest) -> Result<ServiceMetadata, NamingError> {
@@ -37,7 +35,10 @@ fn json_parameter<T: DeserializeOwned>(request: &NamingRequest, name: &'static s
 }
 
 /// The instances and the settings of a service.
-fn read(request: &NamingRequest, service: &ServiceId) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
+pub(super) fn read(
+    request: &NamingRequest,
+    service: &ServiceId,
+) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
     Ok((
         request.instances(service)?,
         request.catalog().service_settings(service)?,
@@ -45,7 +46,7 @@ fn read(request: &NamingRequest, service: &ServiceId) -> Result<(Vec<NamedInstan
 }
 
 /// As [`read`], for a service that must exist.
-fn read_existing(
+pub(super) fn read_existing(
     request: &NamingRequest,
     service: &ServiceId,
 ) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
@@ -186,7 +187,7 @@ pub(super) async fn list(request: NamingRequest) -> Answered {
 /// `GET /v2/ns/service/list`
 pub(super) async fn list_v2(request: NamingRequest) -> Answered {
     let number = |name, default| Ok::<_, NamingError>(request.parameters.number::<u64>(name)?.unwrap_or(default));
-    let (page, size) = (number("pageNo", 1)?, number("pageSize", 20)?.min(MAX_PAGE_SIZE));
+    let (page, size) = (number("pageNo", 1)?, number("pageSize", 20)?);
     let group = request.parameters.text("groupName");
     check_group(group)?;
     let page = request
@@ -219,8 +220,8 @@ pub(super) async fn selector_types(_request: NamingRequest) -> Answered {
     ))
 }
 
-/// `GET /v1/ns/catalog/services`: services with counts, for consoles.
-pub(super) async fn catalog(request: NamingRequest) -> Answered {
+/// The page of services that a console asks for.
+pub(super) async fn select_page(request: &NamingRequest) -> Result<ListPage<ServiceId>, NamingError> {
     let parameters = &request.parameters;
     let contains = |name: &str, parameter: &str| {
         let wanted = parameters.text(parameter).to_lowercase();
@@ -229,19 +230,18 @@ pub(super) async fn catalog(request: NamingRequest) -> Answered {
     let mut services = request.all_services().await?;
     services
         .retain(|service| contains(&service.name, "serviceNameParam") && contains(&service.group, "groupNameParam"));
-    let with_instances = parameters.flag(&["withInstances"]) == Some(true);
-    let only_used = parameters.flag(&["hasIpCount"]) == Some(true);
-    if only_used {
+    if parameters.flag(&["hasIpCount", "ignoreEmptyService"]) == Some(true) {
         services.retain(|service| request.instances(service).is_ok_and(|instances| !instances.is_empty()));
     }
-    let count = services.len();
-    let number = |name, default| Ok::<_, NamingError>(parameters.number::<u64>(name)?.unwrap_or(default));
-    let (page, size) = (number("pageNo", 1)?, number("pageSize", 20)?.min(MAX_PAGE_SIZE));
-    let start = page.saturating_sub(1).saturating_mul(size);
-    let [start, size] = [start, size].map(|number| usize::try_from(number).unwrap_or(usize::MAX));
-    let page = services.iter().skip(start).take(size);
+    ListPage::select(services, parameters, 20)
+}
+
+/// `GET /v1/ns/catalog/services`: services with counts, for consoles.
+pub(super) async fn catalog(request: NamingRequest) -> Answered {
+    let page = select_page(&request).await?;
+    let with_instances = request.parameters.flag(&["withInstances"]) == Some(true);
     let mut rows = Vec::new();
-    for service in page {
+    for service in &page.rows {
         let (instances, settings) = read(&request, service)?;
         rows.push(if with_instances {
             service_with_instances(service, &instances, settings)
@@ -252,7 +252,7 @@ pub(super) async fn catalog(request: NamingRequest) -> Answered {
     if with_instances {
         return Ok(Answer::Json(rows.into()));
     }
-    Ok(Answer::Json(json!({"count": count, "serviceList": rows})))
+    Ok(Answer::Json(json!({"count": page.total, "serviceList": rows})))
 }
 
 fn service_with_instances(service: &ServiceId, instances: &[NamedInstance], settings: ServiceSettings) -> Value {
@@ -274,7 +274,7 @@ fn service_with_instances(service: &ServiceId, instances: &[NamedInstance], sett
     })
 }
 
-fn service_summary(service: &ServiceId, instances: &[NamedInstance], settings: &ServiceSettings) -> Value {
+pub(super) fn service_summary(service: &ServiceId, instances: &[NamedInstance], settings: &ServiceSettings) -> Value {
     let clusters: BTreeSet<&str> = instances.iter().map(|instance| &*instance.cluster).collect();
     let healthy = instances.iter().filter(|instance| instance.healthy).count();
     let share = healthy as f64 / instances.len().max(1) as f64;
@@ -326,7 +326,7 @@ pub(super) async fn catalog_instances(request: NamingRequest) -> Answered {
     Ok(Answer::Json(json!({"list": list, "count": instances.len()})))
 }
 
-fn instance_json(service: &ServiceId, instance: &NamedInstance) -> Value {
+pub(super) fn instance_json(service: &ServiceId, instance: &NamedInstance) -> Value {
     let grouped_name = service.grouped_name();
     json!({
         "instanceId": instance_id(instance, &grouped_name),

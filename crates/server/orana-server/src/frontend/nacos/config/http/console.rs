@@ -1,31 +1,39 @@
 //! The requests about configurations that only consoles and scripts send.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use axum::response::{IntoResponse, Response};
-use orana_catalog::ConfigClient;
+use orana_catalog::{Config, ConfigClient, StoredVersion, latest_change};
 use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
 
-use super::{ApiVersion, failure, success, tenant};
+use super::{ApiVersion, describe, extended, failure, success, tenant};
 use crate::frontend::nacos::config::http_request::ConfigRequest;
 use crate::frontend::nacos::config::{ConfigError, format_of, remove, search};
 
 /// The envelope of some answers of version 1.
-fn wrap_v1(data: Result<Value, ConfigError>) -> Response {
+pub(super) fn wrap_v1(data: Result<Value, ConfigError>) -> Response {
     match data {
         Ok(data) => axum::Json(json!({"code": 200, "message": null, "data": data})).into_response(),
         Err(error) => failure(ApiVersion::V1, &error),
     }
 }
 
-/// `GET /v1/cs/configs/listener`: the clients of all members. The checksum of an address is empty if one of
-/// its clients has not acknowledged the latest change.
+/// `GET /v1/cs/configs/listener`
 pub(super) async fn listeners(request: ConfigRequest) -> Response {
-    let config = match request.config() {
-        Ok(config) => config,
-        Err(error) => return failure(ApiVersion::V1, &error),
-    };
+    match listener_checksums(&request).await {
+        // Nacos spells the field like this.
+        Ok(checksums) => {
+            axum::Json(json!({"collectStatus": 200, "lisentersGroupkeyStatus": checksums})).into_response()
+        }
+        Err(error) => failure(ApiVersion::V1, &error),
+    }
+}
+
+/// The clients of all members. The checksum of an address is empty if one of its clients has not acknowledged the
+/// latest change.
+pub(super) async fn listener_checksums(request: &ConfigRequest) -> Result<BTreeMap<String, String>, ConfigError> {
+    let config = request.config()?;
     let listeners = request.catalog().config_listeners(&config.id).await;
     let mut checksums = BTreeMap::<String, String>::new();
     for listener in listeners {
@@ -40,8 +48,46 @@ pub(super) async fn listeners(request: ConfigRequest) -> Response {
             None => known.or_default().clear(),
         }
     }
-    // Nacos spells the field like this.
-    axum::Json(json!({"collectStatus": 200, "lisentersGroupkeyStatus": checksums})).into_response()
+    Ok(checksums)
+}
+
+/// The version for all clients, whichever one the client of the request would get.
+pub(super) fn published(config: &Config) -> Option<&StoredVersion> {
+    let release = config.releases().find(|release| release.audience.is_none())?;
+    Some(release.stored)
+}
+
+/// The attributes that the lists leave out, and the author of the latest version.
+pub(super) fn details(request: &ConfigRequest, config: &Config, stored: &StoredVersion) -> Value {
+    let latest = request
+        .catalog()
+        .member()
+        .read(|state| latest_change(state, &config.id));
+    let audit = latest.ok().flatten().and_then(|change| change.audit);
+    let attributes = &stored.version.attributes;
+    let user = audit.as_ref().map(|audit| &audit.user).filter(|user| !user.is_empty());
+    json!({
+        "content": stored.version.text,
+        "encryptedDataKey": attributes.encrypted_data_key,
+        "desc": attributes.description,
+        "configTags": attributes.tags,
+        "use": attributes.usage,
+        "effect": attributes.effect,
+        "schema": attributes.schema,
+        "modifyTime": stored.modified_at,
+        "createUser": user.unwrap_or(&attributes.claimed_user),
+        "createIp": audit.as_ref().map(|audit| &audit.address),
+    })
+}
+
+/// `GET /v1/cs/configs?show=all`. For an unknown configuration, Nacos answers with an empty body.
+pub(super) fn show_all(request: &ConfigRequest) -> Result<Response, ConfigError> {
+    let config = request.config()?;
+    let Some(stored) = published(&config) else {
+        return Ok(().into_response());
+    };
+    let all = extended(describe(&config.id, stored), details(request, &config, stored));
+    Ok(axum::Json(all).into_response())
 }
 
 /// `GET /v1/cs/configs/catalog`
@@ -84,7 +130,7 @@ async fn list(request: &ConfigRequest) -> Result<Vec<Value>, ConfigError> {
     let configs = search::list(request.catalog(), &request.caller, namespace).await?;
     let rows = configs.iter().map(|(id, stored)| {
         json!({
-            "id": stored.created.0.to_string(),
+            "id": search::numeric_id(id, stored).to_string(),
             "dataId": id.key,
             "group": id.group,
             "tenant": tenant(id),
@@ -96,29 +142,16 @@ async fn list(request: &ConfigRequest) -> Result<Vec<Value>, ConfigError> {
     Ok(rows.collect())
 }
 
-/// `DELETE /v1/cs/configs?delType=ids&ids=1,2`. An unknown id is no error.
-pub(super) async fn remove_by_ids(request: ConfigRequest) -> Response {
-    let removed = async {
-        let ids = request.text(&["ids"]).split(',').map(|id| id.trim().parse::<i64>());
-        let invalid = |_| ConfigError::Invalid("Param 'ids' is illegal, it must be a list of numbers.".to_owned());
-        let ids: BTreeSet<_> = ids.collect::<Result<_, _>>().map_err(invalid)?;
-        let mut configs = search::list(request.catalog(), &request.caller, None).await?;
-        configs.retain(|(_, stored)| ids.contains(&stored.created.0));
-        // One transaction of a ZooKeeper client gives all its nodes the same id.
-        if configs
-            .iter()
-            .map(|(_, stored)| stored.created)
-            .collect::<BTreeSet<_>>()
-            .len()
-            < configs.len()
-        {
-            let reason = "several configurations have one of these ids; remove them by `dataId` and `group`";
-            return Err(ConfigError::Invalid(reason.to_owned()));
-        }
-        for (id, _) in &configs {
-            remove(request.catalog(), &request.caller, id, None).await?;
-        }
-        Ok(true.into())
-    };
-    wrap_v1(removed.await)
+/// Removes the configurations with the numbers in `ids`. An unknown number is no error.
+pub(super) async fn remove_by_ids(request: &ConfigRequest) -> Result<(), ConfigError> {
+    let numbers = request.numeric_ids()?;
+    if numbers.is_empty() {
+        return Err(ConfigError::Invalid("Required parameter 'ids' is missing".to_owned()));
+    }
+    let mut configs = search::list(request.catalog(), &request.caller, None).await?;
+    configs.retain(|(id, stored)| numbers.contains(&search::numeric_id(id, stored)));
+    for (id, _) in &configs {
+        remove(request.catalog(), &request.caller, id, None).await?;
+    }
+    Ok(())
 }
