@@ -13,6 +13,7 @@ mod http_port;
 mod member;
 mod metrics;
 mod ports;
+mod preload;
 mod status;
 
 use std::io;
@@ -61,6 +62,9 @@ pub enum ServerError {
     /// A port needs certificates.
     #[error("a port with TLS needs certificates; set `certificates`")]
     NoCertificates,
+    /// The directory of `load-configs` cannot be used.
+    #[error("cannot load the configurations of `load-configs`: {0}")]
+    LoadConfigs(String),
     /// The member could not start.
     #[error(transparent)]
     Start(#[from] StartError),
@@ -90,6 +94,7 @@ pub async fn run(
     let mut tasks = JoinSet::new();
 
     // Before the data directory is touched, so that an address in use is the only error.
+    let preloaded = preload::read_files(&config)?;
     let identity = load_identity(&config, &mut tasks, stopping.clone())?;
     let ports = BoundPorts::bind(&config, identity.as_ref(), &admission).await?;
     tasks.spawn(admission.clone().run(stopping.clone()));
@@ -124,6 +129,17 @@ pub async fn run(
         &mut tasks,
     )
     .await;
+    let operations = frontends.operations.clone();
+    if member.has_other_members() {
+        tasks.spawn(preload::load_in_background(operations, preloaded));
+    } else {
+        // Before the `ready` line, so that the first client of a test finds them.
+        tokio::select! {
+            biased;
+            loaded = Box::pin(preload::load(operations, preloaded)) => loaded?,
+            () = &mut shutdown => return Ok(()),
+        }
+    }
     let addresses = accept_clients(ports.reserved, &http_ports, &frontends, &config, &stopping, &mut tasks)?;
     // A member that was removed serves no clients; the log and `srvr` give the reason.
     if member.removal().is_none() {

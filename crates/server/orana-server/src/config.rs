@@ -69,6 +69,8 @@ pub struct ServerConfig {
     pub test_upgrade_format: usize,
     /// Directory with the certificates of this member.
     pub certificates: Option<PathBuf>,
+    /// Directory with the configurations of a new server, as `NAMESPACE/GROUP/KEY`.
+    pub load_configs: Option<PathBuf>,
     /// Whether ZooKeeper clients use TLS.
     pub zookeeper_tls: TlsMode,
     /// Whether applications that use a `dubbo://` registry use TLS.
@@ -373,6 +375,7 @@ impl Default for ServerConfig {
             client_address: None,
             test_upgrade_format: 0,
             certificates: None,
+            load_configs: None,
             zookeeper_tls: TlsMode::Off,
             dubbo_tls: TlsMode::Off,
             http_tls: TlsMode::Off,

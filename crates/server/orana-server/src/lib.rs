@@ -6,6 +6,7 @@
 mod admission;
 mod app;
 pub mod config;
+mod config_directory;
 // All input of these modules comes from the network, so they must not panic.
 #[deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 #[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
@@ -16,6 +17,7 @@ mod peer_transport;
 mod traffic;
 
 pub use app::{ServerError, run};
+pub use config_directory::read_config_directory;
 pub use orana_access::SetupSecret;
 pub use orana_member::panic_policy::end_process_on_panic;
 // For the commands that work with the data of a server that does not run.

@@ -339,6 +339,12 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::Address(|c| &mut c.monitor),
     },
     SettingKey {
+        name: "load-configs",
+        doc: "Directory with files NAMESPACE/GROUP/KEY. A start creates the configurations that the server has never \
+         had, and overwrites nothing",
+        field: SettingField::OptionalDirectory(|c| &mut c.load_configs),
+    },
+    SettingKey {
         name: "prometheus",
         doc: "Prometheus server with the metrics of Dubbo 3, as the source of charts",
         field: SettingField::HttpUrl(|c| &mut c.prometheus),
