@@ -65,5 +65,7 @@ fn risks(plan: &ChangeResult) -> Vec<String> {
             count => format!("this leaves {count} consumers without a provider: {names}"),
         });
     }
+    let unknown = plan.findings.iter().filter(|finding| finding.code == "unknown-method");
+    risks.extend(unknown.map(|finding| finding.text.clone()));
     risks
 }

@@ -9,12 +9,14 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use orana::config::Layers;
 use orana::{Application, Reference, ReferenceBuilder, ServiceUrl};
+use orana_api::explain::ExplainCall;
 use orana_core::ServiceKey;
 use tokio::time::timeout;
 
-use crate::failure::FailureKind;
+use crate::failure::{CommandError, FailureKind};
 use crate::print;
-use crate::registry::{failure_kind, for_one_command, parse_registry, parse_service, without_credentials};
+use crate::registry::{failure_kind, for_one_command, parse_registry, without_credentials};
+use crate::service_name::ServiceName;
 
 /// Time for a reference to process the provider list and the rules. Without connections this takes
 /// milliseconds.
@@ -25,8 +27,8 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct ConsumerArgs {
     /// Service as the consumer refers to it: [GROUP/]INTERFACE[:VERSION]; an omitted group or version is
     /// empty, * matches all
-    #[arg(value_name = "SERVICE", value_parser = parse_service)]
-    service: ServiceKey,
+    #[arg(value_name = "SERVICE")]
+    pub(crate) name: ServiceName,
     /// Group of the service; overrides the group in SERVICE
     #[arg(long)]
     group: Option<String>,
@@ -36,7 +38,7 @@ pub(crate) struct ConsumerArgs {
     /// Attachment of the call, for example dubbo.tag=gray. Repeat the option for several attachments
     #[arg(long, value_name = "NAME=TEXT", value_parser = parse_pair)]
     attachment: Vec<(String, String)>,
-    /// Name of the calling application
+    /// The calling application, also as NAME@HOST
     #[arg(long, value_name = "NAME", default_value = "orana-cli")]
     application: String,
     /// Address of the calling host [default: the local address used to reach the registry]
@@ -55,10 +57,52 @@ impl ConsumerArgs {
     /// The requested service.
     pub(crate) fn service(&self) -> ServiceKey {
         ServiceKey::new(
-            self.service.interface(),
-            self.group.as_deref().or(self.service.group()),
-            self.version.as_deref().or(self.service.version()),
+            self.name.key.interface(),
+            self.group.as_deref().or(self.name.key.group()),
+            self.version.as_deref().or(self.name.key.version()),
         )
+    }
+
+    /// The name and the host of the calling application.
+    fn caller(&self) -> (&str, Option<&str>) {
+        match self.application.split_once('@') {
+            Some((name, host)) => (name, self.host.as_deref().or(Some(host))),
+            None => (&self.application, self.host.as_deref()),
+        }
+    }
+
+    /// Asks the server where a call goes in a namespace. `unsupported` are the given options of the command that this
+    /// cannot honour.
+    pub(crate) fn explain_request(
+        &self,
+        namespace: &str,
+        method: &str,
+        unsupported: &[(&str, bool)],
+    ) -> Result<ExplainCall, CommandError> {
+        let own = [
+            ("--parameter", !self.parameter.is_empty()),
+            ("--attachment", !self.attachment.is_empty()),
+            ("--config-center", self.config_center.is_some()),
+        ];
+        if let Some((option, _)) = own.iter().chain(unsupported).find(|(_, is_given)| *is_given) {
+            let message = format!(
+                "`{option}` works only in the namespace `public`, or with \
+                 `--registry 'nacos://HOST:8848?namespace={namespace}'`"
+            );
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
+        let key = self.service();
+        let parts = [Some(key.interface()), key.version(), key.group()];
+        Ok(ExplainCall {
+            id: parts.map(Option::unwrap_or_default).join(":"),
+            namespace: Some(namespace.to_owned()),
+            group: self.name.registry_group.clone(),
+            consumer: Some(match self.caller() {
+                (name, Some(host)) => format!("{name}@{host}"),
+                (name, None) => name.to_owned(),
+            }),
+            method: Some(method.to_owned()),
+        })
     }
 
     /// Creates the application of the consumer, which is not registered. The properties of the configuration
@@ -67,7 +111,7 @@ impl ConsumerArgs {
     /// # Errors
     /// The configuration centre is unreachable, or has invalid properties.
     pub(crate) async fn application(&self, registries: &[ServiceUrl]) -> Result<Application, orana::Error> {
-        let mut application = Application::new(&self.application);
+        let mut application = Application::new(self.caller().0);
         for url in registries {
             let registry = url.edit().set("register", "false").build();
             application = application.registry(&registry.full_text());
@@ -101,7 +145,7 @@ impl ConsumerArgs {
         if !connects {
             consumer = consumer.explain_only();
         }
-        if let Some(host) = &self.host {
+        if let (_, Some(host)) = self.caller() {
             consumer = consumer.host(host);
         }
         let service = self.service();

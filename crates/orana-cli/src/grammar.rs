@@ -5,13 +5,45 @@ use std::net::Ipv6Addr;
 use std::str::FromStr;
 use std::time::Duration;
 
-use orana_api::{InvalidTime, TimeSpan};
+use chrono::DateTime;
+use orana_api::changes::CallTimeout;
+use orana_api::{InvalidTime, PointInTime, TimeSpan};
+
+/// In the year 2001.
+const EARLIEST_TIME_MS: i64 = 1_000_000_000_000;
 
 const ADDRESS_FORMS: &str = "expected HOST or HOST:PORT, such as 10.0.0.9, shop-1:20880 or [::1]:20880";
 
 /// Reads a number with its unit, as the API does: `500ms`, `90s`, `30m`, `12h` or `7d`.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, InvalidTime> {
     text.parse().map(|TimeSpan(duration)| duration)
+}
+
+/// Reads the time-out of a call. Dubbo writes it in milliseconds, so only here the unit may be missing.
+pub(crate) fn parse_call_timeout(text: &str) -> Result<Duration, InvalidTime> {
+    Ok(match text.parse()? {
+        CallTimeout::Millis(millis) => Duration::from_millis(millis.into()),
+        CallTimeout::Span(TimeSpan(duration)) => duration,
+    })
+}
+
+/// Reads a duration for the time that long ago, or a time as tables and JSON show it.
+pub(crate) fn parse_time(text: &str) -> Result<PointInTime, &'static str> {
+    if let Ok(time) = DateTime::parse_from_rfc3339(&text.replace(" UTC", "Z")) {
+        return Ok(PointInTime::At(time.timestamp_millis()));
+    }
+    match text.parse() {
+        // A small number is a duration without its unit.
+        Ok(PointInTime::At(..EARLIEST_TIME_MS)) | Err(_) => {
+            Err("expected a duration such as `30m` or `7d`, or a time such as `2026-01-31T08:00:00Z`")
+        }
+        Ok(time) => Ok(time),
+    }
+}
+
+/// Checks an [`Address`], and writes it as the server does.
+pub(crate) fn parse_address(text: &str) -> Result<String, &'static str> {
+    text.parse().map(|address: Address| address.to_string())
 }
 
 /// `HOST` or `HOST:PORT`. An IPv6 address needs brackets only before a port.
@@ -67,6 +99,16 @@ impl fmt::Display for Address {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_time_is_a_duration_or_one_that_a_command_has_printed() {
+        let at = Some(PointInTime::At(1_700_000_000_000));
+        assert_eq!(parse_time("2023-11-14T22:13:20Z").ok(), at);
+        assert_eq!(parse_time("1700000000000").ok(), at);
+        assert_eq!(parse_time("2023-11-14 22:13:20.000 UTC").ok(), at);
+        assert_eq!(parse_time("30m").ok(), "30m".parse().ok());
+        assert!(parse_time("30").is_err());
+    }
 
     #[test]
     fn an_address_is_a_host_with_or_without_a_port() {

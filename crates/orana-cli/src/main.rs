@@ -36,6 +36,8 @@ mod registry;
 mod server_args;
 mod server_service;
 mod server_target;
+mod service_name;
+mod source_args;
 mod suggestion;
 mod table_cell;
 mod tls_args;

@@ -12,7 +12,7 @@ pub(crate) const PUBLIC: &str = "public";
 /// The option `-n`. Subcommands inherit it.
 #[derive(Args, Default)]
 pub(crate) struct NamespaceArgs {
-    /// Id or name of the namespace [default: all in lists, else public]
+    /// Id or name of the namespace [default: all for lists and drains, else public]
     #[arg(short = 'n', long, global = true, value_name = "NAMESPACE")]
     namespace: Option<String>,
 }

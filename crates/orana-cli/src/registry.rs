@@ -17,52 +17,37 @@ use crate::instance::{ServiceInstance, empty_parameter_note};
 use crate::query_results::{
     RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all, query_applications,
 };
+use crate::server_args::SILENCE_TIMEOUT;
+use crate::service_name::ServiceName;
+use crate::source_args::SourceArgs;
 use crate::{print, suggestion};
 
-/// The registry if none is given.
-const DEFAULT_REGISTRY: &str = "zookeeper://127.0.0.1:2181";
-
-/// Environment variable with the default registry.
-const REGISTRY_VARIABLE: &str = "ORANA_REGISTRY";
-
-/// Arguments that select the registries.
-#[derive(Args)]
-pub(crate) struct RegistryArgs {
-    /// Registry URL, for example zookeeper://127.0.0.1:2181?backup=127.0.0.1:2182. HOST:PORT without a
-    /// scheme means ZooKeeper. Repeat the option for several registries. `orana registries` lists the
-    /// supported schemes [default: zookeeper://127.0.0.1:2181]
-    #[arg(long, value_name = "URL", env = REGISTRY_VARIABLE)]
-    registry: Vec<String>,
-}
+/// The URLs of at least one registry, as the user has written them.
+pub(crate) struct Registries(Vec<String>);
 
 /// Arguments of commands that list instances of one service.
 #[derive(Args)]
 pub(crate) struct ServiceArgs {
-    /// Service as [GROUP/]INTERFACE[:VERSION]; without group or version, all groups or versions match
-    #[arg(value_name = "SERVICE", value_parser = parse_service)]
-    pub(crate) service: ServiceKey,
+    /// The id of a service, or [GROUP/]INTERFACE[:VERSION]; without group or version, all groups or versions match
+    pub(crate) service: ServiceName,
     #[command(flatten)]
-    source: RegistryArgs,
+    pub(crate) source: SourceArgs,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
 }
 
 impl ServiceArgs {
-    /// Whether the command line or the environment names a registry.
-    pub(crate) fn names_registry(&self) -> bool {
-        !self.source.registry.is_empty()
-    }
-
     /// Prints the instances in `category` as a table or as JSON. An empty list is an error.
     pub(crate) fn list<const N: usize>(
         &self,
+        registries: &Registries,
         category: Category,
         headings: [&str; N],
         row: impl Fn(&ServiceInstance) -> [String; N],
     ) -> Result<(), CommandError> {
-        let urls = self.source.to_urls()?;
-        let query = ServiceQuery::from_url(&query_url(&self.service, category.name()))?;
+        let urls = registries.to_urls()?;
+        let query = ServiceQuery::from_url(&query_url(&self.service.key, category.name()))?;
         let (mut results, applications) = block_on(async {
             match category {
                 Category::Providers => tokio::try_join!(query_all(&urls, &query), query_applications(&urls, &query)),
@@ -89,14 +74,14 @@ impl ServiceArgs {
             }
             let mut entries = listings.iter().flat_map(|listing| &listing.entries).peekable();
             if entries.peek().is_some() && entries.all(|entry| !entry.enabled) {
-                let service = &self.service;
+                let service = &self.service.key;
                 print::note(format_args!(
                     "note: all providers of `{service}` are disabled; running consumers keep calling those that they \
                      already had, consumers that start now find none"
                 ));
             }
             let urls = results.iter().flat_map(|result| result.outcome.iter().flatten());
-            for note in urls.filter_map(|url| empty_parameter_note(url, &self.service)) {
+            for note in urls.filter_map(|url| empty_parameter_note(url, &self.service.key)) {
                 print::note(format_args!("note: {note}"));
             }
         }
@@ -114,15 +99,15 @@ impl ServiceArgs {
         }
         check_complete(&results)?;
         if is_empty {
-            return Err(self.not_found(category, &urls));
+            return Err(self.not_found(category, registries, &urls));
         }
         Ok(())
     }
 
     /// The error for an empty list, with a suggestion for a misspelled name.
-    fn not_found(&self, category: Category, urls: &[ServiceUrl]) -> CommandError {
-        let hint = block_on(async { Ok(suggest(urls, &self.service, category).await) }).unwrap_or_default();
-        let (service, address) = (&self.service, self.source.display_address());
+    fn not_found(&self, category: Category, registries: &Registries, urls: &[ServiceUrl]) -> CommandError {
+        let hint = block_on(async { Ok(suggest(urls, &self.service.key, category).await) }).unwrap_or_default();
+        let (service, address) = (&self.service.key, registries.display_address());
         let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
         let message = format!("no {category} of `{service}` found at {address}{hint}");
         CommandError::new(FailureKind::NotFound, message)
@@ -207,26 +192,13 @@ async fn suggest_from(registry: &Registry, service: &ServiceKey, category: Categ
 /// Maximum time to find a suggestion.
 const SUGGESTION_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Time-out for registry requests in milliseconds, unless the URL sets another.
-const DEFAULT_TIMEOUT_MS: u32 = 5_000;
-
-impl RegistryArgs {
-    /// The registry of the environment variable, or the default.
-    pub(crate) fn from_environment() -> RegistryArgs {
-        RegistryArgs::new(std::env::var(REGISTRY_VARIABLE).ok().as_slice())
+impl Registries {
+    pub(crate) fn new(urls: Vec<String>) -> Registries {
+        Registries(urls)
     }
 
-    /// Registries from another command-line argument.
-    pub(crate) fn new(registries: &[String]) -> RegistryArgs {
-        RegistryArgs {
-            registry: registries.to_vec(),
-        }
-    }
-
-    /// The given registries, or the default.
     fn texts(&self) -> impl Iterator<Item = &str> {
-        let default = self.registry.is_empty().then_some(DEFAULT_REGISTRY);
-        self.registry.iter().map(String::as_str).chain(default)
+        self.0.iter().map(String::as_str)
     }
 
     /// The URLs for the SDK, with a short time-out and without a cache file. Contains at least one URL.
@@ -282,20 +254,7 @@ pub(crate) fn parse_registry(text: &str) -> Result<ServiceUrl, UrlError> {
 /// Adds a short time-out, and turns the cache file off.
 pub(crate) fn for_one_command(url: &ServiceUrl) -> ServiceUrl {
     let url = url.edit().set("file-cache", "false");
-    url.set_if_absent("timeout", DEFAULT_TIMEOUT_MS).build()
-}
-
-/// Parses a service from the command line: `[group/]interface[:version]`, or `interface:version:group` as the
-/// console shows it. Omitted parts match everything.
-pub(crate) fn parse_service(text: &str) -> Result<ServiceKey, String> {
-    let key = match text.split(':').collect::<Vec<_>>()[..] {
-        [interface, version, group] if !text.contains('/') => ServiceKey::new(interface, Some(group), Some(version)),
-        _ => ServiceKey::parse(text),
-    };
-    match key.interface() {
-        "" => Err("the interface is missing; expected [GROUP/]INTERFACE[:VERSION]".to_owned()),
-        _ => Ok(key),
-    }
+    url.set_if_absent("timeout", SILENCE_TIMEOUT.as_millis()).build()
 }
 
 /// The query URL for all entries of a service in `categories`.
@@ -377,17 +336,6 @@ pub(crate) fn without_credentials(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_id_of_the_console_names_a_service() {
-        for (id, usual) in [
-            ("a.B:1.0:pay", "pay/a.B:1.0"),
-            ("a.B::pay", "pay/a.B"),
-            ("a.B::", "a.B"),
-        ] {
-            assert_eq!(parse_service(id), Ok(ServiceKey::parse(usual)));
-        }
-    }
 
     #[test]
     fn an_invalid_address_is_shown_without_its_password() {

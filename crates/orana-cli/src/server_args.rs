@@ -12,7 +12,8 @@ use clap::builder::BoolishValueParser;
 use http::{HeaderValue, Method, header};
 use orana_api::Endpoint;
 use orana_api::client::{ApiClient, ClientFailure, ConnectionMode, HttpError, HttpSettings};
-use orana_tls::TlsClientFiles;
+use orana_api::status::GetStatus;
+use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::time::{sleep, timeout};
 
 use crate::contexts::{SavedContext, SavedContexts};
@@ -82,6 +83,23 @@ impl ServerArgs {
     /// The arguments for TLS, for other ports of the same server.
     pub(crate) fn tls(&self) -> &TlsArgs {
         &self.tls
+    }
+
+    /// The address of the server for ZooKeeper clients, with the client for TLS if that port has TLS.
+    pub(crate) fn zookeeper_port(&self) -> Result<(String, Option<TlsClient>), CommandError> {
+        let status = self.send(&GetStatus {})?;
+        let missing = || CommandError::new(FailureKind::Failed, "the server has no port for ZooKeeper clients");
+        let port = status.zookeeper.ok_or_else(missing)?;
+        let target = self.target()?;
+        let mut address = target.server.address.clone();
+        address.port = Some(port.port);
+        let address = address.to_string();
+        let tls = match &target.tls {
+            _ if !port.tls => None,
+            Some(files) => Some(load_client(files)?),
+            None => self.tls.client_for(&address)?,
+        };
+        Ok((address, tls))
     }
 
     /// Whether the command line names the server.

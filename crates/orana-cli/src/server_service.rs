@@ -1,42 +1,36 @@
 //! The providers and consumers of a service as `orana server` reports them. The server decides what counts,
 //! so these lists agree with `orana services` and with the console.
 
-use clap::Args;
-use orana_api::client::{ApiClient, ClientError};
 use orana_api::processes::{Consumer, Process, ServiceInstance};
 use orana_api::services::{ListConsumers, ListInstances, ListServices, Service, ServiceList, ServiceState};
 use orana_api::{Endpoint, MAX_PAGE_SIZE, Page};
-use orana_core::ServiceKey;
 use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::NamespaceArgs;
+use crate::namespace_args::PUBLIC;
 use crate::print;
-use crate::registry::{ServiceArgs, block_on};
-use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
+use crate::registry::{Registries, ServiceArgs};
+use crate::server_args::ServerArgs;
+use crate::service_name::ServiceName;
 use crate::table_cell::{TableCell, Time, row};
 
 /// Which source a command asks, for `--help`.
 pub(crate) const SOURCE_HELP: &str = "\
-With --server or --namespace, the list is that of `orana server`, with the clients of all protocols. With --registry, it
-is what a Dubbo client reads there. With neither, the default server is asked, and then the default registry.";
-
-/// Arguments for asking a server instead of a registry.
-#[derive(Args)]
-pub(crate) struct ServerServiceArgs {
-    #[command(flatten)]
-    server: ServerArgs,
-    #[command(flatten)]
-    namespace: NamespaceArgs,
-}
+The list of the server has the clients of all protocols. With --registry, it is what a Dubbo client reads there.";
 
 /// The services of a server that match a name.
 pub(crate) struct ServerServices<'a> {
-    api: ApiClient,
-    about: &'a ServiceArgs,
-    services: Vec<Service>,
+    server: &'a ServerArgs,
+    name: &'a ServiceName,
+    pub(crate) services: Vec<Service>,
     /// A similar name, if there is no service.
     nearest: Option<String>,
+}
+
+/// Who lists the providers and consumers of a service.
+pub(crate) enum ListSource<'a> {
+    Server(ServerServices<'a>),
+    Registries(Registries),
 }
 
 /// A provider or a consumer with its service.
@@ -50,18 +44,32 @@ struct ServiceEntry<'a, T> {
     entry: T,
 }
 
-impl ServerServiceArgs {
-    /// `None` if the command is to ask a registry: the user has named one, or has named nothing and no server
-    /// answers at the default address.
-    pub(crate) fn find<'a>(&self, about: &'a ServiceArgs) -> Result<Option<ServerServices<'a>>, CommandError> {
-        let needs_server = self.server.is_given() || self.namespace.is_given();
-        if !needs_server && about.names_registry() {
-            return Ok(None);
+impl ServiceArgs {
+    pub(crate) fn find(&self) -> Result<ListSource<'_>, CommandError> {
+        let source = &self.source;
+        if let Some(products) = source.other_products_for(&self.service)? {
+            return Ok(ListSource::Registries(products));
         }
-        let namespace = self.namespace.resolve(&self.server)?;
-        let api = self.server.api(ANSWER_TIMEOUT)?;
+        let found = ServerServices::find(&source.server, &self.service, source.namespace_of(&self.service)?)?;
+        // Only the instances themselves can tell whether they provide such a service.
+        let is_unknown = |service: &Service| service.state == ServiceState::Unknown && service.namespace == PUBLIC;
+        if !found.services.is_empty() && found.services.iter().all(is_unknown) {
+            let group = self.service.registry_group.as_deref();
+            return Ok(ListSource::Registries(source.server_as_registry(group)?));
+        }
+        Ok(ListSource::Server(found))
+    }
+}
+
+impl<'a> ServerServices<'a> {
+    /// Without a namespace, it looks in all.
+    pub(crate) fn find(
+        server: &'a ServerArgs,
+        name: &'a ServiceName,
+        namespace: Option<String>,
+    ) -> Result<ServerServices<'a>, CommandError> {
         let query = |page| ListServices {
-            q: Some(about.service.interface().to_owned()),
+            q: Some(name.key.interface().to_owned()),
             namespace: namespace.clone(),
             page: Some(page),
             size: Some(MAX_PAGE_SIZE),
@@ -72,37 +80,45 @@ impl ServerServiceArgs {
             nearest = list.nearest;
             (list.page, list.services)
         };
-        let mut services = match self.server.wait(async { Ok(all_pages(&api, query, split).await?) }) {
-            Err(_) if !needs_server => return Ok(None),
-            services => services?,
-        };
-        services.retain(|service| is_named(service, &about.service) || service.id == about.service.to_string());
-        // Only the instances themselves can tell whether they provide such a service.
-        if !needs_server && services.iter().any(|service| service.state == ServiceState::Unknown) {
-            return Ok(None);
-        }
-        Ok(Some(ServerServices {
-            api,
-            about,
+        let mut services = all_pages(server, query, split)?;
+        name.select(&mut services);
+        Ok(ServerServices {
+            server,
+            name,
             services,
             nearest,
-        }))
+        })
     }
-}
 
-impl ServerServices<'_> {
-    pub(crate) fn print_providers(&self) -> Result<(), CommandError> {
+    /// The instances of one of the services.
+    pub(crate) fn instances(&self, service: &Service) -> Result<Vec<ServiceInstance>, CommandError> {
+        let query = |page| ListInstances {
+            id: service.id.clone(),
+            namespace: Some(service.namespace.clone()),
+            page: Some(page),
+            size: Some(MAX_PAGE_SIZE),
+            ..ListInstances::default()
+        };
+        all_pages(self.server, query, |list| (list.page, list.instances))
+    }
+
+    /// The consumers of one of the services.
+    pub(crate) fn consumers(&self, service: &Service) -> Result<Vec<Consumer>, CommandError> {
+        let query = |page| ListConsumers {
+            id: service.id.clone(),
+            namespace: Some(service.namespace.clone()),
+            page: Some(page),
+            size: Some(MAX_PAGE_SIZE),
+            ..ListConsumers::default()
+        };
+        all_pages(self.server, query, |list| (list.page, list.consumers))
+    }
+
+    pub(crate) fn print_providers(&self, is_json: bool) -> Result<(), CommandError> {
         let mut entries = Vec::new();
         for service in &self.services {
             service_notes(service).into_iter().for_each(print::note);
-            let query = |page| ListInstances {
-                id: service.id.clone(),
-                page: Some(page),
-                size: Some(MAX_PAGE_SIZE),
-                ..ListInstances::default()
-            };
-            let instances =
-                block_on(async { Ok(all_pages(&self.api, query, |list| (list.page, list.instances)).await?) })?;
+            let instances = self.instances(service)?;
             entries.extend(
                 instances
                     .into_iter()
@@ -121,20 +137,13 @@ impl ServerServices<'_> {
             "THROUGH",
             "STATE",
         ];
-        self.print("providers", &entries, headings, provider_row)
+        self.print("providers", &entries, headings, provider_row, is_json)
     }
 
-    pub(crate) fn print_consumers(&self) -> Result<(), CommandError> {
+    pub(crate) fn print_consumers(&self, is_json: bool) -> Result<(), CommandError> {
         let mut entries = Vec::new();
         for service in &self.services {
-            let query = |page| ListConsumers {
-                id: service.id.clone(),
-                page: Some(page),
-                size: Some(MAX_PAGE_SIZE),
-                ..ListConsumers::default()
-            };
-            let consumers =
-                block_on(async { Ok(all_pages(&self.api, query, |list| (list.page, list.consumers)).await?) })?;
+            let consumers = self.consumers(service)?;
             entries.extend(
                 consumers
                     .into_iter()
@@ -152,7 +161,7 @@ impl ServerServices<'_> {
             "THROUGH",
             "CLIENT",
         ];
-        self.print("consumers", &entries, headings, consumer_row)
+        self.print("consumers", &entries, headings, consumer_row, is_json)
     }
 
     /// An empty list is an error, as with a registry.
@@ -162,8 +171,9 @@ impl ServerServices<'_> {
         entries: &[T],
         headings: [&str; N],
         to_row: impl Fn(&T) -> [String; N],
+        is_json: bool,
     ) -> Result<(), CommandError> {
-        if self.about.json {
+        if is_json {
             print::json(&entries)?;
         } else if !entries.is_empty() {
             print::table(&headings, &entries.iter().map(to_row).collect::<Vec<_>>())?;
@@ -171,7 +181,7 @@ impl ServerServices<'_> {
         if !entries.is_empty() {
             return Ok(());
         }
-        let mut message = format!("the server has no {category} of `{}`", self.about.service);
+        let mut message = format!("the server has no {category} of `{}`", self.name.key);
         if let Some(nearest) = &self.nearest {
             message.push_str(&format!("; did you mean `{nearest}`?"));
         }
@@ -192,14 +202,14 @@ impl<'a, T> ServiceEntry<'a, T> {
 }
 
 /// Reads pages until all rows are there. `query` gets the number of a page.
-pub(crate) async fn all_pages<E: Endpoint, T>(
-    api: &ApiClient,
+pub(crate) fn all_pages<E: Endpoint, T>(
+    server: &ServerArgs,
     query: impl Fn(u32) -> E,
     mut split: impl FnMut(E::Response) -> (Page, Vec<T>),
-) -> Result<Vec<T>, ClientError> {
+) -> Result<Vec<T>, CommandError> {
     let mut all = Vec::new();
     for number in 1.. {
-        let (page, rows) = split(api.send(&query(number)).await?);
+        let (page, rows) = split(server.send(&query(number))?);
         // Rows may have gone in the meantime.
         let is_empty = rows.is_empty();
         all.extend(rows);
@@ -208,14 +218,6 @@ pub(crate) async fn all_pages<E: Endpoint, T>(
         }
     }
     Ok(all)
-}
-
-/// A key without group or version matches all groups or versions.
-fn is_named(service: &Service, key: &ServiceKey) -> bool {
-    let matches = |wanted: Option<&str>, actual: Option<&str>| matches!(wanted, None | Some("*")) || wanted == actual;
-    matches(Some(key.interface()), Some(&service.interface))
-        && matches(key.group(), service.dubbo_group.as_deref())
-        && matches(key.version(), service.version.as_deref())
 }
 
 /// What the consumers of a service get.

@@ -1,6 +1,8 @@
 //! `orana call SERVICE METHOD ARGUMENTS`: calls a method through Dubbo's generic invocation, without
 //! knowing its types.
 
+mod through_server;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -13,9 +15,10 @@ use serde_json::value::RawValue;
 
 use crate::consumer::{ConsumerArgs, settle};
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_duration;
+use crate::grammar::parse_call_timeout;
 use crate::print;
-use crate::registry::{RegistryArgs, block_on, failure_kind, refused_by_provider};
+use crate::registry::{Registries, block_on, failure_kind, refused_by_provider};
+use crate::source_args::{ServiceSource, SourceArgs};
 
 /// Maximum size of a printed result. A small value can expand to a huge document, because it can refer to
 /// itself many times.
@@ -36,16 +39,13 @@ pub(crate) struct CallCommand {
     /// needed for overloaded methods
     #[arg(long, value_delimiter = ',', value_name = "TYPE")]
     types: Option<Vec<String>>,
-    /// Registry URL [default: ORANA_REGISTRY or zookeeper://127.0.0.1:2181]. Repeat the option for
-    /// several registries; the parameter `cluster` of the last one selects how they are used: zone-aware,
-    /// prefer or merge
-    #[arg(long, value_name = "URL", conflicts_with = "address")]
-    registry: Vec<String>,
+    #[command(flatten)]
+    source: SourceArgs,
     /// Call this provider directly, without a registry
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["registry", "server", "context", "namespace"])]
     address: Option<String>,
-    /// Time-out of a call, for example 300ms or 2s
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
+    /// Time-out of a call, for example 300ms or 2s; as in Dubbo, a number without a unit means milliseconds
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_call_timeout)]
     timeout: Duration,
     /// Number of retries with other providers after a network error
     #[arg(long, default_value_t = 0)]
@@ -112,11 +112,17 @@ impl CallCommand {
             );
             return Err(CommandError::new(FailureKind::Usage, message));
         }
-        block_on(self.call(arguments))
+        if self.address.is_some() {
+            return block_on(self.call(None, arguments));
+        }
+        match self.source.of_service(&self.consumer.name)? {
+            ServiceSource::Registries(registries) => block_on(self.call(Some(registries), arguments)),
+            ServiceSource::Namespace(namespace) => self.call_through_server(&namespace),
+        }
     }
 
-    async fn call(self, arguments: Vec<Value>) -> Result<(), CommandError> {
-        let (application, reference) = self.reference().await?;
+    async fn call(self, source: Option<Registries>, arguments: Vec<Value>) -> Result<(), CommandError> {
+        let (application, reference) = self.reference(source).await?;
         let call = Arc::new((self, reference, arguments));
         let left = Arc::new(AtomicU64::new(call.0.times));
         let workers: Vec<_> = (0..call.0.concurrency.min(call.0.times))
@@ -151,12 +157,7 @@ impl CallCommand {
 
     /// Creates the reference, through a registry or directly. With `--json`, a failure is printed like a
     /// failed call.
-    async fn reference(&self) -> Result<(Application, Reference), CommandError> {
-        let source = match &self.address {
-            Some(_) => None,
-            None if self.registry.is_empty() => Some(RegistryArgs::from_environment()),
-            None => Some(RegistryArgs::new(&self.registry)),
-        };
+    async fn reference(&self, source: Option<Registries>) -> Result<(Application, Reference), CommandError> {
         let registries = match &source {
             Some(source) => source.to_urls()?,
             None => Vec::new(),

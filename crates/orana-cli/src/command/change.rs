@@ -9,6 +9,7 @@ use orana_api::{TextList, TimeSpan, parse_term};
 use super::operations::one_of;
 use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
+use crate::grammar::parse_address;
 use crate::operator_args::OperatorArgs;
 use crate::print;
 
@@ -37,14 +38,14 @@ pub(super) struct IntentCommand {
 
 #[derive(Args)]
 struct IntentFields {
-    /// The service: INTERFACE or INTERFACE:VERSION:GROUP
+    /// The service: its id, or INTERFACE
     #[arg(long, required_unless_present = "application")]
     service: Vec<String>,
     /// All services of this application
     #[arg(long, conflicts_with = "service")]
     application: Option<String>,
     /// The instances at this host or address
-    #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',')]
+    #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = parse_address)]
     address: Vec<String>,
     /// The instances with this parameter
     #[arg(long = "where", value_name = "NAME=VALUE")]

@@ -12,13 +12,16 @@ use orana_api::cluster::{
 
 use crate::command::status::format_size;
 use crate::failure::{CommandError, FailureKind};
+use crate::grammar::{Address, parse_address};
 use crate::instance::or_dash;
 use crate::print;
 use crate::server_args::ServerArgs;
 
 /// The arguments of `orana cluster`.
 #[derive(Args)]
-#[command(after_help = "MEMBER is an id from the list, the beginning of one, or an address.")]
+#[command(
+    after_help = "MEMBER is its address, its host if no other member has it, or its id or the beginning of that."
+)]
 pub(crate) struct ClusterCommand {
     #[command(flatten)]
     server: ServerArgs,
@@ -34,7 +37,7 @@ enum ClusterChange {
     /// Add a member. If no member has the address yet, print the command line that starts it
     Add {
         /// Address under which the other members will reach the new one
-        #[arg(value_name = "HOST:PORT")]
+        #[arg(value_name = "HOST:PORT", value_parser = parse_address)]
         address: String,
     },
     /// Remove a member, which may be lost
@@ -219,11 +222,27 @@ fn lost_majority(cluster: &Cluster) -> Option<(usize, usize)> {
     Some((reachable, voters().count())).filter(|(reachable, voters)| reachable * 2 <= *voters)
 }
 
-/// Finds a member by its id, by its address, or by the beginning of its id.
+/// Finds a member by its address or host, or by its id or the beginning of that.
 fn find<'a>(cluster: &'a Cluster, name: &str) -> Result<&'a ClusterMember, CommandError> {
     let exact = |member: &&ClusterMember| member.id == name || member.address == name;
     if let Some(member) = cluster.members.iter().find(exact) {
         return Ok(member);
+    }
+    let is_at = |address: &String| match (address.parse::<Address>(), name.parse::<Address>()) {
+        (Ok(address), Ok(wanted)) => address == wanted || (wanted.port.is_none() && address.host == wanted.host),
+        _ => false,
+    };
+    let is_meant = |member: &&ClusterMember| is_at(&member.address) || member.client_address.iter().any(is_at);
+    match cluster.members.iter().filter(is_meant).collect::<Vec<_>>()[..] {
+        [] => {}
+        [member] => return Ok(member),
+        [first, second, ..] => {
+            let message = format!(
+                "`{name}` has several members; use {} or {}",
+                first.address, second.address
+            );
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
     }
     let mut found = cluster
         .members

@@ -7,7 +7,7 @@ use crate::command::stat::utc;
 use crate::failure::CommandError;
 use crate::instance::{ServiceInstance, or_dash};
 use crate::registry::ServiceArgs;
-use crate::server_service::{SOURCE_HELP, ServerServiceArgs};
+use crate::server_service::{ListSource, SOURCE_HELP};
 
 /// The arguments of `orana consumers`.
 #[derive(Args)]
@@ -15,15 +15,14 @@ use crate::server_service::{SOURCE_HELP, ServerServiceArgs};
 pub(crate) struct ConsumersCommand {
     #[command(flatten)]
     about: ServiceArgs,
-    #[command(flatten)]
-    server: ServerServiceArgs,
 }
 
 impl ConsumersCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        if let Some(services) = self.server.find(&self.about)? {
-            return services.print_consumers();
-        }
+        let registries = match self.about.find()? {
+            ListSource::Server(services) => return services.print_consumers(self.about.json),
+            ListSource::Registries(registries) => registries,
+        };
         let headings = [
             "ADDRESS",
             "APPLICATION",
@@ -33,7 +32,7 @@ impl ConsumersCommand {
             "RELEASE",
             "STARTED",
         ];
-        self.about.list(Category::Consumers, headings, row)
+        self.about.list(&registries, Category::Consumers, headings, row)
     }
 }
 

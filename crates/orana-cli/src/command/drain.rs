@@ -7,6 +7,8 @@ use orana_api::drains::{DrainState, DrainStatus, EndDrain, GetDrain, ListDrains,
 use orana_api::{MAX_PAGE_SIZE, TimeSpan};
 
 use crate::failure::{CommandError, FailureKind};
+use crate::grammar::{parse_address, parse_duration};
+use crate::namespace_args::NamespaceArgs;
 use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::table_cell::{Time, row};
@@ -16,9 +18,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const POLL_TIME: TimeSpan = TimeSpan(Duration::from_secs(1));
 
 #[derive(Args)]
+#[command(after_help = "Without -n, the address is drained in all namespaces.")]
 pub(crate) struct DrainCommand {
     /// The host or instance. Without it, the drains are listed
-    #[arg(value_name = "HOST[:PORT]")]
+    #[arg(value_name = "HOST[:PORT]", value_parser = parse_address)]
     address: Option<String>,
     /// End the drain after this time, such as 30m
     #[arg(long = "for", value_name = "TIME", requires = "address")]
@@ -33,7 +36,7 @@ pub(crate) struct DrainCommand {
     #[arg(long, requires = "address")]
     wait: bool,
     /// Fail if it is not safe after this time
-    #[arg(long, value_name = "TIME", default_value = "300s", value_parser = crate::grammar::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "300s", value_parser = parse_duration)]
     timeout: Duration,
     /// Also drain the last instance of a service, or an address without instances
     #[arg(long)]
@@ -42,20 +45,23 @@ pub(crate) struct DrainCommand {
     #[arg(long, visible_alias = "undo", requires = "address", conflicts_with_all = ["duration", "wait", "until_exit"])]
     end: bool,
     #[command(flatten)]
+    namespace: NamespaceArgs,
+    #[command(flatten)]
     client: OperatorArgs,
 }
 
 impl DrainCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let started = Instant::now();
+        let namespace = self.namespace.resolve(&self.client)?;
         let Some(address) = self.address.clone() else {
-            return self.list();
+            return self.list(namespace);
         };
         let reason = self.reason.clone();
         if self.end {
             let ended = self.client.send(&EndDrain {
                 address,
-                namespace: None,
+                namespace,
                 reason,
             })?;
             return self
@@ -64,7 +70,7 @@ impl DrainCommand {
         }
         let mut status = self.client.send(&StartDrain {
             address,
-            namespace: None,
+            namespace,
             duration: self.duration,
             until_exit: self.until_exit,
             force: self.force,
@@ -74,11 +80,16 @@ impl DrainCommand {
         if self.wait {
             status = self.wait_until_safe(status, started)?;
         }
+        if !status.serves_elsewhere.is_empty() {
+            let others = status.serves_elsewhere.join(", ");
+            print::note(format_args!("warning: the address still takes calls in {others}"));
+        }
         self.client.report(&status, &describe(&status))
     }
 
-    fn list(&self) -> Result<(), CommandError> {
+    fn list(&self, namespace: Option<String>) -> Result<(), CommandError> {
         let list = self.client.send(&ListDrains {
+            namespace,
             size: Some(MAX_PAGE_SIZE),
             ..ListDrains::default()
         })?;
@@ -111,7 +122,7 @@ impl DrainCommand {
     fn wait_until_safe(&self, mut status: DrainStatus, started: Instant) -> Result<DrainStatus, CommandError> {
         let question = GetDrain {
             address: status.drain.id.clone(),
-            namespace: None,
+            namespace: status.drain.namespace.clone(),
             wait: Some(POLL_TIME),
         };
         let mut shown = String::new();

@@ -2,7 +2,8 @@
 //! Builds the same reference as the consumer, but neither connects to providers nor registers a consumer.
 
 use clap::Args;
-use orana::{Application, Reference};
+use orana::{Application, ExplainStage, ExplainedCandidate, Explanation, Reference, SourcedValue};
+use orana_api::explain::{CallExplanation, NumberSetting, TextSetting};
 
 use super::call::parse_arguments;
 use crate::consumer::{ConsumerArgs, settle};
@@ -10,7 +11,8 @@ use crate::failure::{CommandError, FailureKind};
 use crate::instance::empty_parameter_note;
 use crate::print;
 use crate::query_results::check_all_answered;
-use crate::registry::{RegistryArgs, block_on, query_url};
+use crate::registry::{Registries, block_on, query_url};
+use crate::source_args::{ServiceSource, SourceArgs};
 
 /// The arguments of `orana explain`.
 #[derive(Args)]
@@ -24,7 +26,7 @@ pub(crate) struct ExplainCommand {
     #[arg(long, default_value = "[]", value_name = "JSON")]
     args: String,
     #[command(flatten)]
-    source: RegistryArgs,
+    source: SourceArgs,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -34,23 +36,27 @@ impl ExplainCommand {
     /// Prints the explanation. Returns an error if no provider is left.
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let arguments = parse_arguments(&self.args)?;
+        let registries = match self.source.of_service(&self.consumer.name)? {
+            ServiceSource::Registries(registries) => registries,
+            ServiceSource::Namespace(namespace) => return self.ask_server(&namespace, !arguments.is_empty()),
+        };
         // A reference also works while its registry is down. Here an unreachable registry must be an
         // error.
         let service = self.consumer.service();
-        let results = self.source.query(&query_url(&service, "providers"))?;
+        let results = registries.query(&query_url(&service, "providers"))?;
         let all_answered = check_all_answered(&results);
         if results.iter().all(|result| result.outcome.is_err()) {
             return all_answered;
         }
         block_on(async {
-            let (application, reference) = self.reference().await?;
+            let (application, reference) = self.reference(&registries).await?;
             settle(&reference).await;
             let mut explanation = reference.explain(&self.method, &arguments)?;
             let registered = results.iter().flat_map(|result| result.outcome.iter().flatten());
             let notes = registered.filter_map(|url| empty_parameter_note(url, &service));
             explanation.notes.extend(notes);
             let hint = match explanation.registered {
-                0 => self.source.suggest(&service).await,
+                0 => registries.suggest(&service).await,
                 _ => None,
             };
             drop(reference);
@@ -60,11 +66,7 @@ impl ExplainCommand {
                 .no_provider_reason
                 .take()
                 .or(explanation.unknown_method.take());
-            if self.json {
-                print::json(&explanation)?
-            } else {
-                print::text(&explanation.to_string())?
-            }
+            self.print(&explanation)?;
             match (reason, hint) {
                 (None, _) => all_answered,
                 (Some(reason), Some(hint)) => Err(not_found(format!("{reason}; {hint}"))),
@@ -73,11 +75,66 @@ impl ExplainCommand {
         })
     }
 
-    async fn reference(&self) -> Result<(Application, Reference), CommandError> {
-        let application = self.consumer.application(&self.source.to_urls()?).await?;
+    /// The server runs the same code of a consumer.
+    fn ask_server(&self, namespace: &str, has_arguments: bool) -> Result<(), CommandError> {
+        let unsupported = [("--args", has_arguments)];
+        let request = self.consumer.explain_request(namespace, &self.method, &unsupported)?;
+        let mut answer = self.source.server.send(&request)?;
+        let reason = answer.no_provider_reason.take();
+        let call = format!("{}.{}", self.consumer.service(), self.method);
+        self.print(&to_explanation(answer, call, format!("namespace {namespace}")))?;
+        reason.map_or(Ok(()), |reason| Err(not_found(reason)))
+    }
+
+    fn print(&self, explanation: &Explanation) -> Result<(), CommandError> {
+        if self.json {
+            print::json(explanation)
+        } else {
+            print::text(&explanation.to_string())
+        }
+    }
+
+    async fn reference(&self, registries: &Registries) -> Result<(Application, Reference), CommandError> {
+        let application = self.consumer.application(&registries.to_urls()?).await?;
         // An empty provider list is a valid answer here.
         let reference = self.consumer.refer(&application, false).check(false).await?;
         Ok((application, self.consumer.add_attachments(reference)))
+    }
+}
+
+/// Gives the answer of the server the form that the command prints for all registries.
+fn to_explanation(answer: CallExplanation, call: String, registry: String) -> Explanation {
+    let text = |setting: TextSetting| SourcedValue::new(setting.value, setting.origin);
+    let number = |setting: NumberSetting| SourcedValue::new(setting.value, setting.origin);
+    let stages = answer.stages.into_iter().map(|stage| ExplainStage {
+        name: stage.name,
+        rule: stage.rule,
+        before: stage.before,
+        after: stage.after,
+        removed: stage.removed.into_iter().map(Into::into).collect(),
+    });
+    let candidates = answer.candidates.into_iter().map(|candidate| ExplainedCandidate {
+        address: candidate.address.into(),
+        weight: candidate.weight,
+        full_weight: candidate.weight,
+        probability: candidate.probability,
+        note: None,
+    });
+    Explanation {
+        call,
+        consumer: answer.consumer,
+        registry,
+        registered: answer.registered,
+        stages: stages.collect(),
+        candidates: candidates.collect(),
+        loadbalance: text(answer.loadbalance),
+        cluster: text(answer.cluster),
+        retries: number(answer.retries),
+        timeout: number(answer.timeout),
+        mock: answer.mock.map(text),
+        notes: answer.notes,
+        no_provider_reason: None,
+        unknown_method: None,
     }
 }
 

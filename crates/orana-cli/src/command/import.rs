@@ -42,14 +42,9 @@ pub(crate) struct ImportCommand {
     undo: bool,
     #[command(flatten)]
     server: ServerArgs,
-    /// Address of the server for ZooKeeper clients
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        env = "ORANA_ZOOKEEPER",
-        default_value = "127.0.0.1:2181"
-    )]
-    zookeeper: String,
+    /// The port of the server for ZooKeeper clients, if it is not the one that the server names
+    #[arg(long, value_name = "HOST:PORT", env = "ORANA_ZOOKEEPER", value_parser = crate::grammar::parse_address)]
+    zookeeper: Option<String>,
 }
 
 impl ImportCommand {

@@ -6,6 +6,7 @@ use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
+use orana_api::TimeSpan;
 use orana_api::client::{ApiClient, ClientError, Deregistration};
 use orana_api::instances::{InstanceRequest, ListedInstance};
 use orana_core::escape_control;
@@ -14,11 +15,13 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::command::stat::utc;
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_duration;
+use crate::grammar::{parse_address, parse_duration};
 use crate::instance::or_dash;
 use crate::print;
 use crate::registry::block_on;
-use crate::server_args::{CHANGE_TIMEOUT, SILENCE_TIMEOUT, ServerArgs};
+use crate::server_args::{CHANGE_TIMEOUT, SILENCE_TIMEOUT, ServerArgs, unless_silent};
+use crate::server_service::ServerServices;
+use crate::service_name::ServiceName;
 
 /// Time to wait after a failed request.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -53,7 +56,7 @@ struct RegisterArgs {
     /// The service
     service: String,
     /// Address of the instance
-    #[arg(value_name = "HOST:PORT")]
+    #[arg(value_name = "HOST:PORT", value_parser = parse_address)]
     address: String,
     /// Id within the service [default: the address]
     #[arg(long)]
@@ -65,8 +68,8 @@ struct RegisterArgs {
     #[arg(long)]
     weight: Option<f64>,
     /// Time after which the instance is removed if it is not renewed, from 1s to 1h [default: 15s]
-    #[arg(long, value_name = "DURATION")]
-    ttl: Option<String>,
+    #[arg(long, value_name = "TIME")]
+    ttl: Option<TimeSpan>,
     /// Exit after the registration; another process renews it
     #[arg(long)]
     once: bool,
@@ -97,21 +100,31 @@ fn parse_entry(text: &str) -> Result<(String, String), String> {
 impl InstanceCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let api = self.server.api(CHANGE_TIMEOUT)?;
-        block_on(async {
-            match self.action {
-                InstanceAction::Register(arguments) if arguments.once => {
-                    print::text(&api.register(&arguments.into()).await?.id)
-                }
-                InstanceAction::Register(arguments) => {
-                    let request = arguments.into();
-                    HeldRegistration { api, request }.hold().await
-                }
-                InstanceAction::Renew(name) => Ok(api.renew_instance(&name.service, &name.id).await?),
-                InstanceAction::Deregister(name) => Ok(deregister(&api, &name.service, &name.id).await?),
-                InstanceAction::List(arguments) => arguments.list(&api.with_timeout(SILENCE_TIMEOUT)).await,
-                InstanceAction::Watch(arguments) => arguments.watch(&api.with_timeout(SILENCE_TIMEOUT)).await,
+        let server = &self.server;
+        match self.action {
+            InstanceAction::Register(arguments) if arguments.once => {
+                let registered = server.wait(async { Ok(api.register(&arguments.into()).await?) })?;
+                print::text(&registered.id)
             }
-        })
+            InstanceAction::Register(arguments) => {
+                let request = arguments.into();
+                block_on(HeldRegistration { api, request }.hold())
+            }
+            InstanceAction::Renew(name) => {
+                server.wait(async { Ok(api.renew_instance(&name.service, &name.id).await?) })
+            }
+            InstanceAction::Deregister(name) => {
+                server.wait(async { Ok(deregister(&api, &name.service, &name.id).await?) })
+            }
+            InstanceAction::List(arguments) => match arguments.service.parse::<ServiceName>() {
+                // The API for applications knows only the plain services of `public`.
+                Ok(name) if name.is_qualified() => {
+                    ServerServices::find(server, &name, name.namespace.clone())?.print_providers(arguments.json)
+                }
+                _ => server.wait(arguments.list(&api)),
+            },
+            InstanceAction::Watch(arguments) => block_on(arguments.watch(&api.with_timeout(SILENCE_TIMEOUT))),
+        }
     }
 }
 
@@ -132,7 +145,7 @@ impl From<RegisterArgs> for InstanceRequest {
             id: arguments.id,
             address: Some(arguments.address),
             metadata: arguments.metadata.into_iter().collect(),
-            ttl: arguments.ttl,
+            ttl: arguments.ttl.map(String::from),
             weight: arguments.weight,
             ..InstanceRequest::default()
         }
@@ -152,7 +165,8 @@ impl HeldRegistration {
         let signal = |kind| signal(kind).map_err(|error| failed(format!("cannot install a signal handler: {error}")));
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
-        let registered = self.api.register(&self.request).await?;
+        let registration = async { Ok(self.api.register(&self.request).await?) };
+        let registered = unless_silent(&self.api, registration).await?;
         let (Some(lease), Some(ttl)) = (&registered.lease, &registered.ttl) else {
             return Err(failed("the server has not answered with a lease".to_owned()));
         };

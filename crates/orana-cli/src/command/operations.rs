@@ -12,6 +12,7 @@ use orana_api::services::ListNamespaces;
 use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
 
 use crate::failure::{CommandError, FailureKind};
+use crate::grammar::{parse_address, parse_time};
 use crate::namespace_args::NamespaceArgs;
 use crate::operator_args::OperatorArgs;
 use crate::server_service::health;
@@ -55,8 +56,8 @@ pub(crate) struct AuditArgs {
 
 #[derive(Args)]
 struct PeriodArgs {
-    /// Only the recent time, such as 30m or 2d
-    #[arg(long, value_name = "TIME")]
+    /// Only the recent time, such as 30m or 2d, or from a time such as 2026-01-31T08:00:00Z
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
     since: Option<PointInTime>,
     /// Maximum number of rows, up to 1000
     #[arg(long, value_name = "N", default_value_t = 50)]
@@ -75,6 +76,8 @@ pub(crate) struct MonitorArgs {
     side: Option<Side>,
     #[command(flatten)]
     period: PeriodArgs,
+    #[command(flatten)]
+    namespace: NamespaceArgs,
     #[command(flatten)]
     client: OperatorArgs,
 }
@@ -185,8 +188,9 @@ pub(super) fn applications(SearchArgs { subject, scope }: SearchArgs) -> Result<
 }
 
 pub(super) fn address(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
+    let host = parse_address(&subject.unwrap_or_default());
     let found = scope.client.send(&GetAddress {
-        host: subject.ok_or_else(|| CommandError::new(FailureKind::Usage, "name a HOST or HOST:PORT"))?,
+        host: host.map_err(|error| CommandError::new(FailureKind::Usage, error))?,
         namespace: scope.namespace()?,
         size: Some(MAX_PAGE_SIZE),
         ..GetAddress::default()
@@ -370,6 +374,7 @@ pub(super) fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
         by: Some(arguments.by),
         side: arguments.side,
         service: arguments.service,
+        namespace: arguments.namespace.resolve(&arguments.client)?,
         from: arguments.period.since,
         size: Some(arguments.period.limit),
         ..ListTop::default()

@@ -9,7 +9,7 @@ use crate::command::stat::utc;
 use crate::failure::CommandError;
 use crate::instance::{ServiceInstance, or_dash};
 use crate::registry::ServiceArgs;
-use crate::server_service::{SOURCE_HELP, ServerServiceArgs};
+use crate::server_service::{ListSource, SOURCE_HELP};
 
 /// The arguments of `orana providers`.
 #[derive(Args)]
@@ -17,15 +17,14 @@ use crate::server_service::{SOURCE_HELP, ServerServiceArgs};
 pub(crate) struct ProvidersCommand {
     #[command(flatten)]
     about: ServiceArgs,
-    #[command(flatten)]
-    server: ServerServiceArgs,
 }
 
 impl ProvidersCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        if let Some(services) = self.server.find(&self.about)? {
-            return services.print_providers();
-        }
+        let registries = match self.about.find()? {
+            ListSource::Server(services) => return services.print_providers(self.about.json),
+            ListSource::Registries(registries) => registries,
+        };
         let headings = [
             "ADDRESS",
             "APPLICATION",
@@ -38,7 +37,8 @@ impl ProvidersCommand {
             "STARTED",
         ];
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        self.about.list(Category::Providers, headings, |entry| row(entry, now))
+        self.about
+            .list(&registries, Category::Providers, headings, |entry| row(entry, now))
     }
 }
 

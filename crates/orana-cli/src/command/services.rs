@@ -12,14 +12,13 @@ use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::or_dash;
-use crate::namespace_args::NamespaceArgs;
 use crate::print;
 use crate::query_results::{
     RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all,
 };
-use crate::registry::{RegistryArgs, block_on, query_url};
-use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
+use crate::registry::{Registries, block_on, query_url};
 use crate::server_service::{all_pages, service_notes, service_state};
+use crate::source_args::SourceArgs;
 
 /// Page size for fetching the whole list, the maximum of the server.
 const FETCH_PAGE_SIZE: u32 = 100_000;
@@ -28,26 +27,19 @@ const FETCH_PAGE_SIZE: u32 = 100_000;
 #[derive(Args)]
 pub(crate) struct ServicesCommand {
     #[command(flatten)]
-    server: ServerArgs,
-    /// List the services of this registry instead of a server's HTTP address. Repeat the option for
-    /// several registries
-    #[arg(long, value_name = "URL", conflicts_with_all = ["server", "context", "page", "namespace", "remove"])]
-    registry: Vec<String>,
-    /// List the applications that are registered as a whole, as Dubbo 3 does it, instead of the services.
-    /// Without --registry, the registry is ORANA_REGISTRY or zookeeper://127.0.0.1:2181
-    #[arg(long, conflicts_with_all = ["server", "context", "page", "namespace", "remove"])]
+    source: SourceArgs,
+    /// List the applications that are registered as a whole, as Dubbo 3 does it, instead of the services
+    #[arg(long, conflicts_with_all = ["page", "namespace", "remove"])]
     applications: bool,
     /// Show only this page, counted from 1
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", conflicts_with = "registry", value_parser = clap::value_parser!(u32).range(1..))]
     page: Option<u32>,
     /// Services per page
     #[arg(long, value_name = "N", default_value_t = 50, requires = "page", value_parser = clap::value_parser!(u32).range(1..=1000))]
     size: u32,
-    #[command(flatten)]
-    namespace: NamespaceArgs,
     /// Remove this service from the server, if it has no instances and no consumers. It is NAME, or
     /// NAME@GROUP@NAMESPACE
-    #[arg(long, value_name = "SERVICE", conflicts_with = "page")]
+    #[arg(long, value_name = "SERVICE", conflicts_with_all = ["page", "registry"])]
     remove: Option<String>,
     /// Print JSON
     #[arg(long)]
@@ -123,8 +115,11 @@ impl ServicesCommand {
         if self.applications {
             return self.list_applications();
         }
-        if !self.registry.is_empty() {
-            return self.run_registries();
+        if let Some(registries) = self.source.other_products()
+            && self.remove.is_none()
+            && self.page.is_none()
+        {
+            return self.run_registries(&registries);
         }
         match &self.remove {
             Some(service) => self.remove_service(service),
@@ -135,10 +130,10 @@ impl ServicesCommand {
     fn remove_service(&self, service: &str) -> Result<(), CommandError> {
         let request = RemoveService {
             id: service.to_owned(),
-            namespace: self.namespace.resolve(&self.server)?,
+            namespace: self.source.namespace.resolve(&self.source.server)?,
             ..RemoveService::default()
         };
-        let written = self.server.send(&request)?;
+        let written = self.source.server.send(&request)?;
         if self.json {
             print::json(&written)
         } else {
@@ -167,10 +162,9 @@ impl ServicesCommand {
 
     /// Lists the applications in each given registry.
     fn list_applications(&self) -> Result<(), CommandError> {
-        let registries = if self.registry.is_empty() {
-            RegistryArgs::from_environment()
-        } else {
-            RegistryArgs::new(&self.registry)
+        let registries = match self.source.other_products() {
+            Some(registries) => registries,
+            None => self.source.server_as_registry(None)?,
         };
         let urls = registries.to_urls()?;
         let addresses = urls.iter().map(|url| {
@@ -211,9 +205,9 @@ impl ServicesCommand {
     }
 
     /// Lists the services of each given registry.
-    fn run_registries(&self) -> Result<(), CommandError> {
+    fn run_registries(&self, registries: &Registries) -> Result<(), CommandError> {
         let everything = query_url(&ServiceKey::new("*", None, None), "providers,consumers");
-        let results = RegistryArgs::new(&self.registry).query(&everything)?;
+        let results = registries.query(&everything)?;
         if let [_] = results.as_slice() {
             check_all_answered(&results)?;
         }
@@ -238,7 +232,7 @@ impl ServicesCommand {
 
     /// Reads the requested page, or else all pages.
     fn fetch(&self) -> Result<ServiceList<Vec<Service>>, CommandError> {
-        let namespace = self.namespace.resolve(&self.server)?;
+        let namespace = self.source.namespace.resolve(&self.source.server)?;
         let query = |page, size| ListServices {
             namespace: namespace.clone(),
             page: Some(page),
@@ -246,19 +240,17 @@ impl ServicesCommand {
             ..ListServices::default()
         };
         if let Some(page) = self.page {
-            let list = self.server.send(&query(page, self.size))?;
+            let list = self.source.server.send(&query(page, self.size))?;
             return Ok(ServiceList {
                 total: list.page.total,
                 services: list.services,
             });
         }
-        let api = self.server.api(ANSWER_TIMEOUT)?;
-        let pages = all_pages(
-            &api,
+        let services = all_pages(
+            &self.source.server,
             |page| query(page, FETCH_PAGE_SIZE),
             |list| (list.page, list.services),
-        );
-        let services = self.server.wait(async { Ok(pages.await?) })?;
+        )?;
         Ok(ServiceList {
             total: services.len(),
             services,

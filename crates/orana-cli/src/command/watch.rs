@@ -1,6 +1,8 @@
 //! `orana watch SERVICE`: prints one line for each added, removed or changed instance until it is
 //! interrupted.
 
+mod polling;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -15,17 +17,19 @@ use tokio::task::JoinSet;
 use crate::command::stat::utc;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::{ServiceInstance, empty_parameter_note};
+use crate::namespace_args::PUBLIC;
 use crate::print;
-use crate::registry::{RegistryArgs, block_on, parse_service, query_url};
+use crate::registry::{Registries, block_on, query_url};
+use crate::service_name::ServiceName;
+use crate::source_args::{ServiceSource, SourceArgs};
 
 /// The arguments of `orana watch`.
 #[derive(Args)]
 pub(crate) struct WatchCommand {
-    /// Service as [GROUP/]INTERFACE[:VERSION]; without group or version, all groups or versions match
-    #[arg(value_name = "SERVICE", value_parser = parse_service)]
-    service: ServiceKey,
+    /// The id of a service, or [GROUP/]INTERFACE[:VERSION]; without group or version, all groups or versions match
+    service: ServiceName,
     #[command(flatten)]
-    source: RegistryArgs,
+    source: SourceArgs,
     /// Also watch the consumers
     #[arg(long)]
     consumers: bool,
@@ -83,11 +87,15 @@ struct KnownInstances(BTreeMap<(&'static str, String), ServiceInstance>);
 
 impl WatchCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        block_on(self.watch())
+        match self.source.of_service(&self.service)? {
+            ServiceSource::Namespace(namespace) => self.poll(&namespace),
+            ServiceSource::Registries(_) if self.is_plain_service()? => self.poll(PUBLIC),
+            ServiceSource::Registries(registries) => block_on(self.watch(registries)),
+        }
     }
 
-    async fn watch(self) -> Result<(), CommandError> {
-        let urls = self.source.to_urls()?;
+    async fn watch(self, source: Registries) -> Result<(), CommandError> {
+        let urls = source.to_urls()?;
         let several = urls.len() > 1;
         let mut registries = Vec::new();
         for url in &urls {
@@ -129,11 +137,11 @@ impl WatchCommand {
         } else {
             "providers"
         };
-        let mut query = query_url(&watch.service, categories);
+        let mut query = query_url(&watch.service.key, categories);
         // Reports an unreachable registry immediately instead of after the subscription's time-out. If
         // several registries are watched, this one may come later.
         let first = registry
-            .lookup(&ServiceQuery::from_url(&query_url(&watch.service, "providers"))?)
+            .lookup(&ServiceQuery::from_url(&query_url(&watch.service.key, "providers"))?)
             .await;
         if let Err(error) = first {
             if name.is_none() {
@@ -163,7 +171,7 @@ impl WatchCommand {
             let place = name.as_ref().map(|name| format!(" at {name}")).unwrap_or_default();
             print::note(format_args!(
                 "no providers of `{}` yet{place}; waiting for changes, press Ctrl-C to stop",
-                watch.service
+                watch.service.key
             ));
         }
         loop {
@@ -171,7 +179,7 @@ impl WatchCommand {
                 notification = subscription.changed() => match notification {
                     Some(_) => watch.print_events(name, update(&subscription, &applications))?,
                     None => {
-                        let message = format!("the registry ended the subscription to `{}`", watch.service);
+                        let message = format!("the registry ended the subscription to `{}`", watch.service.key);
                         return Err(CommandError::new(FailureKind::Unreachable, message));
                     }
                 },
@@ -201,7 +209,7 @@ impl WatchCommand {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         for event in events {
             let time = utc(i64::try_from(now.as_millis()).unwrap_or(i64::MAX));
-            let (registry, note) = (registry.clone(), event.note(&self.service));
+            let (registry, note) = (registry.clone(), event.note(&self.service.key));
             if self.json {
                 print::json_line(&WatchLine { time, registry, event })?;
             } else {
@@ -220,7 +228,7 @@ impl KnownInstances {
     /// Applies complete lists and returns the differences. A provider that is in both counts once, as it is
     /// in the first.
     fn update(&mut self, interfaces: &Notification, applications: Option<&Notification>) -> Vec<ListingEvent> {
-        let mut now = BTreeMap::new();
+        let mut entries = Vec::new();
         let mut categories = Vec::new();
         let services = applications
             .into_iter()
@@ -229,10 +237,16 @@ impl KnownInstances {
         for list in services.flat_map(|service| &service.lists) {
             let category = list.category.name();
             categories.push(category);
-            for url in list.urls.iter() {
-                let entry = ServiceInstance::from_url(url);
-                now.insert((category, format!("{:?}", entry.identity())), entry);
-            }
+            entries.extend(list.urls.iter().map(|url| (category, ServiceInstance::from_url(url))));
+        }
+        self.replace(&categories, entries)
+    }
+
+    /// Replaces the instances of these categories, and returns the differences.
+    fn replace(&mut self, categories: &[&str], entries: Vec<(&'static str, ServiceInstance)>) -> Vec<ListingEvent> {
+        let mut now = BTreeMap::new();
+        for (category, entry) in entries {
+            now.insert((category, format!("{:?}", entry.identity())), entry);
         }
         let mut events = Vec::new();
         for (key, entry) in &self.0 {

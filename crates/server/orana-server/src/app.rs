@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::Frontend;
+use orana_api::status::PortStatus;
 use orana_member::{MemberHandle, StartError, StartProgress};
 use orana_tls::TlsError;
 use tokio::sync::watch;
@@ -34,7 +35,7 @@ use self::http_port::HttpPort;
 use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
 use crate::admission::{Admission, RpcSupervisor};
-use crate::config::ServerConfig;
+use crate::config::{ServerConfig, TlsMode};
 use crate::frontend::{dubbo, nacos, zookeeper};
 use crate::http;
 use crate::member_addresses::announce_address;
@@ -180,6 +181,10 @@ fn accept_clients(
         let listener = port.listen()?;
         addresses.push(format!("zookeeper={}", listener.address()));
         let frontend = connected.zookeeper.clone();
+        frontend.port.get_or_init(|| PortStatus {
+            port: listener.address().port(),
+            tls: config.zookeeper_tls != TlsMode::Off,
+        });
         tasks.spawn(zookeeper::serve(listener, frontend, stopping.clone(), SHUTDOWN_TIMEOUT));
     } else {
         addresses.push("zookeeper=off".to_owned());

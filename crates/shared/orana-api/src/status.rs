@@ -39,6 +39,9 @@ pub struct ServerStatus {
     pub watches: WatchStatus,
     /// The connections of the ZooKeeper front-end.
     pub connections: usize,
+    /// Its port for ZooKeeper clients; `null` if that is off.
+    #[serde(default)]
+    pub zookeeper: Option<PortStatus>,
     /// The Dubbo registry port.
     pub dubbo: DubboStatus,
     /// Its memory.
@@ -59,6 +62,16 @@ pub struct ClusterStatus {
     pub removed: Option<String>,
     /// Committed log entries that this member has not applied yet.
     pub lag: u64,
+}
+
+/// A port for clients.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct PortStatus {
+    /// Its number.
+    pub port: u16,
+    /// Whether it offers TLS.
+    pub tls: bool,
 }
 
 /// Positions in the log.

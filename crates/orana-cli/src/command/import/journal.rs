@@ -15,7 +15,7 @@ use orana_wire::zookeeper::Stat;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::{CommandError, FailureKind};
-use crate::server_args::{CHANGE_TIMEOUT, ServerArgs};
+use crate::server_args::{CHANGE_TIMEOUT, ServerArgs, unless_silent};
 
 /// What is written after the last save is not undone if this process is killed.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -47,7 +47,9 @@ impl ImportJournal {
     /// Reads the journal of a registry. It is empty before the first import.
     pub(super) async fn load(server: &ServerArgs, source: &str) -> Result<ImportJournal, CommandError> {
         let path = format!("/v1/imports/journals/{}", encode_segment(source));
-        let document: JournalDocument = match server.api(CHANGE_TIMEOUT)?.get(&path).await {
+        let api = server.api(CHANGE_TIMEOUT)?;
+        let answer = unless_silent(&api, async { Ok(api.get(&path).await) }).await?;
+        let document: JournalDocument = match answer {
             Err(error) if error.is_not_found() => JournalDocument::default(),
             document => document?,
         };

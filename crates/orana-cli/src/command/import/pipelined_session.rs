@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::failure::{CommandError, FailureKind};
-use crate::tls_args::TlsArgs;
+use crate::server_args::ServerArgs;
 
 /// Time for connecting to one address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -78,13 +78,17 @@ impl ServerEndpoints {
     /// The destination. It gets the credentials of the source, because nodes are copied with their access
     /// lists.
     pub(super) fn destination(
-        address: &str,
-        tls: &TlsArgs,
+        address: Option<&str>,
+        server: &ServerArgs,
         source: &ServerEndpoints,
     ) -> Result<ServerEndpoints, CommandError> {
+        let (address, tls) = match address {
+            Some(address) => (address.to_owned(), server.tls().client_for(address)?),
+            None => server.zookeeper_port()?,
+        };
         Ok(ServerEndpoints {
-            addresses: vec![address.to_owned()],
-            tls: tls.client_for(address)?,
+            addresses: vec![address],
+            tls,
             credentials: source.credentials.clone(),
         })
     }

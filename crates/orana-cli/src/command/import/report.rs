@@ -3,8 +3,10 @@
 
 use std::time::{Duration, Instant};
 
+use indicatif::ProgressBar;
+
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
+use crate::{print, progress};
 
 /// Maximum number of problems of one kind that are printed. The summary counts all.
 const MAX_PRINTED: usize = 100;
@@ -23,7 +25,9 @@ pub(super) struct ImportReport {
     /// Whether to print each change, because none is made.
     is_dry_run: bool,
     started: Instant,
+    /// When the progress was printed, which a log gets instead of a bar.
     progress: Instant,
+    bar: ProgressBar,
     created: usize,
     updated: usize,
     removed: usize,
@@ -37,8 +41,17 @@ pub(super) struct ImportReport {
 
 impl ImportReport {
     pub(super) fn new(is_dry_run: bool) -> ImportReport {
+        let mut report = ImportReport::without_bar(is_dry_run);
+        if !is_dry_run {
+            report.bar = progress::count("nodes", None);
+        }
+        report
+    }
+
+    fn without_bar(is_dry_run: bool) -> ImportReport {
         ImportReport {
             is_dry_run,
+            bar: ProgressBar::hidden(),
             started: Instant::now(),
             progress: Instant::now(),
             created: 0,
@@ -60,6 +73,7 @@ impl ImportReport {
             ImportAction::Register => ("register", &mut self.registered),
         };
         *count += 1;
+        self.bar.inc(1);
         if self.is_dry_run {
             print::text(&format!("{name:8}  {path}"))
         } else {
@@ -69,13 +83,15 @@ impl ImportReport {
 
     pub(super) fn count_unchanged(&mut self) {
         self.unchanged += 1;
+        self.bar.inc(1);
     }
 
     /// Something cannot be copied.
     pub(super) fn fail(&mut self, path: &str, reason: &str) {
         self.failed += 1;
         if self.failed <= MAX_PRINTED {
-            print::note(format_args!("cannot copy `{path}`: {reason}"));
+            self.bar
+                .suspend(|| print::note(format_args!("cannot copy `{path}`: {reason}")));
         }
     }
 
@@ -83,9 +99,8 @@ impl ImportReport {
     pub(super) fn keep(&mut self, path: &str) {
         self.differing += 1;
         if self.differing <= MAX_PRINTED {
-            print::note(format_args!(
-                "note: `{path}` has other content here that was not imported, and stays as it is"
-            ));
+            let note = format!("note: `{path}` has other content here that was not imported, and stays as it is");
+            self.bar.suspend(|| print::note(note));
         }
     }
 
@@ -95,7 +110,7 @@ impl ImportReport {
 
     /// Prints from time to time how far the import is.
     pub(super) fn print_progress(&mut self) {
-        if !self.is_dry_run && self.progress.elapsed() >= PROGRESS_INTERVAL {
+        if !self.is_dry_run && self.bar.is_hidden() && self.progress.elapsed() >= PROGRESS_INTERVAL {
             self.progress = Instant::now();
             let done = self.created + self.updated + self.unchanged + self.registered;
             print::note(format_args!("{done} nodes so far"));
@@ -104,6 +119,7 @@ impl ImportReport {
 
     /// Prints the summary of `--undo`. `kept` is the number of imported nodes that stay.
     pub(super) fn finish_undo(self, kept: usize) -> Result<(), CommandError> {
+        self.bar.finish_and_clear();
         let what = if self.is_dry_run { "would remove" } else { "removed" };
         let mut text = format!("{what} {} nodes", self.removed);
         if kept > 0 {
@@ -123,7 +139,8 @@ impl ImportReport {
 
     /// Prints the summary of everything since the last one. Fails if something was not copied.
     pub(super) fn finish(&mut self) -> Result<(), CommandError> {
-        let report = std::mem::replace(self, ImportReport::new(self.is_dry_run));
+        let report = std::mem::replace(self, ImportReport::without_bar(self.is_dry_run));
+        report.bar.finish_and_clear();
         let mut parts = vec![
             format!("{} created", report.created),
             format!("{} updated", report.updated),

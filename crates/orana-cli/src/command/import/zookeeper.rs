@@ -52,7 +52,7 @@ impl ZooKeeperImport<'_> {
             paths.push("/".to_owned());
         }
         let source = ServerEndpoints::from_url(url)?;
-        let destination = ServerEndpoints::destination(&command.zookeeper, command.server.tls(), &source)?;
+        let destination = ServerEndpoints::destination(command.zookeeper.as_deref(), &command.server, &source)?;
         let mut addresses = source.addresses.clone();
         addresses.sort_unstable();
         Ok(ZooKeeperImport {
@@ -110,7 +110,7 @@ impl ZooKeeperImport<'_> {
             watched: HashSet::new(),
         };
         if is_same_tree(&mut copier.source, &mut copier.destination.session).await? {
-            let message = "source and destination are the same server; give the address of Orana with `--zookeeper`";
+            let message = "source and destination are the same server; name Orana with `--server`, and the other one with `--from`";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         let copied = if self.command.follow {

@@ -39,6 +39,7 @@ pub(super) fn read(frontends: &ConnectedFrontends) -> ServerStatus {
             watches: watches.watches,
         },
         connections: frontends.zookeeper.connection_count(),
+        zookeeper: frontends.zookeeper.port.get().cloned(),
         dubbo: DubboStatus {
             connections: dubbo.session_count(),
             registrations: dubbo.stats.registrations.load(Relaxed),

@@ -47,8 +47,12 @@ impl OranaSettings {
             return Err(parameters.invalid(format!("invalid `group={group}`: expected the name of a node")));
         }
         let (user, password) = crate::settings::credentials(url);
-        let basic = format!("Basic {}", STANDARD.encode(format!("{user}:{password}")));
-        let mut authorization = HeaderValue::try_from(basic).ok().filter(|_| !password.is_empty());
+        let credentials = if user.is_empty() {
+            format!("Bearer {password}")
+        } else {
+            format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
+        };
+        let mut authorization = HeaderValue::try_from(credentials).ok().filter(|_| !password.is_empty());
         authorization.iter_mut().for_each(|value| value.set_sensitive(true));
         Ok(OranaSettings {
             authorization,

@@ -23,6 +23,8 @@ pub struct ZooKeeperFrontend {
     pub(super) access: Arc<orana_access::AccessControl>,
     pub(super) config: Arc<ServerConfig>,
     pub(crate) stats: ZooKeeperCounters,
+    /// Set when the port opens.
+    pub(crate) port: OnceLock<orana_api::status::PortStatus>,
     pub(super) response_cache: ResponseCache,
     pub(super) connections: Mutex<HashMap<u64, Arc<ClientConnection>, ahash::RandomState>>,
     /// The accounts of the sessions that have logged in at this member.
@@ -51,6 +53,7 @@ impl ZooKeeperFrontend {
             config,
             stats: ZooKeeperCounters::default(),
             access,
+            port: OnceLock::new(),
             response_cache: ResponseCache::new(output_budget.clone()),
             output_budget,
             evicting: AtomicBool::new(false),

@@ -1,0 +1,102 @@
+//! Reads the name of a service in each form in which a command, the console or a client shows it.
+
+use std::str::FromStr;
+
+use orana_api::services::Service;
+use orana_core::ServiceKey;
+
+/// The group of a registry, if a name has none.
+const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
+
+/// `[GROUP/]INTERFACE[:VERSION]`, `INTERFACE:VERSION:GROUP`, Nacos' `providers:INTERFACE:VERSION:GROUP`, or the name of a
+/// plain service. `@REGISTRY_GROUP@NAMESPACE` may follow, as in the ids of the server.
+#[derive(Clone, Debug)]
+pub(crate) struct ServiceName {
+    /// The name of a plain service is its interface.
+    pub(crate) key: ServiceKey,
+    /// The group in the registry, unless it is the default or not named.
+    pub(crate) registry_group: Option<String>,
+    pub(crate) namespace: Option<String>,
+    text: String,
+}
+
+impl FromStr for ServiceName {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<ServiceName, &'static str> {
+        let (name, registry_group, namespace) = match text.split('@').collect::<Vec<_>>()[..] {
+            [group, "", name] => (name, Some(group), None),
+            [name, group, namespace] => (name, Some(group), Some(namespace)),
+            _ => (text, None, None),
+        };
+        let key = match name.split(':').collect::<Vec<_>>()[..] {
+            ["providers" | "consumers", interface, version, group] | [interface, version, group]
+                if !name.contains('/') =>
+            {
+                ServiceKey::new(interface, Some(group), Some(version))
+            }
+            _ => ServiceKey::parse(name),
+        };
+        if key.interface().is_empty() {
+            return Err("the interface is missing; expected [GROUP/]INTERFACE[:VERSION]");
+        }
+        Ok(ServiceName {
+            key,
+            registry_group: registry_group
+                .filter(|group| *group != DEFAULT_GROUP)
+                .map(str::to_owned),
+            namespace: namespace.map(str::to_owned),
+            text: text.to_owned(),
+        })
+    }
+}
+
+impl ServiceName {
+    /// Whether it has more than the name of a plain service or of an interface.
+    pub(crate) fn is_qualified(&self) -> bool {
+        self.text.contains([':', '@'])
+    }
+
+    /// Keeps the services that have this name. An id names one; else a key without group or version names all groups
+    /// or versions.
+    pub(crate) fn select(&self, services: &mut Vec<Service>) {
+        let has_id = |service: &Service| service.id == self.text;
+        if self.is_qualified() && services.iter().any(has_id) {
+            services.retain(has_id);
+        } else {
+            services.retain(|service| has_id(service) || self.matches(service));
+        }
+    }
+
+    fn matches(&self, service: &Service) -> bool {
+        let fits = |wanted: Option<&str>, actual: Option<&str>| matches!(wanted, None | Some("*")) || wanted == actual;
+        fits(Some(self.key.interface()), Some(&service.interface))
+            && fits(self.key.group(), service.dubbo_group.as_deref())
+            && fits(self.key.version(), service.version.as_deref())
+            && fits(self.registry_group.as_deref(), Some(&service.group))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_form_of_a_name_is_read() {
+        for (text, key, group, namespace) in [
+            ("blue/a.B:1.0", "blue/a.B:1.0", None, None),
+            ("a.B:1.0:blue", "blue/a.B:1.0", None, None),
+            ("providers:a.B:1.0:blue", "blue/a.B:1.0", None, None),
+            ("a.B::", "a.B", None, None),
+            ("a.B::@DEFAULT_GROUP@dev", "a.B", None, Some("dev")),
+            ("shop@G@public", "shop", Some("G"), Some("public")),
+            ("G@@shop", "shop", Some("G"), None),
+        ] {
+            let name: ServiceName = text.parse().unwrap();
+            assert_eq!(name.key, ServiceKey::parse(key), "{text}");
+            assert_eq!(name.registry_group.as_deref(), group, "{text}");
+            assert_eq!(name.namespace.as_deref(), namespace, "{text}");
+        }
+        assert!(":1.0".parse::<ServiceName>().is_err());
+    }
+}
