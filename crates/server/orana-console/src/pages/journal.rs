@@ -1,11 +1,75 @@
-//! To be written.
+//! Shows entries of the journal: when and why instances came, changed and went.
 
-use orana_api::journal::JournalEntry;
+use askama::Template;
+use orana_api::Side;
+use orana_api::journal::{Journal, JournalEntry, JournalEvent};
 
 use crate::html::Html;
+use crate::link::Link;
 use crate::request::PageRequest;
+use crate::ui::{self, Level};
+use crate::words::Sentence;
+
+#[derive(Template)]
+#[template(path = "instances/timeline.html")]
+struct TimelineTemplate<'a> {
+    request: &'a PageRequest,
+    entries: &'a [JournalEntry],
+}
 
 /// `<ol class="timeline">` with one sentence for each entry.
-pub(super) fn timeline(_request: &PageRequest, _entries: &[JournalEntry]) -> Html {
-    Html::default()
+pub(super) fn timeline(request: &PageRequest, entries: &[JournalEntry]) -> Html {
+    Html::of(&TimelineTemplate { request, entries })
+}
+
+/// This page with the entries before those of a full `journal`. It sets the parameter `to`.
+pub(super) fn earlier(request: &PageRequest, journal: &Journal) -> Option<Link> {
+    let oldest = journal.entries.last()?;
+    (journal.page.total == journal.page.size).then(|| request.here().with("to", oldest.at - 1))
+}
+
+pub(super) fn level(event: JournalEvent) -> Level {
+    match event {
+        JournalEvent::Registered | JournalEvent::Renewed | JournalEvent::Restored => Level::Ok,
+        JournalEvent::Changed | JournalEvent::Removed | JournalEvent::Closed => Level::Idle,
+        JournalEvent::Drained => Level::Info,
+        JournalEvent::HeldBack | JournalEvent::Silent | JournalEvent::Disconnected => Level::Warn,
+        JournalEvent::Expired | JournalEvent::Hidden => Level::Down,
+    }
+}
+
+impl TimelineTemplate<'_> {
+    fn level(&self, entry: &JournalEntry) -> Level {
+        level(entry.event)
+    }
+
+    /// The journal knows the interface, which several services can have, so the link is a search.
+    fn subject(&self, entry: &JournalEntry) -> Sentence {
+        let address = Link::new("/addresses")
+            .segment(&entry.address)
+            .in_namespace(&entry.namespace);
+        let services = Link::new("/services")
+            .with("q", &entry.service)
+            .in_namespace(&entry.namespace);
+        let sentence = match entry.side {
+            Side::Provider => self.request.say("journal-of-provider"),
+            Side::Consumer => self.request.say("journal-of-consumer"),
+        };
+        sentence
+            .markup("address", ui::link(address, &entry.address))
+            .markup("service", ui::link(services, &entry.service))
+            .markup("namespace", self.request.namespace_badge(&entry.namespace))
+    }
+
+    fn author(&self, entry: &JournalEntry) -> Option<Sentence> {
+        let name = entry.user.as_ref().or(entry.client.as_ref())?;
+        Some(match &entry.frontend {
+            Some(frontend) => self
+                .request
+                .say("journal-by-via")
+                .with("name", name)
+                .markup("protocol", self.request.label("protocol", frontend)),
+            None => self.request.say("journal-by").with("name", name),
+        })
+    }
 }

@@ -1,8 +1,170 @@
-//! To be written.
+//! Everything on one host or address, in all namespaces: its drains, its registrations and its journal.
 
-use crate::page::{PageAnswer, PageResult};
+mod drain;
+mod progress;
+mod undrain;
+
+use askama::Template;
+use orana_api::Side;
+use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
+use orana_api::journal::{Journal, JournalEntry, ListJournal};
+use orana_api::processes::InstanceState;
+pub(super) use progress::drain_cards;
+
+use super::{instances, journal};
+use crate::html::Html;
+use crate::link::Link;
+use crate::page::{Page, PageAnswer, PageResult};
 use crate::request::PageRequest;
+use crate::ui::{self, Level};
 
-pub(super) async fn open(_request: &PageRequest, _path: &[&str]) -> PageResult {
-    PageAnswer::not_found()
+#[derive(Template)]
+#[template(path = "addresses/address.html")]
+struct AddressTemplate<'a> {
+    request: &'a PageRequest,
+    found: &'a AddressDetails,
+    journal: &'a Journal,
+}
+
+pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
+    match *path {
+        ["drain"] => drain::review(request).await,
+        ["undrain"] => undrain::review(request).await,
+        [address] => show(request, address).await,
+        _ => PageAnswer::not_found(),
+    }
+}
+
+/// The addresses of a review, each once.
+fn chosen_addresses(request: &PageRequest) -> Vec<String> {
+    let mut addresses = request.list("address").unwrap_or_default().0;
+    addresses.sort_unstable();
+    addresses.dedup();
+    addresses
+}
+
+/// Where a review leads back to: the parameter `next` if it is a path of this server, or else the first address.
+fn next_page(request: &PageRequest, addresses: &[String]) -> Link {
+    let next = request.value("next");
+    let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    if next.starts_with('/') && !next.starts_with("//") && is_plain {
+        return Link::new(next);
+    }
+    match addresses.first() {
+        Some(address) => request.link("/addresses").segment(address),
+        None => request.link("/services"),
+    }
+}
+
+/// `address` can be the id of a drain, which ends with a namespace.
+async fn show(request: &PageRequest, address: &str) -> PageResult {
+    let query = GetAddress {
+        host: address.split('@').next().unwrap_or(address).to_owned(),
+        sort: request.text("sort"),
+        page: request.parsed("page")?,
+        ..GetAddress::default()
+    };
+    let found = request.call(&query).await?;
+    let query = ListJournal {
+        subject: Some(found.address.clone()),
+        to: request.parsed("to")?,
+        ..ListJournal::default()
+    };
+    let journal = request.call(&query).await?;
+    let template = AddressTemplate {
+        request,
+        found: &found,
+        journal: &journal,
+    };
+    Page::new(Html::text(&found.address), &template).show()
+}
+
+impl AddressTemplate<'_> {
+    fn own_link(&self) -> Link {
+        self.request.link("/addresses").segment(&self.found.address)
+    }
+
+    /// The review opens in the present namespace if the address takes calls there, and else in one where it does.
+    fn drain_link(&self) -> Option<Link> {
+        let rows = self.found.registrations.iter();
+        let listed =
+            rows.filter(|row| row.process.side == Side::Provider && row.process.state != InstanceState::Drained);
+        let row = listed.min_by_key(|row| row.namespace != self.request.namespace)?;
+        let review = Link::new("/addresses/drain").with("address", &self.found.address);
+        self.request
+            .may_operate()
+            .then(|| review.with("next", self.own_link()).in_namespace(&row.namespace))
+    }
+
+    fn host(&self) -> &str {
+        match self.found.address.rsplit_once(':') {
+            Some((host, _)) if !host.contains(':') || host.ends_with(']') => host.trim_matches(['[', ']']),
+            _ => &self.found.address,
+        }
+    }
+
+    /// `None` if this is the page of a host.
+    fn host_link(&self) -> Option<Link> {
+        (self.host() != self.found.address).then(|| self.request.link("/addresses").segment(self.host()))
+    }
+
+    fn clients_link(&self) -> Link {
+        self.request.link("/clients").with("q", self.host())
+    }
+
+    fn calls_link(&self) -> Link {
+        self.request.link("/monitor").with("host", &self.found.address)
+    }
+
+    fn drains(&self) -> Html {
+        drain_cards(self.request, &self.found.drains, &self.own_link())
+    }
+
+    /// How the last registration went, if none is left.
+    fn departure(&self) -> Option<&JournalEntry> {
+        let is_newest = self.request.value("to").is_empty();
+        self.journal
+            .entries
+            .first()
+            .filter(|_| self.found.page.total == 0 && is_newest)
+    }
+
+    fn level(&self, entry: &JournalEntry) -> Level {
+        journal::level(entry.event)
+    }
+
+    fn service(&self, row: &AddressRegistration) -> Html {
+        instances::service_link(&row.service)
+    }
+
+    fn state(&self, row: &AddressRegistration) -> Html {
+        instances::state(self.request, &row.process)
+    }
+
+    fn instance(&self, row: &AddressRegistration) -> Html {
+        let address = &row.process.address;
+        match row.process.side {
+            Side::Provider => ui::link(instances::link(&row.service, address), address),
+            Side::Consumer => Html::text(address),
+        }
+    }
+
+    fn application(&self, row: &AddressRegistration) -> Html {
+        let name = &row.process.application;
+        if name.is_empty() {
+            return Html::default();
+        }
+        ui::link(
+            Link::new("/applications").segment(name).in_namespace(&row.namespace),
+            name,
+        )
+    }
+
+    fn timeline(&self) -> Html {
+        journal::timeline(self.request, &self.journal.entries)
+    }
+
+    fn earlier(&self) -> Option<Link> {
+        journal::earlier(self.request, self.journal)
+    }
 }

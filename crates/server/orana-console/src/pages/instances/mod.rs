@@ -1,8 +1,97 @@
-//! To be written.
+//! One instance of a service, the reviews of its changes, new persistent instances, and the test call.
 
+mod actions;
+mod edit;
+mod facts;
+mod instance;
+mod metadata_form;
+mod new;
+mod test_call;
+
+use orana_api::Side;
+use orana_api::instance_details::{GetInstance, InstanceDetails};
+use orana_api::processes::{InstanceState, Process};
+use orana_api::services::ChangeInstance;
+
+use crate::html::Html;
+use crate::link::Link;
 use crate::page::{PageAnswer, PageResult};
-use crate::request::PageRequest;
+use crate::request::{ApiResult, PageRequest};
+use crate::ui::{self, Level};
 
-pub(super) async fn open(_request: &PageRequest, _path: &[&str]) -> PageResult {
-    PageAnswer::not_found()
+pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
+    match *path {
+        ["new"] => new::review(request, None).await,
+        [service, "new"] => new::review(request, Some(service)).await,
+        [service, "test"] => test_call::show(request, service).await,
+        [service, address] => instance::show(request, service, address).await,
+        [service, address, action] => {
+            let details = read(request, service, address).await?;
+            match action {
+                "edit" => edit::review(request, &details).await,
+                "enable" => actions::switch(request, &details, true).await,
+                "disable" => actions::switch(request, &details, false).await,
+                "check" => actions::change_check(request, &details).await,
+                "delete" => actions::remove(request, &details).await,
+                _ => PageAnswer::not_found(),
+            }
+        }
+        _ => PageAnswer::not_found(),
+    }
+}
+
+async fn read(request: &PageRequest, service: &str, address: &str) -> ApiResult<InstanceDetails> {
+    let query = GetInstance {
+        id: service.to_owned(),
+        namespace: Some(request.namespace.clone()),
+        group: None,
+        address: address.to_owned(),
+    };
+    request.call(&query).await
+}
+
+/// A change of this instance that has only the reason of the form.
+fn change_of(request: &PageRequest, details: &InstanceDetails) -> ChangeInstance {
+    ChangeInstance {
+        id: details.service.clone(),
+        address: details.process.address.clone(),
+        reason: request.text("reason"),
+        ..ChangeInstance::default()
+    }
+}
+
+/// The page of an instance. The id of its service names its namespace.
+pub(super) fn link(service: &str, address: &str) -> Link {
+    Link::new("/instances").segment(service).segment(address)
+}
+
+fn link_of(details: &InstanceDetails) -> Link {
+    link(&details.service, &details.process.address)
+}
+
+/// The name in the id of a service, without the empty version and group of an interface.
+pub(super) fn service_name(id: &str) -> &str {
+    id.split('@').next().unwrap_or(id).trim_end_matches(':')
+}
+
+pub(super) fn service_link(id: &str) -> Html {
+    ui::link(Link::service(id), service_name(id))
+}
+
+fn level(state: InstanceState) -> Level {
+    match state {
+        InstanceState::Up => Level::Ok,
+        InstanceState::Starting => Level::Info,
+        InstanceState::Unhealthy => Level::Down,
+        InstanceState::Suspect => Level::Warn,
+        InstanceState::SwitchedOff | InstanceState::Drained => Level::Idle,
+    }
+}
+
+/// The state of a provider or a consumer in a row.
+pub(super) fn state(request: &PageRequest, process: &Process) -> Html {
+    if process.side == Side::Consumer && process.state == InstanceState::Up {
+        return ui::state(Level::Ok, request.say("instances-state-registered"));
+    }
+    ui::state(level(process.state), request.label("instances-state", process.state))
 }

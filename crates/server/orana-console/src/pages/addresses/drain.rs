@@ -1,0 +1,169 @@
+//! The review of a drain of one or several addresses. It holds in the present namespace, unless the user chooses all.
+
+use askama::Template;
+use orana_api::drains::{DrainPreview, DrainedService, PreviewDrain, StartDrain};
+use orana_api::{Problem, ProblemCode, message};
+
+use super::progress::badges;
+use super::{chosen_addresses, next_page};
+use crate::html::Html;
+use crate::page::{PageAnswer, PageResult, Review};
+use crate::pages::instances::service_name;
+use crate::request::{ApiResult, PageRequest};
+use crate::ui;
+use crate::words::Sentence;
+
+/// A host can have hundreds of services. Those in danger come first.
+const SHOWN_SERVICES: usize = 12;
+/// The values of the field `for`, and the ends of the ids of their labels.
+const DURATIONS: [(&str, &str); 5] = [
+    ("", "hand"),
+    ("exit", "exit"),
+    ("30m", "30m"),
+    ("2h", "2h"),
+    ("24h", "24h"),
+];
+
+#[derive(Template)]
+#[template(path = "addresses/drain.html")]
+struct DrainTemplate<'a> {
+    request: &'a PageRequest,
+    addresses: &'a [String],
+    preview: &'a DrainPreview,
+    /// Whether the user must accept that consumers lose their last provider.
+    is_last: bool,
+}
+
+struct DurationOption {
+    value: &'static str,
+    label: Sentence,
+    is_chosen: bool,
+}
+
+fn is_everywhere(request: &PageRequest) -> bool {
+    request.value("scope") == "all"
+}
+
+fn namespace(request: &PageRequest) -> Option<String> {
+    (!is_everywhere(request)).then(|| request.namespace.clone())
+}
+
+fn takes_last_provider(preview: &DrainPreview) -> bool {
+    preview.services.iter().any(|service| service.needs_force)
+}
+
+async fn start(request: &PageRequest, addresses: &[String], preview: &DrainPreview) -> ApiResult<()> {
+    let force = request.flag("force");
+    // The server would refuse only the last of the addresses, after it has drained the others.
+    if addresses.len() > 1 && !force && takes_last_provider(preview) {
+        let cause = message!(
+            "last-instance-unconfirmed",
+            "consumers would have no provider; tick the warning to go on"
+        );
+        return Err(Problem::new(ProblemCode::LastInstance, cause).into());
+    }
+    let until_exit = request.value("for") == "exit";
+    let duration = if until_exit { None } else { request.parsed("for")? };
+    for address in addresses {
+        let drain = StartDrain {
+            address: address.clone(),
+            namespace: namespace(request),
+            duration,
+            until_exit,
+            force,
+            wait: None,
+            reason: request.text("reason"),
+        };
+        request.call(&drain).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn review(request: &PageRequest) -> PageResult {
+    let addresses = chosen_addresses(request);
+    let query = PreviewDrain {
+        addresses: addresses.join(","),
+        namespace: namespace(request),
+    };
+    let mut preview = request.call(&query).await?;
+    let mut problem = None;
+    if request.is_confirmed() {
+        match start(request, &addresses, &preview).await {
+            Ok(()) => return PageAnswer::redirect(next_page(request, &addresses)),
+            Err(refusal) => problem = Some(refusal),
+        }
+        // The addresses before the refused one are drained now.
+        preview = request.call_quietly(&query).await?;
+    }
+    let was_refused_as_last = problem
+        .as_ref()
+        .is_some_and(|problem| problem.code == ProblemCode::LastInstance);
+    let body = DrainTemplate {
+        request,
+        addresses: &addresses,
+        preview: &preview,
+        is_last: was_refused_as_last || takes_last_provider(&preview),
+    };
+    let title = match &addresses[..] {
+        [address] => request.say("drains-title").with("address", address),
+        _ => request.say("drains-title-many").count(addresses.len()),
+    };
+    Review {
+        title: title.html(),
+        subtitle: request.say("drains-subtitle").html(),
+        body: Html::of(&body),
+        problem,
+        asks_reason: true,
+        confirm: Some(request.say("drains-drain").html()),
+        back: next_page(request, &addresses),
+        ..Review::default()
+    }
+    .show(request)
+}
+
+impl DrainTemplate<'_> {
+    fn is_everywhere(&self) -> bool {
+        is_everywhere(self.request)
+    }
+
+    fn services(&self) -> &[DrainedService] {
+        &self.preview.services[..self.preview.services.len().min(SHOWN_SERVICES)]
+    }
+
+    fn further_services(&self) -> usize {
+        self.preview.services.len().saturating_sub(SHOWN_SERVICES)
+    }
+
+    fn name(&self, service: &DrainedService) -> String {
+        service_name(&service.id).to_owned()
+    }
+
+    fn warnings(&self) -> Vec<Sentence> {
+        let request = self.request;
+        let preview = self.preview;
+        let mut warnings = Vec::new();
+        if !preview.serves_elsewhere.is_empty() {
+            warnings.push(
+                request
+                    .say("drains-elsewhere")
+                    .markup("namespaces", badges(request, &preview.serves_elsewhere)),
+            );
+        }
+        if !preview.vacant.is_empty() {
+            warnings.push(
+                request
+                    .say("drains-vacant")
+                    .with("addresses", preview.vacant.join(", ")),
+            );
+        }
+        warnings
+    }
+
+    fn durations(&self) -> [DurationOption; 5] {
+        DURATIONS.map(|(value, name)| DurationOption {
+            value,
+            label: self.request.label("drains-for", name),
+            is_chosen: self.request.value("for") == value,
+        })
+    }
+}

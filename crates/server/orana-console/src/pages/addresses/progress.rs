@@ -1,0 +1,208 @@
+//! The live proof of a drain: its three steps, and whether the process may be stopped.
+
+use askama::Template;
+use orana_api::drains::{Drain, DrainState, DrainStatus, MissingConsumer};
+
+use crate::html::Html;
+use crate::link::Link;
+use crate::request::PageRequest;
+use crate::ui::{self, Level};
+use crate::words::Sentence;
+
+#[derive(Template)]
+#[template(path = "addresses/drains.html")]
+struct DrainsTemplate<'a> {
+    request: &'a PageRequest,
+    drains: &'a [DrainStatus],
+    next: &'a Link,
+}
+
+struct DrainStep {
+    level: Level,
+    /// From 0 to 1.
+    progress: f64,
+    title: Sentence,
+    remark: Sentence,
+}
+
+/// A card for each drain. `next` is the page to which its end leads.
+pub(in crate::pages) fn drain_cards(request: &PageRequest, drains: &[DrainStatus], next: &Link) -> Html {
+    Html::of(&DrainsTemplate { request, drains, next })
+}
+
+/// The address of a drain with the namespaces in which it holds.
+pub(super) fn scope(request: &PageRequest, drain: &Drain) -> Sentence {
+    let sentence = match &drain.namespace {
+        Some(id) => request
+            .say("drains-scope-one")
+            .markup("namespace", request.namespace_badge(id)),
+        None => request.say("drains-scope-all"),
+    };
+    sentence.with("address", &drain.address)
+}
+
+pub(super) fn origin(request: &PageRequest, drain: &Drain) -> Sentence {
+    let sentence = if drain.reason.is_empty() {
+        request.say("drains-started")
+    } else {
+        request.say("drains-started-because").with("reason", &drain.reason)
+    };
+    sentence.with("name", &drain.by).markup("time", ui::time(drain.at))
+}
+
+pub(super) fn badges(request: &PageRequest, namespaces: &[String]) -> Html {
+    Html::join(namespaces.iter().map(|id| request.namespace_badge(id)), " ")
+}
+
+impl DrainStep {
+    fn is_current(&self) -> bool {
+        self.level == Level::Info
+    }
+
+    fn icon(&self) -> &'static str {
+        match self.level {
+            Level::Ok => "done",
+            Level::Info => "wait",
+            _ => "ring",
+        }
+    }
+}
+
+impl DrainsTemplate<'_> {
+    fn is_in_progress(&self) -> bool {
+        self.drains.iter().any(|status| !status.safe)
+    }
+
+    /// A process that serves another namespace is not safe to stop, however far this drain is.
+    fn verdict(&self, status: &DrainStatus) -> Sentence {
+        if !status.safe {
+            self.request.say("drains-not-yet")
+        } else if status.serves_elsewhere.is_empty() {
+            self.request.say("drains-stop-now")
+        } else {
+            self.request.say("drains-only-here")
+        }
+    }
+
+    fn steps(&self, status: &DrainStatus) -> [DrainStep; 3] {
+        let request = self.request;
+        let level = |step: DrainState| {
+            if status.safe || step < status.state {
+                Level::Ok
+            } else if step == status.state {
+                Level::Info
+            } else {
+                Level::Idle
+            }
+        };
+        let consumers = &status.consumers;
+        let safe_at = status.safe_at.unwrap_or_default();
+        let (applied, applying, safe) = match status.state {
+            DrainState::Telling => (
+                0.0,
+                request.say("drains-applying-later"),
+                request.say("drains-safe-later"),
+            ),
+            DrainState::Applying => (
+                (request.now - status.drain.at) as f64 / (safe_at - status.drain.at).max(1) as f64,
+                request.say("drains-applying-now"),
+                request
+                    .say("drains-safe-in")
+                    .markup("duration", request.duration(safe_at - request.now + 999)),
+            ),
+            DrainState::Safe => (
+                1.0,
+                request.say("drains-applying-over"),
+                request.say("drains-safe-since").markup("time", ui::time(safe_at)),
+            ),
+        };
+        [
+            DrainStep {
+                level: level(DrainState::Telling),
+                progress: if consumers.total == 0 {
+                    1.0
+                } else {
+                    consumers.told as f64 / consumers.total as f64
+                },
+                title: request.say("drains-step-telling"),
+                remark: request
+                    .say("drains-told")
+                    .number("told", consumers.told)
+                    .count(consumers.total),
+            },
+            DrainStep {
+                level: level(DrainState::Applying),
+                progress: applied,
+                title: request.say("drains-step-applying"),
+                remark: applying,
+            },
+            DrainStep {
+                level: level(DrainState::Safe),
+                progress: if status.safe { 1.0 } else { 0.0 },
+                title: if status.serves_elsewhere.is_empty() {
+                    request.say("drains-step-safe")
+                } else {
+                    request.say("drains-step-quiet")
+                },
+                remark: safe,
+            },
+        ]
+    }
+
+    fn warnings(&self, status: &DrainStatus) -> Vec<Sentence> {
+        let request = self.request;
+        let mut warnings = Vec::new();
+        if !status.consumers.missing.is_empty() {
+            let name = |consumer: &MissingConsumer| {
+                let name = format!(
+                    "{} {}",
+                    consumer.application.as_deref().unwrap_or_default(),
+                    consumer.client
+                );
+                request
+                    .say("drains-consumer")
+                    .with("name", name.trim())
+                    .markup("protocol", request.label("protocol", consumer.frontend))
+            };
+            let names = Html::join(status.consumers.missing.iter().map(name), ", ");
+            warnings.push(request.say("drains-waiting-for").markup("consumers", names));
+        }
+        if !status.silent_members.is_empty() {
+            warnings.push(
+                request
+                    .say("drains-silent-members")
+                    .with("members", status.silent_members.join(", ")),
+            );
+        }
+        if !status.serves_elsewhere.is_empty() {
+            warnings.push(
+                request
+                    .say("drains-elsewhere")
+                    .markup("namespaces", badges(request, &status.serves_elsewhere)),
+            );
+        }
+        warnings
+    }
+
+    fn scope(&self, status: &DrainStatus) -> Sentence {
+        scope(self.request, &status.drain)
+    }
+
+    fn origin(&self, status: &DrainStatus) -> Sentence {
+        origin(self.request, &status.drain)
+    }
+
+    fn end(&self, status: &DrainStatus) -> Sentence {
+        match status.drain.until {
+            Some(until) => self.request.say("drains-ends-at").markup("time", ui::time(until)),
+            None if status.drain.until_exit => self.request.say("drains-ends-with-process"),
+            None => self.request.say("drains-ends-by-hand"),
+        }
+    }
+
+    fn end_link(&self, status: &DrainStatus) -> Link {
+        let namespace = status.drain.namespace.as_ref().unwrap_or(&self.request.namespace);
+        let review = Link::new("/addresses/undrain").with("drain", &status.drain.id);
+        review.with("next", self.next).in_namespace(namespace)
+    }
+}

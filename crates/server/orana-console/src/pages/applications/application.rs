@@ -1,0 +1,177 @@
+//! One application: its callers and callees, its processes, its services and its journal.
+
+use askama::Template;
+use orana_api::Side;
+use orana_api::applications::{
+    ApplicationDetails, ApplicationGraph, ApplicationInstance, GetApplication, GetApplicationGraph, Neighbour,
+};
+use orana_api::journal::{Journal, ListJournal};
+use orana_api::monitor::CallStatistics;
+use orana_api::services::{ListServices, Service, ServiceKind, ServiceList, ServiceState};
+
+use crate::html::Html;
+use crate::link::Link;
+use crate::page::{Page, PageResult};
+use crate::pages::{instances, journal, monitor};
+use crate::request::PageRequest;
+use crate::ui::{self, Level};
+use crate::words::Sentence;
+
+const JOURNAL_ENTRIES: u32 = 10;
+/// The rules that the menu offers, by their intent.
+const INTENTS: [&str; 4] = ["timeout", "weight", "share", "route"];
+/// The rules for selected instances.
+const INSTANCE_INTENTS: [&str; 4] = ["weight", "share", "disable", "tag"];
+
+#[derive(Template)]
+#[template(path = "applications/application.html")]
+struct ApplicationTemplate<'a> {
+    request: &'a PageRequest,
+    application: &'a ApplicationDetails,
+    graph: &'a ApplicationGraph,
+    services: &'a ServiceList,
+    journal: &'a Journal,
+}
+
+/// The callers or the callees.
+struct NeighbourList<'a> {
+    title: Sentence,
+    empty: Sentence,
+    neighbours: &'a [Neighbour],
+}
+
+pub(super) async fn show(request: &PageRequest, name: &str) -> PageResult {
+    let namespace = Some(request.namespace.clone());
+    let query = GetApplication {
+        name: name.to_owned(),
+        namespace: namespace.clone(),
+        sort: request.text("sort"),
+        page: request.parsed("page")?,
+        ..GetApplication::default()
+    };
+    let application = request.call(&query).await?;
+    let query = GetApplicationGraph {
+        name: name.to_owned(),
+        namespace: namespace.clone(),
+    };
+    let graph = request.call(&query).await?;
+    let query = ListServices {
+        app: Some(name.to_owned()),
+        namespace: namespace.clone(),
+        ..ListServices::default()
+    };
+    let services = request.call(&query).await?;
+    let query = ListJournal {
+        subject: Some(format!("{name},{}", application.provides.join(","))),
+        namespace,
+        to: request.parsed("to")?,
+        size: Some(JOURNAL_ENTRIES),
+        ..ListJournal::default()
+    };
+    let journal = request.call_quietly(&query).await?;
+    let template = ApplicationTemplate {
+        request,
+        application: &application,
+        graph: &graph,
+        services: &services,
+        journal: &journal,
+    };
+    Page::new(Html::text(name), &template).show()
+}
+
+impl ApplicationTemplate<'_> {
+    fn summary(&self) -> Sentence {
+        let application = self.application;
+        let summary = self
+            .request
+            .say("applications-introduction")
+            .count(application.page.total);
+        summary
+            .number("provided", application.provides.len())
+            .number("called", application.calls.len())
+    }
+
+    fn link(&self, name: &str) -> Link {
+        self.request.link("/applications").segment(name)
+    }
+
+    /// A page that takes the parameter `application`.
+    fn related(&self, path: &str) -> Link {
+        self.request.link(path).with("application", &self.application.name)
+    }
+
+    fn all_services(&self) -> Link {
+        self.request.link("/services").with("app", &self.application.name)
+    }
+
+    /// Rules apply to Dubbo interfaces.
+    fn dubbo_service(&self) -> Option<&Service> {
+        let mut services = self.services.services.iter();
+        services.find(|service| service.kind == ServiceKind::Interface && self.provides(service))
+    }
+
+    fn intents(&self) -> [&'static str; 4] {
+        INTENTS
+    }
+
+    fn instance_intents(&self) -> [&'static str; 4] {
+        INSTANCE_INTENTS
+    }
+
+    fn sides(&self) -> [NeighbourList<'_>; 2] {
+        [
+            NeighbourList {
+                title: self.request.say("applications-callers"),
+                empty: self.request.say("applications-no-callers"),
+                neighbours: &self.graph.callers,
+            },
+            NeighbourList {
+                title: self.request.say("applications-callees"),
+                empty: self.request.say("applications-no-callees"),
+                neighbours: &self.graph.called,
+            },
+        ]
+    }
+
+    fn calls(&self, calls: &CallStatistics) -> Html {
+        monitor::call_cells(self.request, calls)
+    }
+
+    fn is_provider(&self, instance: &ApplicationInstance) -> bool {
+        instance.process.side == Side::Provider
+    }
+
+    fn address_link(&self, instance: &ApplicationInstance) -> Link {
+        self.request.link("/addresses").segment(&instance.process.address)
+    }
+
+    fn state(&self, instance: &ApplicationInstance) -> Html {
+        instances::state(self.request, &instance.process)
+    }
+
+    fn provides(&self, service: &Service) -> bool {
+        service.provided_by.contains(&self.application.name)
+    }
+
+    fn service_link(&self, service: &Service) -> Html {
+        instances::service_link(&service.id)
+    }
+
+    fn service_state(&self, service: &Service) -> Html {
+        let level = match service.state {
+            ServiceState::Ok => Level::Ok,
+            ServiceState::Degraded => Level::Warn,
+            ServiceState::Blocked | ServiceState::NoProvider => Level::Down,
+            ServiceState::Unused | ServiceState::Unknown => Level::Idle,
+        };
+        ui::state(level, self.request.label("applications-service", service.state))
+    }
+
+    fn timeline(&self) -> Html {
+        journal::timeline(self.request, &self.journal.entries)
+    }
+
+    fn earlier(&self) -> Option<Link> {
+        journal::earlier(self.request, self.journal)
+    }
+}

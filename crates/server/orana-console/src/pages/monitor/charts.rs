@@ -1,0 +1,202 @@
+//! The charts of calls, errors and times: of all calls together, and with one line for each method.
+
+use askama::Template;
+use orana_api::monitor::{CallStatistics, Series, SeriesMark};
+
+use crate::html::Html;
+use crate::request::PageRequest;
+use crate::ui::{self, ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart};
+use crate::words::Sentence;
+
+pub(super) const DAY_MS: i64 = 86_400_000;
+/// The colours of the lines of methods, and so their number.
+pub(super) const METHOD_CLASSES: [&str; 5] = ["series-1", "series-2", "series-3", "series-5", "series-4"];
+/// A share of errors from which a row is marked.
+const HIGH_ERROR_SHARE: f64 = 0.05;
+
+#[derive(Template)]
+#[template(path = "monitor/charts.html")]
+struct ChartsTemplate {
+    title: Sentence,
+    charts: [Html; 3],
+    /// Whether the first chart has a row of its own.
+    has_lead: bool,
+}
+
+#[derive(Template)]
+#[template(path = "monitor/call_cells.html")]
+struct CellsTemplate<'a> {
+    request: &'a PageRequest,
+    calls: &'a CallStatistics,
+    is_failing: bool,
+}
+
+/// The calls of one method.
+pub(super) struct MethodSeries {
+    pub(super) label: String,
+    pub(super) series: Series,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Measure {
+    Calls,
+    Errors,
+    Time,
+}
+
+impl Measure {
+    const ALL: [Measure; 3] = [Measure::Calls, Measure::Errors, Measure::Time];
+
+    /// Reports of the last minutes are still missing, so their number of calls would look like a drop. It is shown
+    /// only while there is nothing else.
+    fn points(self, series: &Series) -> Vec<(i64, f64)> {
+        let needs_complete = self == Measure::Calls && series.points.iter().any(|point| point.complete);
+        let value = |calls: &CallStatistics| match self {
+            Measure::Calls => calls.calls_per_minute,
+            Measure::Errors => calls.error_share,
+            Measure::Time => calls.average_ms,
+        };
+        let shown = series.points.iter().filter(|point| point.complete || !needs_complete);
+        shown
+            .filter_map(|point| Some((point.at, value(&point.calls)?)))
+            .collect()
+    }
+
+    /// A chart without lines, with the present value and the marks of `series`.
+    fn chart(self, request: &PageRequest, series: &Series) -> LineChart {
+        let (title, unit) = match self {
+            Measure::Calls => (request.say("monitor-chart-calls"), ChartUnit::Count),
+            Measure::Errors => (request.say("monitor-chart-errors"), ChartUnit::Share),
+            Measure::Time => (request.say("monitor-chart-time"), ChartUnit::Millis),
+        };
+        LineChart {
+            title: title.html(),
+            value: self.points(series).last().map(|(_, value)| *value),
+            remark: Html::default(),
+            unit,
+            period: ChartPeriod {
+                from: series.from,
+                to: series.to,
+                step: series.step_ms,
+            },
+            lines: Vec::new(),
+            marks: series.marks.iter().map(|mark| labelled(request, mark)).collect(),
+            is_tall: false,
+        }
+    }
+}
+
+/// The name of the service, application or file in the subject of a change.
+fn changed_name(subject: &str) -> &str {
+    let key = subject.rsplit(['/', ' ']).next().unwrap_or(subject);
+    let endings = [".configurators", ".condition-router", ".tag-router"];
+    let Some(name) = endings.into_iter().find_map(|ending| key.strip_suffix(ending)) else {
+        return key;
+    };
+    match name.split_once(':') {
+        Some((interface, _)) => interface.rsplit('.').next().unwrap_or(interface),
+        None => name,
+    }
+}
+
+fn labelled(request: &PageRequest, mark: &SeriesMark) -> ChartMark {
+    let address = mark.subject.split('@').next().unwrap_or_default();
+    let label = match mark.kind.as_str() {
+        "release" => request.say("monitor-mark-release").with("address", address),
+        "drain" => request.say("monitor-mark-drain").with("address", address),
+        "end drain" => request.say("monitor-mark-end-drain").with("address", address),
+        "undo" => request.say("monitor-mark-undo"),
+        _ => request
+            .say("monitor-mark-change")
+            .with("name", changed_name(&mark.subject)),
+    };
+    ChartMark {
+        at: mark.at,
+        label: label.html(),
+    }
+}
+
+/// A card with the charts of calls, errors and times. Empty if there are no calls.
+pub(in crate::pages) fn call_charts(request: &PageRequest, series: &Series) -> Html {
+    total_charts(request, series, None)
+}
+
+/// `yesterday` has the same period a day earlier.
+pub(super) fn total_charts(request: &PageRequest, series: &Series, yesterday: Option<&Series>) -> Html {
+    if series.points.is_empty() {
+        return Html::default();
+    }
+    let chart = |measure: Measure| {
+        let mut chart = measure.chart(request, series);
+        chart.lines.push(ChartLine {
+            label: request.say("monitor-today").html(),
+            class: if measure == Measure::Errors { "down" } else { "series-1" },
+            points: measure.points(series),
+        });
+        if let Some(yesterday) = yesterday {
+            let points = measure.points(yesterday).into_iter();
+            chart.lines.push(ChartLine {
+                label: request.say("monitor-yesterday").html(),
+                class: "series-4",
+                points: points.map(|(at, value)| (at + DAY_MS, value)).collect(),
+            });
+        }
+        chart.html()
+    };
+    Html::of(&ChartsTemplate {
+        title: request.say("monitor-all-calls"),
+        charts: Measure::ALL.map(chart),
+        has_lead: false,
+    })
+}
+
+/// Empty unless there are several methods. `total` has the calls of all.
+pub(super) fn method_charts(request: &PageRequest, total: &Series, methods: &[MethodSeries]) -> Html {
+    if methods.len() < 2 {
+        return Html::default();
+    }
+    let chart = |measure: Measure| {
+        let mut chart = measure.chart(request, total);
+        chart.is_tall = measure == Measure::Calls;
+        chart.remark = request.say("monitor-of-all-methods").html();
+        for (method, class) in methods.iter().zip(METHOD_CLASSES) {
+            chart.lines.push(ChartLine {
+                label: Html::text(&method.label),
+                class,
+                points: measure.points(&method.series),
+            });
+        }
+        chart.html()
+    };
+    Html::of(&ChartsTemplate {
+        title: request.say("monitor-top-methods").count(methods.len()),
+        charts: Measure::ALL.map(chart),
+        has_lead: true,
+    })
+}
+
+/// Two `<td>`: the calls per minute, and the share of errors.
+pub(in crate::pages) fn call_cells(request: &PageRequest, calls: &CallStatistics) -> Html {
+    let is_failing = calls.error_share.is_some_and(|share| share >= HIGH_ERROR_SHARE);
+    Html::of(&CellsTemplate {
+        request,
+        calls,
+        is_failing,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mark_has_a_short_name() {
+        for (subject, expected) in [
+            ("dev/SHOP/order-service.yaml", "order-service.yaml"),
+            ("com.shop.Stock:1.0:.condition-router", "Stock"),
+            ("/dubbo/config/dubbo/cart.tag-router", "cart"),
+        ] {
+            assert_eq!(changed_name(subject), expected);
+        }
+    }
+}
