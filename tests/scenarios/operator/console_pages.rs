@@ -10,6 +10,8 @@ use orana_tests::raw_client::RawClient;
 use orana_tests::{http, run_scenario, tier};
 
 const MARKUP: &str = "<img id=injected src=x>";
+/// A missing translation, a missing argument of one, and what only the API may say.
+const RAW_TEXTS: [&str; 4] = ["⟦", "{$", "`", "override://"];
 /// The links of sorted and filtered tables lead to ever more variants of a page.
 const MAX_VARIANTS: usize = 4;
 
@@ -18,6 +20,10 @@ fn each_linked_page_is_rendered_and_escapes_the_texts_of_clients() {
     run_scenario("console-pages", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
+        let (_, first_page) = http::request(ports.http, "GET", "/", "", "")?;
+        let nacos_setting = format!("server-addr: 127.0.0.1:{}", ports.nacos);
+        ensure!(first_page.contains(&nacos_setting), "no first run: {first_page}");
+
         let mut application = RawClient::connect(ports.zookeeper, 20_000)?;
         let registrations = [
             registration_path("org.example.Stock", "127.0.0.1:20880", "application=warehouse"),
@@ -34,9 +40,18 @@ fn each_linked_page_is_rendered_and_escapes_the_texts_of_clients() {
         )?;
         let administrator = AdminClient::new(ports.http).set_up(&server.data())?;
 
-        let pages = crawl(ports.http, administrator.headers())?;
+        let mut pages = crawl(ports.http, administrator.headers(), "")?;
+        pages.extend(
+            crawl(ports.http, administrator.headers(), "Accept-Language: zh-CN\r\n")?
+                .into_iter()
+                .map(|(path, html)| (format!("{path} in Chinese"), html)),
+        );
         for (path, html) in &pages {
             ensure!(!html.contains("<img id=injected"), "{path} has the markup of a client");
+            for raw in RAW_TEXTS {
+                let line = html.lines().find(|line| line.contains(raw));
+                ensure!(line.is_none(), "{path} shows `{raw}`: {line:?}");
+            }
         }
         for text in [
             "org.example.Stock",
@@ -53,10 +68,13 @@ fn each_linked_page_is_rendered_and_escapes_the_texts_of_clients() {
 }
 
 /// Follows all links from the first page. Returns each page by its path.
-fn crawl(port: u16, headers: &str) -> Result<BTreeMap<String, String>> {
+fn crawl(port: u16, login: &str, language: &str) -> Result<BTreeMap<String, String>> {
+    let headers = &format!("{login}{language}");
     let mut pages = BTreeMap::new();
     let mut variants: BTreeMap<String, usize> = BTreeMap::new();
-    let mut waiting = vec!["/".to_owned()];
+    let mut waiting = ["/", "/counts", "/search?q=e", "/search/suggestions?q=e"]
+        .map(str::to_owned)
+        .to_vec();
     while let Some(target) = waiting.pop() {
         let path = target.split('?').next().unwrap_or_default();
         let seen = variants.entry(path.to_owned()).or_default();
@@ -65,11 +83,7 @@ fn crawl(port: u16, headers: &str) -> Result<BTreeMap<String, String>> {
         }
         *seen += 1;
         let (status, html) = http::request(port, "GET", &target, headers, "").with_context(|| target.clone())?;
-        // The links for language and theme redirect to their page.
-        ensure!(
-            status == 200 || path == "/preferences",
-            "{target} has the status {status}: {html}"
-        );
+        ensure!(matches!(status, 200 | 303), "{target} has the status {status}: {html}");
         waiting.extend(links(&html));
         pages.insert(target, html);
     }

@@ -1,0 +1,138 @@
+## The verdict
+
+overview-all-well = 所有服务均可正常调用。
+overview-no-services = 此命名空间还没有服务。
+overview-more-problems = 另有 { $count } 个问题需要关注。
+overview-things-to-do = 有 { $count } 项需要关注。
+overview-healthy = { $count } 个服务中有 { $healthy } 个正常。
+overview-live = 实时，{ $time }
+overview-problems = 问题
+overview-since = 自 { $time } 起
+overview-changes = 最近变更
+overview-all-changes = 全部变更
+overview-no-changes = 此命名空间还没有变更记录。
+overview-in-progress = 进行中
+overview-drain = { $address } 摘流
+
+## Problems of services
+
+problem-blocked = 被规则阻断
+problem-cause-blocked = 一条规则使其消费者没有可用的提供者。
+problem-verdict-blocked = { $named ->
+    [0] 消费者无法调用 { $subject }。
+   *[other] { $callers } 无法调用 { $subject }。
+  }
+problem-action-blocked = 查看规则
+problem-undo-rule = 撤销规则
+problem-no-provider = 无提供者
+problem-cause-no-provider = { $count } 个消费者在等待，但没有任何实例注册。
+problem-verdict-no-provider = { $subject } 没有提供者。
+problem-action-no-provider = 查看原因
+problem-only-drained = 没有可用实例
+problem-cause-only-drained = 其实例均已摘流、已下线或仍在启动中。
+problem-verdict-only-drained = { $subject } 没有可用实例。
+problem-action-only-drained = 查看实例
+problem-degraded = { $total } 个实例中 { $count } 个可用
+problem-cause-degraded = 部分实例不健康。
+problem-verdict-degraded = { $subject } 的 { $total } 个实例中只有 { $count } 个可用。
+problem-action-degraded = 查看实例
+problem-error-jump = { $share } 的调用失败
+problem-cause-error-jump = { $method ->
+    [none] 平时的失败率为 { $usual }。
+   *[other] 平时的失败率为 { $usual }，错误主要出现在 <code>{ $method }</code>。
+  }
+problem-verdict-error-jump = { $subject } 有 { $share } 的调用失败。
+problem-action-error-jump = 查看调用
+message-fault-silent = { $address } 已停止续约。
+message-fault-disconnected = { $address } 与注册中心的连接已断开。
+message-fault-reported = { $address } 上报自身不可用。
+message-fault-check = { $address } 未通过健康检查。
+
+## Problems of hosts
+
+problem-expired = 注册已过期
+problem-cause-expired = 此主机的 { $count } 个注册未经注销即过期，进程可能已崩溃。
+problem-action-expired = 查看主机
+problem-held-back = 已失联，仍在列表中
+problem-cause-held-back = 大量客户端同时失联，其实例暂时保留在列表中。请检查网络。
+problem-action-held-back = 查看主机
+
+## Problems of rules and configurations
+
+problem-invalid = 规则有错误
+problem-cause-invalid = 消费者会忽略它，或继续使用原有规则。
+problem-action-invalid = 编辑规则
+problem-no-match = 规则未生效
+problem-cause-no-match = 没有与其名称匹配的服务或应用。
+problem-action-no-match = 查看规则
+problem-misplaced = 规则未生效
+problem-cause-misplaced = Dubbo 只读取 <code>dubbo</code> 分组中的规则。
+problem-action-misplaced = 查看规则
+problem-gray-release = 灰度发布进行中
+problem-cause-gray-release = 部分客户端获得的内容与其他客户端不同。请全量发布或停止灰度。
+problem-action-gray-release = 处理灰度
+
+## Problems of the server
+
+problem-unreachable = 无法连接
+problem-cause-unreachable = 此成员无响应，其客户端会转移到其他成员。
+problem-verdict-unreachable = 成员 { $subject } 无响应。
+problem-action-unreachable = 查看集群
+problem-read-only = 拒绝写入
+problem-cause-read-only = 此成员的磁盘已满或出现故障。
+problem-verdict-read-only = 成员 { $subject } 拒绝写入。
+problem-action-read-only = 查看集群
+problem-no-majority = 未达多数派
+problem-cause-no-majority = 响应的成员过少。客户端可以读取，但无法注册或变更。
+problem-verdict-no-majority = 集群未达多数派，写入已停止。
+problem-action-no-majority = 查看集群
+problem-slow-disk = 磁盘缓慢
+problem-cause-slow-disk = 每次刷盘耗时 { $duration }，注册请求需要等待。请为数据目录更换更快的磁盘。
+problem-verdict-slow-disk = { $subject } 的磁盘拖慢了写入。
+problem-action-slow-disk = 查看集群
+problem-storage-near-limit = 存储已用 { $count } %
+problem-cause-storage-near-limit = 达到上限后将拒绝新数据。请删除数据或调大 <code>max-state-bytes</code>。
+problem-verdict-storage-near-limit = 存储已用 { $count } %。
+problem-action-storage-near-limit = 查看集群
+problem-certificate-expiry = 证书即将过期
+problem-cause-certificate-expiry = 有效期至 { $until }。请替换证书文件，服务器会自动重新加载。
+problem-action-certificate-expiry = 查看集群
+problem-no-administrator = 尚无管理员
+problem-cause-no-administrator = 创建管理员之前，服务器所在主机的任何用户都可以修改所有内容。
+problem-action-no-administrator = 创建管理员
+problem-undecodable = 无法读取
+problem-cause-undecodable = 此记录已损坏，或由更新的版本写入。
+problem-action-undecodable = 查看集群
+
+## The first run
+
+first-run-title = Orana 已启动，还没有任何注册。
+first-run-subtitle = 应用继续使用原有的 ZooKeeper、Nacos 或 Eureka 客户端，只需修改地址。
+first-run-listening = 监听中
+first-run-off = 未启用
+first-run-connect = 接入应用
+first-run-connect-hint = 第一个实例注册后，本页会立即更新。
+first-run-client = 客户端
+first-run-waiting = 等待第一个实例
+first-run-switch-on = 启动服务器时加上 <code>--{ $frontend } HOST:PORT</code> 即可支持此类客户端。
+first-run-import = 迁入数据
+first-run-import-hint = 复制运行中的 ZooKeeper、Nacos 或 Eureka，或上传 Nacos 导出文件。导入前可以预览。
+first-run-upload = 上传 zip 文件
+first-run-no-login = 尚未启用登录
+
+## The search
+
+search-title = 搜索“{ $words }”
+search-suggestions = 搜索建议
+search-nothing = 所有命名空间中都没有与“{ $words }”匹配的内容。
+search-examples = 也可以试试 10.0.2 或 revision=2.4.0
+search-in-services = 在服务列表中搜索
+search-move = 移动
+search-open = 打开
+search-kind-address = 主机
+search-kind-service = 服务
+search-kind-method = 方法
+search-kind-application = 应用
+search-kind-instance = 实例
+search-kind-config = 配置
+search-kind-rule = 规则

@@ -14,6 +14,7 @@ mod overview;
 mod persistent_instances;
 mod problems;
 mod processes;
+mod search;
 mod services;
 mod standing;
 

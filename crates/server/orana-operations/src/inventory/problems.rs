@@ -3,27 +3,34 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use orana_api::Side;
-use orana_api::cluster::MemberState;
-use orana_api::configs::{RuleState, RuleSummary};
+use orana_api::configs::{ConfigName, RuleState, RuleSummary};
 use orana_api::drains::Drain;
 use orana_api::journal::{JournalEntry, JournalEvent};
-use orana_api::overview::{OpenProblem, OpenProblemKind};
+use orana_api::overview::{ErrorShares, OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
-use orana_catalog::DamagedRecord;
+use orana_api::{Message, Side, message};
+use orana_catalog::{DamagedRecord, Health, Instance, Service, UnhealthyCause};
 
 use super::standing::ServiceStanding;
+use crate::monitor::jumps::ErrorJump;
 
 const MAX_PROBLEMS_OF_A_KIND: usize = 12;
+/// An expiry is a problem for this long.
+const RECENT_MS: i64 = 30 * 60_000;
 
 /// What the caller may see of the registry.
 #[derive(Default)]
 pub(super) struct ProblemSources<'a> {
-    /// Address and state of each member that fails.
-    pub(super) members: Vec<(String, MemberState)>,
+    /// Milliseconds since 1970.
+    pub(super) now: i64,
+    /// Those of the members and of the cluster.
+    pub(super) of_server: Vec<OpenProblem>,
     pub(super) services: &'a [ServiceStanding],
-    /// The recent expiries, the newest one first.
-    pub(super) expiries: Vec<JournalEntry>,
+    /// The latest events after which an instance took no calls, the newest one first.
+    pub(super) departures: Vec<JournalEntry>,
+    pub(super) error_jumps: Vec<ErrorJump>,
+    /// Each with its start.
+    pub(super) gray_releases: Vec<(ConfigName, i64)>,
     pub(super) rules: Vec<RuleSummary>,
     pub(super) drains: Vec<Drain>,
     pub(super) damaged: Vec<DamagedRecord>,
@@ -31,17 +38,22 @@ pub(super) struct ProblemSources<'a> {
 
 /// The most urgent kind comes first.
 pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
-    let kinds = [
-        sources
-            .members
-            .iter()
-            .filter_map(|(address, state)| of_member(address, *state))
-            .collect(),
-        of_services(sources.services),
+    let is_advice = |problem: &OpenProblem| {
+        use OpenProblemKind::{CertificateExpiry, NoAdministrator};
+        matches!(problem.kind, CertificateExpiry | NoAdministrator)
+    };
+    let (advice, faults) = sources.of_server.iter().cloned().partition(is_advice);
+    let kinds: [Vec<OpenProblem>; 10] = [
+        faults,
+        of_failing_services(sources),
+        sources.error_jumps.iter().map(of_error_jump).collect(),
+        of_degraded_services(sources),
         sources.damaged.iter().map(of_damaged_record).collect(),
-        of_expiries(&sources.expiries),
+        of_expiries(sources),
         sources.rules.iter().filter_map(of_rule).collect(),
         sources.drains.iter().map(of_drain).collect(),
+        sources.gray_releases.iter().map(of_gray_release).collect(),
+        advice,
     ];
     kinds
         .into_iter()
@@ -49,44 +61,143 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         .collect()
 }
 
-fn of_member(address: &str, state: MemberState) -> Option<OpenProblem> {
-    match state {
-        MemberState::Ok => None,
-        MemberState::ReadOnly => Some(OpenProblem::new(OpenProblemKind::ReadOnly, address)),
-        MemberState::Unreachable => Some(OpenProblem::new(OpenProblemKind::Unreachable, address)),
+fn of_service(kind: OpenProblemKind, standing: &ServiceStanding) -> OpenProblem {
+    let service = &standing.service;
+    OpenProblem {
+        namespaces: vec![service.id.namespace.to_string()],
+        called_by: standing.called_by.iter().map(ToString::to_string).collect(),
+        total: Some(service.provider_count()),
+        ..OpenProblem::new(kind, &service.id.to_string())
     }
 }
 
 /// The service with the most consumers comes first.
-fn of_services(services: &[ServiceStanding]) -> Vec<OpenProblem> {
+fn of_failing_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
+    let mut failing: Vec<&ServiceStanding> = sources.services.iter().filter(|one| one.is_failing()).collect();
+    failing.sort_by_key(|standing| Reverse(standing.consumers));
+    failing.truncate(MAX_PROBLEMS_OF_A_KIND);
     let describe = |standing: &ServiceStanding| {
         let service = &standing.service;
-        let blocked_by = standing.blocked_by();
-        let kind = if standing.state == ServiceState::Blocked {
-            OpenProblemKind::Blocked
-        } else if service.provider_count() > 0 {
+        if let Some(rule) = standing.blocked_by() {
+            return OpenProblem {
+                count: Some(rule.count),
+                reason: Some(rule.rule.clone()),
+                at: rule.at,
+                by: rule.by.clone(),
+                blocked_by: Some(rule),
+                ..of_service(OpenProblemKind::Blocked, standing)
+            };
+        }
+        let kind = if service.provider_count() > 0 {
             OpenProblemKind::OnlyDrained
         } else {
             OpenProblemKind::NoProvider
         };
         OpenProblem {
-            namespaces: vec![service.id.namespace.to_string()],
-            count: Some(blocked_by.as_ref().map_or(standing.consumers, |rule| rule.count)),
-            called_by: standing.called_by.iter().map(ToString::to_string).collect(),
-            reason: blocked_by.map(|rule| rule.rule),
-            ..problem(kind, &service.id.to_string())
+            count: Some(standing.consumers),
+            at: last_departure(service, &sources.departures),
+            cause: service.providers().find_map(|provider| fault_of(provider, sources.now)),
+            ..of_service(kind, standing)
         }
     };
-    let failing = services.iter().filter(|standing| standing.is_failing());
-    let mut problems: Vec<OpenProblem> = failing.map(describe).collect();
-    problems.sort_by_key(|problem| Reverse(problem.count));
-    problems
+    failing.into_iter().map(describe).collect()
+}
+
+/// An instance that starts, or that an operator has taken out, is no problem.
+fn of_degraded_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
+    let describe = |standing: &ServiceStanding| {
+        let service = &standing.service;
+        let cause = service
+            .providers()
+            .find_map(|provider| fault_of(provider, sources.now))?;
+        Some(OpenProblem {
+            count: Some(standing.taking_calls),
+            at: last_departure(service, &sources.departures),
+            cause: Some(cause),
+            ..of_service(OpenProblemKind::Degraded, standing)
+        })
+    };
+    let degraded = sources
+        .services
+        .iter()
+        .filter(|one| one.state == ServiceState::Degraded);
+    degraded.filter_map(describe).take(MAX_PROBLEMS_OF_A_KIND).collect()
+}
+
+/// Why an instance takes no calls, unless that is intended.
+fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
+    let address = &instance.address;
+    Some(match instance.health(now) {
+        Health::Up | Health::Starting(_) | Health::SwitchedOff(_) | Health::Drained => return None,
+        Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedBeats) => {
+            message!(
+                "fault-silent",
+                "{address} has stopped to renew its registration",
+                address = address
+            )
+        }
+        Health::Disconnected | Health::Hidden => {
+            message!(
+                "fault-disconnected",
+                "{address} has lost its connection to the registry",
+                address = address
+            )
+        }
+        Health::Unhealthy(UnhealthyCause::Reported) => {
+            message!("fault-reported", "{address} reports that it is down", address = address)
+        }
+        Health::Unhealthy(UnhealthyCause::FailedCheck(_)) => {
+            message!("fault-check", "{address} fails its health check", address = address)
+        }
+    })
+}
+
+/// When the latest instance stopped to take calls. A change of its status or its setting is no departure in the
+/// journal, but its registration has the time.
+fn last_departure(service: &Service, departures: &[JournalEntry]) -> Option<i64> {
+    let key = service.id.key();
+    let name = key.as_ref().map_or(&*service.id.name, |key| key.interface());
+    let is_own = |entry: &&JournalEntry| {
+        let is_named = entry.service == name || service.mapped_applications.contains(&entry.service);
+        is_named && entry.side == Side::Provider && entry.namespace == *service.id.namespace
+    };
+    let failing = service.providers().filter(|provider| !provider.takes_calls());
+    let changes = failing.map(|provider| provider.primary().changed_at);
+    changes
+        .chain(departures.iter().find(is_own).map(|entry| entry.at))
+        .max()
+}
+
+fn of_error_jump(jump: &ErrorJump) -> OpenProblem {
+    OpenProblem {
+        namespaces: vec![jump.namespace.clone()],
+        at: Some(jump.since),
+        errors: Some(ErrorShares {
+            present: jump.error_share,
+            usual: jump.usual_share,
+            method: jump.method.clone(),
+        }),
+        ..OpenProblem::new(OpenProblemKind::ErrorJump, &jump.service)
+    }
+}
+
+fn of_gray_release((config, since): &(ConfigName, i64)) -> OpenProblem {
+    OpenProblem {
+        namespaces: vec![config.namespace.clone()],
+        at: Some(*since),
+        config: Some(config.clone()),
+        ..OpenProblem::new(OpenProblemKind::GrayRelease, &config.key)
+    }
 }
 
 /// One problem for each host, with its newest event.
-fn of_expiries(expiries: &[JournalEntry]) -> Vec<OpenProblem> {
+fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     let mut by_host: BTreeMap<String, Vec<&JournalEntry>> = BTreeMap::new();
-    for entry in expiries.iter().filter(|entry| entry.side == Side::Provider) {
+    let is_recent_expiry = |entry: &&JournalEntry| {
+        let is_expiry = matches!(entry.event, JournalEvent::Expired | JournalEvent::HeldBack);
+        is_expiry && entry.side == Side::Provider && entry.at >= sources.now - RECENT_MS
+    };
+    for entry in sources.departures.iter().filter(is_recent_expiry) {
         let host = orana_state::InstanceAddress::parse(&entry.address).host.into_owned();
         by_host.entry(host).or_default().push(entry);
     }
@@ -102,7 +213,7 @@ fn of_expiries(expiries: &[JournalEntry]) -> Vec<OpenProblem> {
             namespaces: Vec::from_iter(namespaces),
             count: Some(entries.len()),
             at: Some(newest.at),
-            ..problem(kind, host)
+            ..OpenProblem::new(kind, host)
         })
     };
     by_host.iter().filter_map(describe).collect()
@@ -119,7 +230,8 @@ fn of_rule(rule: &RuleSummary) -> Option<OpenProblem> {
         namespaces: vec![rule.config.name.namespace.clone()],
         at: rule.config.current.at,
         by: rule.config.current.user.clone(),
-        ..problem(kind, &rule.config.name.key)
+        config: Some(rule.config.name.clone()),
+        ..OpenProblem::new(kind, &rule.config.name.key)
     })
 }
 
@@ -131,14 +243,14 @@ fn of_drain(drain: &Drain) -> OpenProblem {
         until: drain.until,
         by: Some(drain.by.clone()),
         reason: Some(drain.reason.clone()).filter(|reason| !reason.is_empty()),
-        ..problem(OpenProblemKind::Drained, &drain.address)
+        ..OpenProblem::new(OpenProblemKind::Drained, &drain.address)
     }
 }
 
 fn of_damaged_record(record: &DamagedRecord) -> OpenProblem {
     OpenProblem {
         reason: Some(record.reason.clone()),
-        ..problem(OpenProblemKind::Undecodable, &record.name)
+        ..OpenProblem::new(OpenProblemKind::Undecodable, &record.name)
     }
 }
 
@@ -185,9 +297,12 @@ mod tests {
             ServiceStanding::new(service.clone(), Vec::new(), Vec::new(), verdict.into())
         };
         let sources = ProblemSources {
-            members: vec![("m:7711".to_owned(), MemberState::Unreachable)],
+            of_server: vec![
+                OpenProblem::new(OpenProblemKind::NoAdministrator, "m:7711"),
+                OpenProblem::new(OpenProblemKind::Unreachable, "m:7711"),
+            ],
             services: &Vec::from_iter(snapshot.services.iter().map(standing)),
-            expiries: vec![
+            departures: vec![
                 expiry("h:1", Side::Provider, JournalEvent::HeldBack),
                 expiry("h:2", Side::Provider, JournalEvent::Expired),
                 expiry("c1", Side::Consumer, JournalEvent::Expired),
@@ -209,6 +324,7 @@ mod tests {
             (OpenProblemKind::OnlyDrained, "a.Off::", Some(0)),
             (OpenProblemKind::Undecodable, "drains/h", None),
             (OpenProblemKind::HeldBack, "h", Some(2)),
+            (OpenProblemKind::NoAdministrator, "m:7711", None),
         ];
         assert_eq!(Vec::from_iter(found), expected);
     }

@@ -7,7 +7,7 @@
 
 mod chart_scope;
 mod charts;
-mod jumps;
+pub(crate) mod jumps;
 mod prometheus;
 mod query;
 mod report_namespace;

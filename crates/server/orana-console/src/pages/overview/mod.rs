@@ -1,12 +1,153 @@
-//! To be written.
+//! The first page: a verdict in one sentence, the problems with their actions, and the latest changes.
 
-use crate::page::{PageAnswer, PageResult};
+mod first_run;
+mod problems;
+
+use askama::Template;
+use orana_api::cluster::{Centre, GetCentre, MemberState};
+use orana_api::monitor::{GetSeries, StatisticsSource};
+use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind, Overview};
+
+use self::problems::{ProblemRow, level_of};
+use super::{changes, cluster, monitor};
+use crate::html::Html;
+use crate::page::{Page, PageAnswer, PageResult};
 use crate::request::PageRequest;
+use crate::ui::{self, Level};
 
-pub(super) async fn show(_request: &PageRequest) -> PageResult {
-    PageAnswer::not_found()
+#[derive(Template)]
+#[template(path = "overview/overview.html")]
+struct OverviewTemplate<'a> {
+    request: &'a PageRequest,
+    overview: &'a Overview,
+    problems: Vec<ProblemRow<'a>>,
+    drains: Vec<&'a OpenProblem>,
+    charts: Html,
+    changes: Html,
+    cluster: Html,
 }
 
-pub(super) async fn counts(_request: &PageRequest) -> PageResult {
-    PageAnswer::not_found()
+#[derive(Template)]
+#[template(path = "overview/counts.html")]
+struct CountsTemplate {
+    counts: Vec<NavigationCount>,
+}
+
+/// A number beside an entry of the navigation.
+struct NavigationCount {
+    /// The attribute `data-count` of its place.
+    place: String,
+    level: Level,
+    text: String,
+}
+
+impl OverviewTemplate<'_> {
+    /// The worst problem, if it harms calls or writes.
+    fn verdict(&self) -> Html {
+        let worst = self.problems.first().filter(|row| row.level <= Level::Warn);
+        match worst.and_then(|row| row.verdict.clone()) {
+            Some(verdict) => verdict,
+            None if self.overview.services == 0 => self.request.say("overview-no-services").html(),
+            None => self.request.say("overview-all-well").html(),
+        }
+    }
+
+    /// The number of the problems that the verdict does not name.
+    fn further_problems(&self) -> Html {
+        let is_first_named = self.problems.first().is_some_and(|row| row.verdict.is_some());
+        match self.problems.len() - usize::from(is_first_named) {
+            0 => Html::default(),
+            count if is_first_named => self.request.say("overview-more-problems").count(count).html(),
+            count => self.request.say("overview-things-to-do").count(count).html(),
+        }
+    }
+}
+
+pub(super) async fn show(request: &PageRequest) -> PageResult {
+    let namespace = Some(request.namespace.clone());
+    let overview = request.call(&GetOverview { namespace }).await?;
+    if first_run::applies(request, &overview) {
+        return first_run::show(request, &overview);
+    }
+    let (drains, problems): (Vec<_>, Vec<_>) = overview.problems.iter().partition(|problem| is_drain(problem));
+    let mut problems: Vec<_> = problems.into_iter().map(|one| ProblemRow::new(request, one)).collect();
+    problems.sort_by_key(|row| row.level);
+    let centre = members(request).await;
+    let template = OverviewTemplate {
+        request,
+        overview: &overview,
+        problems,
+        drains,
+        charts: charts(request).await,
+        changes: changes::list(request, &overview.changes),
+        cluster: centre
+            .map(|centre| cluster::summary_card(request, &centre))
+            .unwrap_or_default(),
+    };
+    Page::new(request.say("section-overview"), &template).show()
+}
+
+fn is_drain(problem: &OpenProblem) -> bool {
+    problem.kind == OpenProblemKind::Drained
+}
+
+/// An account with grants may not see the cluster.
+async fn members(request: &PageRequest) -> Option<Centre> {
+    request.call_quietly(&GetCentre::default()).await.ok()
+}
+
+/// This page must not wait for Prometheus. An account with grants may have no statistics of everything.
+async fn charts(request: &PageRequest) -> Html {
+    let query = GetSeries {
+        namespace: Some(request.namespace.clone()),
+        source: Some(StatisticsSource::Reports),
+        ..GetSeries::default()
+    };
+    match request.call_quietly(&query).await {
+        Ok(series) => monitor::call_charts(request, &series),
+        Err(_) => Html::default(),
+    }
+}
+
+/// The numbers for the navigation and the namespace switch.
+pub(super) async fn counts(request: &PageRequest) -> PageResult {
+    let problems = request.call_quietly(&GetOverview::default()).await?.problems;
+    let mut counts = Vec::from_iter(count_problems("overview".to_owned(), &problems, &request.namespace));
+    for namespace in &request.namespaces {
+        let own: Vec<OpenProblem> = problems
+            .iter()
+            .filter(|one| !one.namespaces.is_empty())
+            .cloned()
+            .collect();
+        counts.extend(count_problems(
+            format!("namespace:{}", namespace.id),
+            &own,
+            &namespace.id,
+        ));
+    }
+    if let Some(Centre { members, majority, .. }) = members(request).await {
+        let working = members.iter().filter(|member| member.state == MemberState::Ok).count();
+        if working < members.len() {
+            counts.push(NavigationCount {
+                place: "cluster".to_owned(),
+                level: if majority { Level::Warn } else { Level::Down },
+                text: format!("{working}/{}", members.len()),
+            });
+        }
+    }
+    Ok(PageAnswer::Fragment(Html::of(&CountsTemplate { counts })))
+}
+
+/// A problem without namespaces concerns all.
+fn count_problems(place: String, problems: &[OpenProblem], namespace: &str) -> Option<NavigationCount> {
+    let concerns = |problem: &&OpenProblem| {
+        problem.namespaces.is_empty() || problem.namespaces.iter().any(|other| other == namespace)
+    };
+    let levels = problems.iter().filter(concerns).map(|problem| level_of(problem.kind));
+    let levels: Vec<Level> = levels.filter(|level| *level <= Level::Warn).collect();
+    Some(NavigationCount {
+        place,
+        level: *levels.iter().min()?,
+        text: levels.len().to_string(),
+    })
 }

@@ -1,0 +1,157 @@
+//! Puts a problem into words: what is wrong, its cause, and the action that mends it.
+
+use orana_api::overview::{OpenProblem, OpenProblemKind as Kind};
+
+use crate::html::Html;
+use crate::link::Link;
+use crate::pages::{rules, services};
+use crate::request::PageRequest;
+use crate::ui::{self, Level};
+use crate::words::Sentence;
+
+/// Further callers are left out of a sentence.
+const MAX_CALLERS: usize = 2;
+
+pub(super) struct ProblemRow<'a> {
+    pub(super) problem: &'a OpenProblem,
+    pub(super) level: Level,
+    pub(super) icon: &'static str,
+    /// The name of the service, the member or the configuration.
+    pub(super) subject: Html,
+    pub(super) page: Link,
+    pub(super) state: Html,
+    pub(super) cause: Html,
+    /// The heading of the page if this is the worst problem; `None` if calls and writes do not suffer.
+    pub(super) verdict: Option<Html>,
+    pub(super) action: ProblemAction,
+}
+
+pub(super) struct ProblemAction {
+    pub(super) label: Html,
+    pub(super) target: Link,
+    /// Whether it opens the review of a change.
+    pub(super) is_change: bool,
+}
+
+pub(super) fn level_of(kind: Kind) -> Level {
+    match kind {
+        Kind::NoMajority | Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::ErrorJump => Level::Down,
+        Kind::Drained | Kind::GrayRelease => Level::Info,
+        _ => Level::Warn,
+    }
+}
+
+fn icon_of(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Blocked | Kind::NoProvider | Kind::OnlyDrained => "block",
+        Kind::ErrorJump => "rise",
+        Kind::Unreachable | Kind::ReadOnly | Kind::NoMajority | Kind::SlowDisk | Kind::StorageNearLimit => "cluster",
+        Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "rules",
+        Kind::GrayRelease => "gray",
+        Kind::NoAdministrator | Kind::CertificateExpiry => "key",
+        _ => "alert",
+    }
+}
+
+fn concerns_service(kind: Kind) -> bool {
+    matches!(
+        kind,
+        Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::Degraded | Kind::ErrorJump
+    )
+}
+
+impl<'a> ProblemRow<'a> {
+    /// The sentences are `problem-KIND`, `problem-cause-KIND`, `problem-verdict-KIND` and `problem-action-KIND`.
+    pub(super) fn new(request: &PageRequest, problem: &'a OpenProblem) -> ProblemRow<'a> {
+        let kind = problem.kind;
+        let subject = match kind {
+            Kind::NoAdministrator => request.say("section-access").html(),
+            Kind::NoMajority | Kind::StorageNearLimit => request.say("section-cluster").html(),
+            _ if concerns_service(kind) => Html::text(services::short_name(&problem.subject)),
+            _ => Html::text(&problem.subject),
+        };
+        let say = |part: &str| with_facts(request.label(part, kind), problem, &subject).html();
+        let cause = match (&problem.blocked_by, &problem.cause) {
+            (Some(rule), _) => rules::blocking_cause(request, rule),
+            (None, Some(cause)) => request.message(cause),
+            (None, None) => say("problem-cause"),
+        };
+        let has_verdict = concerns_service(kind) || icon_of(kind) == "cluster";
+        let page = page_of(request, problem);
+        ProblemRow {
+            problem,
+            level: level_of(kind),
+            icon: icon_of(kind),
+            state: say("problem"),
+            cause,
+            verdict: has_verdict.then(|| say("problem-verdict")),
+            action: undo_of(request, problem).unwrap_or_else(|| ProblemAction {
+                label: say("problem-action"),
+                target: page.clone(),
+                is_change: false,
+            }),
+            subject,
+            page,
+        }
+    }
+}
+
+/// Gives a sentence all arguments that a problem can have.
+fn with_facts(sentence: Sentence, problem: &OpenProblem, subject: &Html) -> Sentence {
+    let callers = callers_of(problem);
+    let errors = problem.errors.as_ref();
+    let method = errors.and_then(|errors| errors.method.as_deref());
+    let count = problem.count.unwrap_or_default();
+    sentence
+        .markup("subject", subject)
+        .count(count)
+        .with("duration", ui::millis(count))
+        .number("total", problem.total.unwrap_or_default())
+        .number("named", callers.len())
+        .with("callers", callers.join(", "))
+        .with("share", ui::percent(errors.map_or(0.0, |errors| errors.present)))
+        .with("usual", ui::percent(errors.map_or(0.0, |errors| errors.usual)))
+        .with("method", method.unwrap_or("none"))
+        .markup("until", ui::time(problem.until.unwrap_or_default()))
+}
+
+/// The applications that suffer: of a blocked service only those that its rule cuts off.
+fn callers_of(problem: &OpenProblem) -> Vec<&str> {
+    let mut callers: Vec<&str> = match &problem.blocked_by {
+        Some(rule) => rule
+            .consumers
+            .iter()
+            .filter_map(|name| name.split('@').next())
+            .collect(),
+        None => problem.called_by.iter().map(String::as_str).collect(),
+    };
+    callers.retain(|name| !name.is_empty());
+    callers.dedup();
+    if callers.len() > MAX_CALLERS {
+        callers.clear();
+    }
+    callers
+}
+
+fn page_of(request: &PageRequest, problem: &OpenProblem) -> Link {
+    let subject = &problem.subject;
+    match (problem.kind, &problem.config) {
+        (Kind::GrayRelease, Some(config)) => Link::config(config).segment("gray"),
+        (_, Some(config)) => Link::config(config),
+        (Kind::ErrorJump, _) => request.link("/monitor").with("service", subject).with("by", "method"),
+        (Kind::Expired | Kind::HeldBack | Kind::Drained, _) => request.link("/addresses").segment(subject),
+        (Kind::NoAdministrator, _) => Link::new("/setup").with("next", request.here()),
+        (kind, _) if concerns_service(kind) => Link::service(subject),
+        _ => request.link("/cluster"),
+    }
+}
+
+fn undo_of(request: &PageRequest, problem: &OpenProblem) -> Option<ProblemAction> {
+    let change = problem.blocked_by.as_ref()?.change.as_ref()?;
+    let review = request.link("/changes").segment(change).segment("undo");
+    request.may_operate().then(|| ProblemAction {
+        label: request.say("problem-undo-rule").html(),
+        target: review.with("next", request.here()),
+        is_change: true,
+    })
+}

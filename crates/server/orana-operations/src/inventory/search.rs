@@ -1,0 +1,228 @@
+//! The search over everything: addresses, applications, services, methods, metadata and configurations.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_access::Caller;
+use orana_api::configs::ListConfigs;
+use orana_api::overview::{Search, SearchHit, SearchHitKind, SearchResult};
+use orana_catalog::{ConfigId, Service};
+use orana_state::State;
+
+use super::addresses::registrations_at;
+use super::lookup::has_words;
+use super::{may_read_details, parse_address, visible_services};
+use crate::governance::test_calls;
+use crate::masking::{is_secret_name, mask_text};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations};
+
+const MAX_HITS: usize = 10;
+const MAX_SERVICE_HITS: usize = 20;
+/// Methods and metadata are decoded for each search. It ends with the hits that it has after this time.
+const DECODING_TIME: Duration = Duration::from_millis(300);
+
+fn hit(kind: SearchHitKind, id: String) -> SearchHit {
+    SearchHit {
+        kind,
+        id,
+        namespace: None,
+        group: None,
+        key: None,
+        count: None,
+        state: None,
+        service: None,
+        detail: None,
+    }
+}
+
+fn hit_in(service: &Service, kind: SearchHitKind, id: String) -> SearchHit {
+    SearchHit {
+        namespace: Some(service.id.namespace.to_string()),
+        service: Some(service.id.to_string()),
+        ..hit(kind, id)
+    }
+}
+
+fn address_hit(services: &[Arc<Service>], text: &str) -> Option<SearchHit> {
+    let address = parse_address("q", text).ok()?;
+    let count = services
+        .iter()
+        .filter(|service| registrations_at(service, &address).next().is_some())
+        .count();
+    // An address without registrations still has its journal.
+    let is_address = count > 0 || address.port != 0 || address.host.parse::<IpAddr>().is_ok();
+    is_address.then(|| SearchHit {
+        count: Some(count),
+        ..hit(SearchHitKind::Address, address.to_string())
+    })
+}
+
+/// The other hosts whose address starts with the text.
+fn host_hits(services: &[Arc<Service>], text: &str) -> Vec<SearchHit> {
+    if !text.contains(['.', ':']) {
+        return Vec::new();
+    }
+    let mut hosts = BTreeMap::new();
+    for service in services {
+        for process in service.instances.iter().chain(service.registered_consumers.iter()) {
+            let host = &*process.address.host;
+            if host.starts_with(text) && host != text {
+                hosts.entry(host).or_insert(process.application());
+            }
+        }
+    }
+    let hits = hosts.into_iter().map(|(host, application)| SearchHit {
+        detail: Some(application.to_string()),
+        ..hit(SearchHitKind::Address, host.to_owned())
+    });
+    hits.take(MAX_HITS).collect()
+}
+
+fn application_hits(services: &[Arc<Service>], words: &SearchWords) -> Vec<SearchHit> {
+    let mut applications = BTreeSet::new();
+    for service in services {
+        let names = service.provided_by.iter().chain(&service.called_by);
+        applications.extend(names.map(|name| (name, &service.id.namespace)));
+    }
+    let found = applications.into_iter().filter(|(name, _)| words.occur_in(name));
+    let hits = found.map(|(name, namespace)| SearchHit {
+        namespace: Some(namespace.to_string()),
+        ..hit(SearchHitKind::Application, name.to_string())
+    });
+    hits.take(MAX_HITS).collect()
+}
+
+/// A definition that cannot be read has no methods here; the page of its service reports it.
+fn method_hits(state: &State, service: &Service, words: &SearchWords) -> Vec<SearchHit> {
+    let methods = test_calls::methods(state, service).unwrap_or_default();
+    let names: BTreeSet<String> = methods.into_iter().map(|method| method.name).collect();
+    let found = names.into_iter().filter(|name| words.occur_in(name));
+    found.map(|name| hit_in(service, SearchHitKind::Method, name)).collect()
+}
+
+/// The instances whose metadata `key` starts with `value`. Secrets are never searched.
+fn metadata_hits(service: &Service, key: &str, value: &str) -> Vec<SearchHit> {
+    if is_secret_name(key) {
+        return Vec::new();
+    }
+    let found = service.instances.iter().filter_map(|instance| {
+        let url = instance.url();
+        let present = mask_text(url.parameter(key)?, false);
+        present.starts_with(value).then(|| SearchHit {
+            detail: Some(format!("{key}={present}")),
+            ..hit_in(service, SearchHitKind::Instance, instance.address.to_string())
+        })
+    });
+    found.take(MAX_HITS).collect()
+}
+
+/// Metadata for a text `KEY=VALUE`, and otherwise methods.
+fn detail_hits(state: &State, services: &[Arc<Service>], caller: &Caller, text: &str) -> Vec<SearchHit> {
+    let deadline = Instant::now() + DECODING_TIME;
+    let words = SearchWords::new(Some(text));
+    let readable = services.iter().filter(|service| may_read_details(service, caller));
+    let hits = readable
+        .take_while(|_| Instant::now() < deadline)
+        .flat_map(|service| match text.split_once('=') {
+            Some((key, value)) => metadata_hits(service, key.trim(), value.trim()),
+            None => method_hits(state, service, &words),
+        });
+    hits.take(MAX_HITS).collect()
+}
+
+fn rule_hit(id: &ConfigId) -> SearchHit {
+    SearchHit {
+        namespace: Some(id.namespace.to_string()),
+        group: Some(id.group.to_string()),
+        key: Some(id.shown_key()),
+        ..hit(SearchHitKind::Rule, id.shown_key())
+    }
+}
+
+impl Operations {
+    /// Finds addresses, applications, services, methods, instances and configurations.
+    pub async fn search(self: &Arc<Self>, caller: &Caller, request: Search) -> OperationResult<SearchResult> {
+        let text = request.q.trim().to_owned();
+        if text.is_empty() {
+            return Err(OperationError::missing("q"));
+        }
+        let snapshot = self.catalog.snapshot().await?;
+        let namespace = request.namespace.as_deref();
+        let services = visible_services(&snapshot, caller, namespace);
+        let words = SearchWords::new(Some(&text));
+        let mut hits = Vec::from_iter(address_hit(&services, &text));
+        hits.extend(host_hits(&services, &text));
+        hits.extend(application_hits(&services, &words));
+
+        let found: Vec<&Arc<Service>> = services.iter().filter(|service| has_words(service, &words)).collect();
+        let matching_services = found.len();
+        let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
+        for standing in self.standings(&self.rule_book(&snapshot).await?, first).await? {
+            let id = &standing.service.id;
+            hits.push(SearchHit {
+                namespace: Some(id.namespace.to_string()),
+                group: Some(id.group.to_string()),
+                count: Some(standing.service.provider_count()),
+                state: Some(standing.state),
+                ..hit(SearchHitKind::Service, id.to_string())
+            });
+        }
+
+        let mut rules = ConfigId::all(&snapshot.state, namespace);
+        rules.retain(|id| id.is_rule() && words.occur_in(&id.shown_key()) && id.is_visible(&services, caller));
+        hits.extend(rules.iter().take(MAX_HITS).map(rule_hit));
+        hits.extend(self.config_hits(caller, &request).await?);
+
+        let revision = snapshot.revision;
+        let caller = caller.clone();
+        let details = self.blocking(move |_| Ok(detail_hits(&snapshot.state, &services, &caller, &text)));
+        hits.extend(details.await?);
+        Ok(SearchResult {
+            revision,
+            services: matching_services,
+            hits,
+        })
+    }
+
+    /// By name and by text.
+    async fn config_hits(self: &Arc<Self>, caller: &Caller, request: &Search) -> OperationResult<Vec<SearchHit>> {
+        let query = ListConfigs {
+            namespace: request.namespace.clone(),
+            q: Some(request.q.clone()),
+            size: Some(MAX_HITS as u32),
+            ..ListConfigs::default()
+        };
+        let configs = self.list_configs(caller, query).await?.configs;
+        let hits = configs.into_iter().map(|config| SearchHit {
+            namespace: Some(config.name.namespace),
+            group: Some(config.name.group),
+            key: Some(config.name.key.clone()),
+            ..hit(SearchHitKind::Config, config.name.key)
+        });
+        Ok(hits.collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::snapshot_of;
+
+    #[test]
+    fn prefixes_methods_and_metadata_are_found_but_no_secrets() {
+        let snapshot = snapshot_of(&[
+            "dubbo://10.0.2.1:1/a.Stock?methods=reserve,query&revision=2.4.0&token=abc",
+            "dubbo://10.0.3.1:1/a.Stock?methods=reserve,query&revision=2.3.1",
+        ]);
+        let services: Vec<Arc<Service>> = snapshot.services.iter().cloned().collect();
+        let ids = |hits: Vec<SearchHit>| hits.into_iter().map(|hit| hit.id).collect::<Vec<_>>();
+        assert_eq!(ids(host_hits(&services, "10.0.2")), ["10.0.2.1"]);
+        let words = SearchWords::new(Some("RESER"));
+        assert_eq!(ids(method_hits(&snapshot.state, &services[0], &words)), ["reserve"]);
+        assert_eq!(ids(metadata_hits(&services[0], "revision", "2.4")), ["10.0.2.1:1"]);
+        assert!(metadata_hits(&services[0], "token", "a").is_empty());
+    }
+}
