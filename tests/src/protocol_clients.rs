@@ -64,7 +64,7 @@ impl ProtocolClients {
             .map(|(name, value)| format!("{name}={}", encode_segment(value)))
             .collect();
         let form = fields.join("&");
-        if method == "POST" {
+        if matches!(method, "POST" | "PUT") {
             http::request(
                 self.ports.nacos,
                 method,

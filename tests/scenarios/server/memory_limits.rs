@@ -116,6 +116,10 @@ fn a_full_server_refuses_data_and_keeps_registering_until_data_are_deleted() {
         );
 
         ensure_refused(publish(clients, "dev", "other", &text), "max-state-bytes")?;
+        // A node has no history, so it may fit where a configuration does not.
+        for path in ["/rest-1", "/rest-2", "/rest-3"] {
+            writer.call(&requests::create(path, text.as_bytes(), NodeMode::Persistent))?;
+        }
         let create = requests::create("/data", text.as_bytes(), NodeMode::Persistent);
         ensure_refused(call(&mut writer, &create), "operation time-out")?;
         let grow = requests::set_data("/counter", text.as_bytes());
