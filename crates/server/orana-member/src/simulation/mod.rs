@@ -66,9 +66,9 @@ impl Bug {
     fn known_seed(self) -> u64 {
         match self {
             Bug::VolatileVote => 0,
-            Bug::EarlyAcknowledgement => 3,
-            Bug::DeposedRevocation => 50,
-            Bug::UnfencedLock => 0,
+            Bug::EarlyAcknowledgement => 6,
+            Bug::DeposedRevocation => 28,
+            Bug::UnfencedLock => 63,
         }
     }
 }
