@@ -297,6 +297,6 @@ fn change_version(cluster: &mut TestCluster, member: usize, version: &str) -> Re
 fn uses_new_format(cluster: &mut TestCluster) -> bool {
     let mut members = cluster.running().into_iter();
     members.any(|member| {
-        !health::lines(cluster.server(member).log(), 0, &["it is used from now on", "format=3"]).is_empty()
+        !health::lines(cluster.server(member).log(), 0, &["it is used from now on", "format=4"]).is_empty()
     })
 }

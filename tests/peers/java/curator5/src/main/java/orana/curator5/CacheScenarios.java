@@ -131,7 +131,8 @@ final class CacheScenarios {
                 becomes("the last of many changes", 5_000, "value 19", () -> content(cache));
                 writer.delete().forPath(root + "/deep/node");
                 becomes("deleted", 5_000, "nothing", () -> content(cache));
-                writer.create().forPath(root + "/deep/node", "again".getBytes());
+                // The cache has created the parents as containers, which the server may have removed by now.
+                writer.create().creatingParentsIfNeeded().forPath(root + "/deep/node", "again".getBytes());
                 becomes("created again", 5_000, "again", () -> content(cache));
             }
         }
