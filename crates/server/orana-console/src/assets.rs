@@ -36,6 +36,7 @@ const FILES: &[(&str, &str, &str)] = &[
     script!("page.js"),
     script!("prefix.js"),
     script!("search.js"),
+    script!("syntax.js"),
 ];
 
 pub(crate) static DIRECTORY: LazyLock<String> = LazyLock::new(|| {

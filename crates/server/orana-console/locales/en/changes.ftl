@@ -8,3 +8,135 @@ message-unknown-change = There is no change { $id }.
 message-undo-without-versions = This change has written no text, or its versions are no longer kept.
 message-undo-binary = The previous version of <code>{ $key }</code> is no UTF-8 text. Write it again with a ZooKeeper client.
 message-undo-changed-again = <code>{ $key }</code> was changed again. Undo the later changes first, or edit the text.
+
+## Differences
+
+changes-diff = Differences
+changes-diff-none = The texts are the same.
+changes-diff-unchanged = { $count ->
+    [one] 1 unchanged line
+   *[other] { $count } unchanged lines
+  }
+changes-diff-hidden = { $count ->
+    [one] 1 further line is not shown
+   *[other] { $count } further lines are not shown
+  }
+changes-before = <b>Before</b>
+changes-after = <b>After</b>
+changes-side-missing = <b>Now</b> · does not exist
+changes-side-live = <b>Version { $version }</b> · live now
+changes-side-next = <b>Version { $version }</b> · after this change
+changes-side-deleted = <b>Deleted</b> · after this change
+
+## The review of a change
+
+changes-nothing = This changes nothing: text and attributes are the same already.
+changes-hidden-writes = { $count ->
+    [one] 1 further configuration is neither shown nor counted.
+   *[other] { $count } further configurations are neither shown nor counted.
+  }
+changes-no-receivers = No running client will receive this
+changes-receivers = { $count ->
+    [one] 1 client will receive this
+   *[other] { $count } clients will receive this
+  }
+changes-more = and { $count } more
+changes-checks = Checks
+changes-accept-invalid = Publish although the text is not valid. Clients may fail to read it.
+changes-undo-title = Undo a change in { $namespaces }
+
+## After a change
+
+changes-notice-done = The change is made
+changes-notice-replaced = A later change has followed this one
+changes-notice-unheard = Version { $version } is live. No client listens yet
+changes-notice-version = { $count ->
+    [one] { $reached } of 1 client has version { $version }
+   *[other] { $reached } of { $count } clients have version { $version }
+  }
+changes-notice-reached = { $count ->
+    [one] { $reached } of 1 listener has this change
+   *[other] { $reached } of { $count } listeners have this change
+  }
+changes-revert-at = The server will undo this change at { $time }.
+
+## The log
+
+changes-intro = Who has changed what, through every protocol, and what was refused.
+changes-export = Export as CSV
+changes-filter = Filter by user, name or changed line
+changes-everywhere = All namespaces and the server
+changes-period = Period
+changes-period-all = Any time
+changes-period-1h = Last hour
+changes-period-24h = Last 24 hours
+changes-period-7d = Last 7 days
+changes-period-30d = Last 30 days
+changes-none = No change matches these filters.
+changes-older = Older changes
+changes-one = Change { $id }
+changes-time = Time
+changes-from = From
+changes-versions-gone = The history no longer has all versions of this change.
+
+## Changed values
+
+changes-with-values = { $sentence }: { $values }
+changes-added = added <code>{ $new }</code>
+changes-removed = removed <code>{ $old }</code>
+changes-secret = <code>{ $name }</code> changed (value hidden)
+changes-value = <code>{ $name }</code> { $old } → { $new }
+changes-lines = <code>{ $old }</code> → <code>{ $new }</code>
+changes-configs = <a href="{ $link }">{ $count } configurations</a>
+changes-instance = { $address } of { $service }
+
+## One sentence for each action of the audit log
+
+changes-refused = A request of <b>{ $user }</b> was refused: <code>{ $action } { $subject }</code>
+changes-refused-login = <b>{ $user }</b> failed to log in as { $subject }
+changes-did-other = <b>{ $user }</b> made the change <code>{ $action } { $subject }</code>
+changes-did-write = <b>{ $user }</b> published { $subject }
+changes-did-delete = <b>{ $user }</b> deleted { $subject }
+changes-did-undo = <b>{ $user }</b> undid a change of { $subject }
+changes-did-revert = <b>{ $user }</b> ended a temporary change of { $subject }
+changes-did-roll-back = <b>{ $user }</b> rolled back { $subject }
+changes-did-restore = <b>{ $user }</b> restored { $subject }
+changes-did-import = <b>{ $user }</b> imported { $subject }
+changes-did-clone = <b>{ $user }</b> cloned { $subject }
+changes-did-gray-release = <b>{ $user }</b> released a gray text of { $subject }
+changes-did-end-gray-release = <b>{ $user }</b> stopped the gray release of { $subject }
+changes-did-weight = <b>{ $user }</b> changed weights of { $subject }
+changes-did-share = <b>{ $user }</b> changed shares of the calls of { $subject }
+changes-did-balance = <b>{ $user }</b> changed the load balancer of { $subject }
+changes-did-timeout = <b>{ $user }</b> changed the time-out of { $subject }
+changes-did-retries = <b>{ $user }</b> changed the retries of { $subject }
+changes-did-disable = <b>{ $user }</b> changed which instances of { $subject } are disabled
+changes-did-access = <b>{ $user }</b> changed who may call { $subject }
+changes-did-tag = <b>{ $user }</b> changed tags of the instances of { $subject }
+changes-did-route = <b>{ $user }</b> changed a route of { $subject }
+changes-did-drain = <b>{ $user }</b> drained { $subject }
+changes-did-end-drain = <b>{ $user }</b> ended the drain of { $subject }
+changes-did-switch-off = <b>{ $user }</b> disabled { $subject }
+changes-did-switch-on = <b>{ $user }</b> enabled { $subject }
+changes-did-change-instance = <b>{ $user }</b> edited { $subject }
+changes-did-add-instance = <b>{ $user }</b> added the persistent instance { $subject }
+changes-did-remove-instance = <b>{ $user }</b> removed the persistent instance { $subject }
+changes-did-create-service = <b>{ $user }</b> created the service { $subject }
+changes-did-change-service = <b>{ $user }</b> changed the settings of { $subject }
+changes-did-remove-service = <b>{ $user }</b> removed the service { $subject }
+changes-did-call = <b>{ $user }</b> called <code>{ $method }</code> of { $subject } at { $address }
+changes-did-release-suspects = <b>{ $user }</b> released the suspect providers of { $subject }
+changes-did-create-namespace = <b>{ $user }</b> created the namespace { $subject }
+changes-did-change-namespace = <b>{ $user }</b> edited the namespace { $subject }
+changes-did-delete-namespace = <b>{ $user }</b> deleted the namespace { $subject }
+changes-did-log-in = <b>{ $user }</b> logged in
+changes-did-change-password = <b>{ $user }</b> changed their password
+changes-did-set-up = <b>{ $user }</b> created the first administrator, { $subject }
+changes-did-add-user = <b>{ $user }</b> added the user { $subject }
+changes-did-change-user = <b>{ $user }</b> changed the user { $subject }
+changes-did-remove-user = <b>{ $user }</b> removed the user { $subject }
+changes-did-add-token = <b>{ $user }</b> created the token { $subject }
+changes-did-remove-token = <b>{ $user }</b> revoked the token { $subject }
+changes-did-set-access-list = <b>{ $user }</b> set the access list of <code>{ $subject }</code>
+changes-did-back-up = <b>{ $user }</b> made a backup
+changes-did-export = <b>{ $user }</b> exported configurations

@@ -20,3 +20,250 @@ message-gray-not-a-label = A label has the form <code>zone=canary</code>.
 message-gray-no-audience = Choose either listeners, at most { $count }, or a label.
 message-gray-unmatched = No Nacos client that listens now has <code>{ $selector }</code>.
 message-gray-not-open = <code>{ $key }</code> has no gray release.
+message-config-name-invalid = A name must not be empty or have a slash.
+message-config-exists = <code>{ $key }</code> exists already in this group.
+
+## The list
+
+configs-key = Data ID
+configs-group = Group
+configs-type = Type
+configs-application = Application
+configs-tag = Tag
+configs-tags = Tags
+configs-description = Description
+configs-version = Version
+configs-changed = Changed
+configs-any-group = Group: all
+configs-any-type = Type: all
+configs-any-application = Application: all
+configs-any-tag = Tag: all
+configs-filter = Filter by data ID or content
+configs-filter-names = Filter by data ID or group
+configs-verdict-behind = { $count ->
+    [one] 1 listener has not read the latest text.
+   *[other] { $count } listeners have not read the latest text.
+  }
+configs-verdict-count = { $count ->
+    [one] 1 configuration.
+   *[other] { $count } configurations.
+  }
+configs-verdict-current = { $count ->
+    [one] 1 configuration. All listeners are up to date.
+   *[other] { $count } configurations. All listeners are up to date.
+  }
+configs-verdict-gray = { $count ->
+    [one] One gray release is open.
+   *[other] { $count } gray releases are open.
+  }
+configs-listeners-none = None
+configs-listeners-behind = { $behind } behind, { $count } up to date
+configs-listeners-gray = { $gray } gray, { $count } up to date
+configs-listeners-current = { $count } up to date
+configs-none = { $namespace } has no configuration yet. Create one, or import them from Nacos.
+configs-no-match = No configuration in { $namespace } matches these filters.
+configs-incomplete = The search had no time for all texts. Choose a group or a type to search fewer.
+configs-your-draft = Your draft
+configs-new = New configuration
+configs-import = Import
+configs-export = Export
+configs-export-all = Export all
+configs-clone = Clone to…
+configs-compare = Compare
+configs-compare-with = Compare with { $namespace }
+configs-compare-versions = Compare versions
+configs-delete = Delete…
+
+## Deleting and restoring
+
+configs-deleted = Deleted
+configs-deleted-title = Deleted configurations
+configs-deleted-intro = They can be restored as long as the history keeps their versions.
+configs-deleted-none = No deleted configuration was found in { $namespace }.
+configs-restore = Restore
+configs-restored = Restored
+configs-restore-title = Restore version { $version } of { $key } in
+configs-can-be-restored = Version { $version } was its last text.
+configs-delete-title = Delete { $key } from
+configs-delete-several = { $count ->
+    [one] Delete 1 configuration from
+   *[other] Delete { $count } configurations from
+  }
+configs-delete-hint = You can undo this, or restore from “Deleted”.
+configs-delete-listeners = { $count ->
+    [one] 1 client listens to this configuration
+   *[other] { $count } clients listen to this configuration
+  }
+configs-delete-effect = They will be told that it does not exist.
+configs-delete-type = Type <code class="value">{ $key }</code> to confirm
+configs-delete-wrong = That was not its name. Nothing is deleted.
+configs-delete-accept = { $count ->
+    [one] Delete although 1 client listens. They will be told that the configurations do not exist.
+   *[other] Delete although { $count } clients listen. They will be told that the configurations do not exist.
+  }
+
+## One configuration
+
+configs-content = Content
+configs-listeners = Listeners
+configs-gray = Gray release
+configs-history = History
+configs-attributes = Attributes
+configs-about = About this configuration
+configs-all = All
+configs-is-deleted = This configuration is deleted.
+configs-is-new = A new configuration in the group { $group }. No client sees it before you publish.
+configs-published = Version { $version }, published by { $user } at { $time }.
+configs-published-earlier = The history does not have this version.
+configs-nobody-listens = No client listens.
+configs-some-behind = { $count ->
+    [one] { $count } of { $all } listeners has not read it yet.
+   *[other] { $count } of { $all } listeners have not read it yet.
+  }
+configs-some-gray = { $count ->
+    [one] { $count } of { $all } listeners has the gray text instead.
+   *[other] { $count } of { $all } listeners have the gray text instead.
+  }
+configs-all-have-it = { $count ->
+    [one] Its listener has it.
+   *[other] All { $count } listeners have it.
+  }
+configs-version-number = Version { $version }
+configs-read-only = Read-only
+configs-show-secrets = Show secrets
+configs-hide-secrets = Hide secrets
+configs-text-of = Text of { $key }
+configs-valid = Valid { $syntax }
+configs-try = Preview a change
+
+## Listeners
+
+configs-reported-address = Reported address
+configs-through = through { $address }
+configs-has = Has
+configs-connection = Connection
+configs-labels = Labels
+configs-sdk = SDK
+configs-long-poll = Long poll
+configs-grpc = gRPC
+configs-has-older = Behind
+configs-has-tag = Text for the tag { $tag }
+configs-has-nothing = No text
+configs-has-present = Up to date
+configs-no-listeners = No client listens to the data ID <code>{ $key }</code> in the group <code>{ $group }</code> and the namespace <code>{ $namespace }</code>. A client must name all three like this.
+
+## History
+
+configs-change = Change
+configs-live = Live
+configs-first-version = First version
+configs-rolled-back = Rolled back: { $values }
+configs-no-versions = The history has no version of this configuration.
+configs-roll-back = Roll back
+configs-roll-back-to-this = Roll back to this
+configs-roll-back-title = Roll back { $key } to version { $version } in
+configs-what-changed = What version { $version } changed
+configs-from-to = From version { $old } to version { $new }
+configs-compare-live = Compare with the live version
+configs-open-in-editor = Open in the editor
+configs-older-version = From version
+configs-newer-version = To version
+
+## The editor
+
+configs-new-title = New configuration in
+configs-new-hint = Clients ask for it by its data ID and its group.
+configs-to-editor = Write the text
+configs-open-draft = Open your draft
+configs-is-editing = { $user } is editing
+configs-draft-saved = Draft, saved at { $time }
+configs-no-draft = Editing
+configs-draft-unsaved = Not saved as a draft. { $reason }
+configs-save-draft = Save the draft
+configs-discard = Discard the draft
+configs-review = Review and publish
+configs-review-gray = Review the gray text
+configs-preview = Preview
+configs-key-leave = <kbd>Esc</kbd> <kbd>Tab</kbd> leaves the field
+configs-key-review = <kbd>Ctrl Enter</kbd> review
+
+## Publishing and merging
+
+configs-publish = Publish
+configs-publish-to = { $count ->
+    [one] Publish to 1 client
+   *[other] Publish to { $count } clients
+  }
+configs-publish-title = Publish { $key } to
+configs-review-hint = Group { $group } · you can undo this afterwards
+configs-check-valid = The text is valid { $syntax }
+configs-check-newest = Version { $version } is still the newest
+configs-check-no-gray = No gray release is open
+configs-check-is-gray = The gray release ends. Its clients have this text already
+configs-check-ends-gray = This ends the open gray release, and its text is lost
+configs-check-attribute = { $name } will be “{ $value }”
+configs-check-cleared = { $name } will be empty
+configs-revert-after = Undo automatically
+configs-revert-never = Never
+configs-revert-5m = After 5 minutes
+configs-revert-30m = After 30 minutes
+configs-revert-2h = After 2 hours
+configs-revert-24h = After 24 hours
+configs-published-meanwhile = { $user } has published version { $version } in the meantime
+configs-deleted-meanwhile = The configuration was deleted in the meantime
+configs-merged = Your changes now apply to that state. Look at the difference again before you publish.
+configs-edit-merged = Edit the merged text
+configs-merge-title = Merge { $key } in
+configs-merge = Merge and review
+configs-conflicts = { $count ->
+    [one] Both of you have changed 1 place. All other changes of both stay.
+   *[other] Both of you have changed { $count } places. All other changes of both stay.
+  }
+configs-conflict-at = What stays at line { $line }?
+configs-side-draft = <b>Your draft</b>
+configs-keep-published = The published lines
+configs-keep-edited = My lines
+configs-keep-both = Both, mine last
+
+## Gray releases
+
+configs-gray-text = Gray text
+configs-side-gray = <b>Gray text</b>
+configs-gray-show = Show
+configs-gray-open-for = Open for { $duration }
+configs-gray-none = None is open. Try a draft on a few listeners before all receive it.
+configs-gray-closed = No gray release is open
+configs-gray-how = Write a draft first. Then choose here, or in its review, which Nacos clients try it.
+configs-gray-write = Write a draft
+configs-gray-instead = Start a gray release instead
+configs-gray-state = { $count ->
+    [one] { $count } of { $all } clients has the gray text, which is { $duration } old
+   *[other] { $count } of { $all } clients have the gray text, which is { $duration } old
+  }
+configs-gray-started = It was started at { $time }.
+configs-gray-started-by = { $user } started it at { $time }.
+configs-gray-for-label = It is for the label <code>{ $label }</code>.
+configs-gray-who = Which listeners receive your draft?
+configs-gray-who-has = Which listeners receive the gray text?
+configs-gray-by = How to select listeners
+configs-gray-by-address = By address
+configs-gray-by-label = By label
+configs-gray-other-addresses = Other addresses
+configs-gray-label = Label
+configs-gray-label-hint = Clients set it with <code>-Dnacos.app.conn.labels=zone=canary</code>
+configs-gray-label-count = { $count ->
+    [one] 1 listener
+   *[other] { $count } listeners
+  }
+configs-gray-no-listeners = No Nacos client listens now. Only Nacos clients can get a gray release.
+configs-gray-apply = Apply the selection
+configs-gray-start = Start the gray release
+configs-gray-change = Change the gray release
+configs-gray-edit = Edit the gray text
+configs-gray-publish = Review and publish to all
+configs-gray-stop = Stop the gray release
+configs-gray-title = Gray release of { $key } in
+configs-gray-hint = All other clients get the live version.
+configs-gray-accept-nobody = Go on although no running client will receive it. It waits for clients that start later.
+configs-gray-stop-title = Stop the gray release of { $key } in
+configs-gray-stop-hint = Its clients get the live version again. The gray text is not kept.

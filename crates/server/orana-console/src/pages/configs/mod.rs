@@ -1,8 +1,157 @@
-//! To be written.
+//! Configurations, of which rules are a part.
+//!
+//! ```text
+//!  list.rs ─▶ content.rs ─▶ editor.rs ─▶ publish.rs: merge.rs, review ─▶ content.rs with the notice of the change
+//!             tabs: listeners.rs, gray.rs, history.rs            └─▶ gray.rs: the same text for some listeners
+//! ```
 
+mod content;
+mod deletion;
+mod editor;
+mod gray;
+mod header;
+mod history;
+mod line_ends;
+mod list;
+mod listeners;
+mod merge;
+mod publish;
+
+use axum::http::StatusCode;
+use orana_api::configs::{Config, ConfigName, ConfigPath, GetConfig, ListListeners};
+
+pub(super) use self::listeners::{address_of, connection_of};
+use crate::link::Link;
 use crate::page::{PageAnswer, PageResult};
-use crate::request::PageRequest;
+use crate::request::{ApiResult, PageRequest};
 
-pub(super) async fn open(_request: &PageRequest, _path: &[&str]) -> PageResult {
-    PageAnswer::not_found()
+/// The types that Nacos knows, with their names.
+const TYPES: [(&str, &str); 7] = [
+    ("yaml", "YAML"),
+    ("properties", "Properties"),
+    ("json", "JSON"),
+    ("xml", "XML"),
+    ("toml", "TOML"),
+    ("html", "HTML"),
+    ("text", "Text"),
+];
+
+/// The configuration that a page is about.
+struct OpenConfig<'a> {
+    request: &'a PageRequest,
+    name: ConfigName,
+    /// `None` if it does not exist.
+    stored: Option<Config>,
+    /// The number of its latest version, which may be its deletion.
+    version: Option<u64>,
+}
+
+/// An option of a list in a form.
+struct Choice {
+    value: String,
+    label: String,
+    is_chosen: bool,
+}
+
+fn type_name(format: &str) -> &str {
+    let known = TYPES.iter().find(|(known, _)| *known == format);
+    known.map_or(format, |(_, name)| name)
+}
+
+pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
+    let (name, rest) = match path {
+        [] => return list::show(request).await,
+        ["deleted"] => return list::show_deleted(request).await,
+        ["new"] => return editor::ask_for_name(request).await,
+        ["delete"] => return deletion::review_several(request).await,
+        [namespace, group, key, rest @ ..] => {
+            let name = ConfigName {
+                namespace: (*namespace).to_owned(),
+                group: (*group).to_owned(),
+                key: (*key).to_owned(),
+            };
+            (name, rest)
+        }
+        _ => return PageAnswer::not_found(),
+    };
+    let config = OpenConfig::read(request, name).await?;
+    match rest {
+        [] => content::show(&config).await,
+        ["edit"] => editor::show(&config).await,
+        ["check"] => editor::check(&config).await,
+        ["publish"] => Box::pin(publish::review_edit(&config)).await,
+        ["listeners"] => listeners::show(&config).await,
+        ["history"] => history::show(&config).await,
+        ["restore"] => history::review_restore(&config).await,
+        ["delete"] => deletion::review_one(&config).await,
+        ["gray"] => gray::show(&config).await,
+        ["gray", "start"] => gray::review_start(&config).await,
+        ["gray", "stop"] => gray::review_stop(&config).await,
+        ["gray", "publish"] => Box::pin(publish::review_gray(&config)).await,
+        _ => PageAnswer::not_found(),
+    }
+}
+
+impl<'a> OpenConfig<'a> {
+    async fn read(request: &'a PageRequest, name: ConfigName) -> ApiResult<OpenConfig<'a>> {
+        let config = ConfigPath::from(name.clone());
+        let stored = match request.call(&GetConfig { config: config.clone() }).await {
+            Ok(stored) => Some(stored),
+            Err(problem) if problem.status == StatusCode::NOT_FOUND => None,
+            Err(problem) => return Err(problem),
+        };
+        let version = match &stored {
+            Some(stored) => stored.summary.current.version,
+            None => request.call_quietly(&ListListeners { config }).await?.latest.version,
+        };
+        Ok(OpenConfig {
+            request,
+            name,
+            stored,
+            version,
+        })
+    }
+
+    fn path(&self) -> ConfigPath {
+        self.name.clone().into()
+    }
+
+    fn link(&self) -> Link {
+        Link::config(&self.name)
+    }
+
+    /// One of its other pages.
+    fn link_to(&self, page: &str) -> Link {
+        page.split('/').fold(self.link(), Link::segment)
+    }
+
+    /// Empty if it does not exist.
+    fn text(&self) -> &str {
+        self.stored.as_ref().map_or("", |stored| &stored.text)
+    }
+
+    /// Empty if it does not exist.
+    fn etag(&self) -> &str {
+        self.stored.as_ref().map_or("", |stored| &stored.etag)
+    }
+
+    fn gray_text(&self) -> Option<&str> {
+        self.stored.as_ref()?.gray_text.as_deref()
+    }
+
+    fn is_rule(&self) -> bool {
+        orana_access::subject_of_key(&self.name.key) != self.name.key
+    }
+
+    /// The syntax of the present text, or the one that the key of a new configuration suggests.
+    fn syntax(&self) -> &str {
+        if let Some(stored) = &self.stored {
+            return &stored.syntax;
+        }
+        match self.name.key.rsplit('.').next().unwrap_or_default() {
+            ending if self.is_rule() || ending == "yml" => "yaml",
+            ending if TYPES.iter().any(|(known, _)| *known == ending) => ending,
+            _ => "text",
+        }
+    }
 }

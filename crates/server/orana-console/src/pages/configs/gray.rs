@@ -1,0 +1,265 @@
+//! The gray release of a configuration: the choice of its clients, its text, and the reviews of its start and end.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use orana_api::TextList;
+use orana_api::configs::{
+    ConfigListener, EndGrayRelease, GetDraft, GrayRelease, GrayResult, ListenerCounts, StartGrayRelease,
+};
+
+use super::editor::Edit;
+use super::listeners::MAX_ROWS;
+use super::{OpenConfig, address_of, connection_of};
+use crate::html::Html;
+use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::pages::changes::{self, Preview};
+use crate::request::{ApiResult, PageRequest};
+use crate::ui::{self, Level};
+use crate::words::Sentence;
+
+/// The fields that select the clients.
+const AUDIENCE_FIELDS: [&str; 3] = ["by", "address", "label"];
+
+#[derive(Template)]
+#[template(path = "configs/gray.html")]
+struct GrayTemplate<'a> {
+    request: &'a PageRequest,
+    config: &'a OpenConfig<'a>,
+    header: Html,
+    release: Option<&'a GrayRelease>,
+    /// The text for the chosen clients; `None` if the user has yet to write one.
+    edit: Option<Edit>,
+    /// Those that can get a gray release.
+    listeners: Vec<&'a ConfigListener>,
+    /// The number of listeners with each label.
+    labels: BTreeMap<&'a str, usize>,
+}
+
+#[derive(Template)]
+#[template(
+    source = r#"<a class="button" href="{{ config.link_to("edit").with("gray", "true") }}">{{ ui::icon("edit") }}{{ config.request.say("configs-gray-edit") }}</a>"#,
+    ext = "html"
+)]
+struct EditButton<'a> {
+    config: &'a OpenConfig<'a>,
+}
+
+impl OpenConfig<'_> {
+    fn release(&self) -> Option<&GrayRelease> {
+        self.stored.as_ref()?.gray.as_ref()
+    }
+
+    fn listeners(&self) -> &[ConfigListener] {
+        self.stored.as_ref().map_or(&[][..], |stored| &stored.listeners)
+    }
+}
+
+impl GrayTemplate<'_> {
+    fn heading(&self, release: &GrayRelease) -> Sentence {
+        let counts = ListenerCounts::of(self.config.listeners());
+        let sentence = self.request.say("configs-gray-state").count(counts.gray);
+        let sentence = sentence.number("all", counts.total());
+        sentence.markup("duration", self.request.age(release.since))
+    }
+
+    /// A release that reaches nobody tries nothing.
+    fn level(&self) -> Level {
+        if self.listeners.iter().any(|listener| listener.gray) {
+            Level::Info
+        } else {
+            Level::Warn
+        }
+    }
+
+    fn origin(&self, release: &GrayRelease) -> Sentence {
+        let sentence = match &release.user {
+            Some(_) => self.request.say("configs-gray-started-by"),
+            None => self.request.say("configs-gray-started"),
+        };
+        let sentence = sentence.with("user", changes::author(&release.user, &None));
+        sentence.markup("time", ui::time(release.since))
+    }
+
+    fn difference(&self, edit: &Edit) -> Html {
+        let unified = ui::unified_diff(self.config.text(), &edit.text);
+        let title = self.request.say("configs-side-gray");
+        self.request.diff_table(&unified, self.config.live_title(), title)
+    }
+
+    fn chosen_label(&self) -> &str {
+        let label = self.release.and_then(|release| release.label.as_deref());
+        label.unwrap_or_default()
+    }
+
+    fn is_chosen(&self, listener: &ConfigListener) -> bool {
+        self.release
+            .is_some_and(|release| release.addresses.contains(&address_of(listener)))
+    }
+
+    /// The chosen addresses that have no row, with commas between them.
+    fn other_addresses(&self) -> String {
+        let chosen = self.release.iter().flat_map(|release| &release.addresses);
+        let has_row = |address: &String| self.listeners.iter().any(|listener| address_of(listener) == *address);
+        let others: Vec<&str> = chosen.filter(|address| !has_row(address)).map(String::as_str).collect();
+        others.join(", ")
+    }
+}
+
+/// The text that a form has sent, or else that of the open release, or else the user's draft.
+async fn gray_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
+    if let Some(edit) = Edit::posted(config) {
+        return Ok(Some(edit));
+    }
+    if let Some(text) = config.gray_text() {
+        return Ok(Some(Edit {
+            text: text.to_owned(),
+            etag: config.etag().to_owned(),
+            is_beside_draft: true,
+        }));
+    }
+    let drafts = config.request.call_quietly(&GetDraft { config: config.path() }).await?;
+    Ok(drafts.draft.map(|draft| Edit {
+        text: draft.text,
+        etag: draft.based_on.unwrap_or_default(),
+        is_beside_draft: false,
+    }))
+}
+
+pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
+    let request = config.request;
+    let edit = gray_edit(config).await?;
+    let release = config.release();
+    let selectable = || {
+        config
+            .listeners()
+            .iter()
+            .filter(|listener| listener.reported_address.is_some())
+    };
+    let mut labels = BTreeMap::new();
+    for label in selectable().flat_map(|listener| &listener.labels) {
+        *labels.entry(label.as_str()).or_default() += 1;
+    }
+    let mut actions = Html::default();
+    if release.is_some() && request.may_operate() {
+        actions = Html::of(&EditButton { config });
+    }
+    let template = GrayTemplate {
+        request,
+        config,
+        header: config.header("gray", actions),
+        release,
+        edit,
+        listeners: selectable().take(MAX_ROWS).collect(),
+        labels,
+    };
+    config.page(&template).show()
+}
+
+/// For the clients that the form selects, or else for those of the open release.
+fn requested_release(config: &OpenConfig<'_>, edit: &Edit) -> StartGrayRelease {
+    let request = config.request;
+    let mut start = StartGrayRelease {
+        config: config.path(),
+        text: edit.text.clone(),
+        reason: request.text("reason"),
+        ..StartGrayRelease::default()
+    };
+    match (request.value("by"), config.release()) {
+        ("label", _) => start.label = Some(request.value("label").to_owned()),
+        ("", Some(release)) => {
+            start.addresses = release.addresses.join(",");
+            start.label.clone_from(&release.label);
+        }
+        _ => {
+            start.addresses = request
+                .list("address")
+                .map(|TextList(list)| list.join(","))
+                .unwrap_or_default()
+        }
+    }
+    start
+}
+
+fn change_id(result: GrayResult) -> Option<String> {
+    Some(result.revision.to_string())
+}
+
+pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
+    let request = config.request;
+    let Some(edit) = Edit::posted(config) else {
+        return PageAnswer::redirect(config.link_to("gray"));
+    };
+    let start = requested_release(config, &edit);
+    let dry_run = StartGrayRelease {
+        dry_run: true,
+        ..start.clone()
+    };
+    let mut preview = Preview::default();
+    match request.call_quietly(&dry_run).await {
+        Ok(tried) => {
+            preview.add_findings(request, &tried.findings);
+            preview.receivers = tried.receivers;
+        }
+        Err(problem) => preview = Preview::refused(problem)?,
+    }
+    let unified = ui::unified_diff(config.text(), &edit.text);
+    let difference = request.diff(&unified, config.live_title(), request.say("configs-side-gray"));
+    preview.differences.push(difference);
+    if preview.receivers.is_empty() && preview.warning.is_none() {
+        preview.warning = Some(request.say("configs-gray-accept-nobody"));
+    }
+    if edit.etag != config.etag() {
+        preview.add_check(Level::Warn, config.published_meanwhile());
+    }
+    let confirm = match config.release() {
+        Some(_) => request.say("configs-gray-change"),
+        None => request.say("configs-gray-start"),
+    };
+    let review = Review {
+        title: request.say("configs-gray-title").with("key", &config.name.key).html(),
+        subtitle: request.say("configs-gray-hint").html(),
+        body: Html::join([edit.fields(request), request.posted_fields(&AUDIENCE_FIELDS)], ""),
+        confirm: Some(confirm.html()),
+        back: config.link_to("gray"),
+        width: ReviewWidth::Wide,
+        ..Review::default()
+    };
+    // The page of the release is its own confirmation.
+    let next = config.link_to("gray").to_string();
+    preview.conclude(request, review, &start, |_| None, &next).await
+}
+
+pub(super) async fn review_stop(config: &OpenConfig<'_>) -> PageResult {
+    let request = config.request;
+    let Some(text) = config.gray_text() else {
+        return PageAnswer::redirect(config.link_to("gray"));
+    };
+    let mut preview = Preview::default();
+    let unified = ui::unified_diff(text, config.text());
+    let difference = request.diff(&unified, request.say("configs-side-gray"), config.live_title());
+    preview.differences.push(difference);
+    preview.receivers = config
+        .listeners()
+        .iter()
+        .filter(|listener| listener.gray)
+        .cloned()
+        .collect();
+    let review = Review {
+        title: request
+            .say("configs-gray-stop-title")
+            .with("key", &config.name.key)
+            .html(),
+        subtitle: request.say("configs-gray-stop-hint").html(),
+        confirm: Some(request.say("configs-gray-stop").html()),
+        back: config.link_to("gray"),
+        width: ReviewWidth::Wide,
+        ..Review::default()
+    };
+    let end = EndGrayRelease {
+        config: config.path(),
+        reason: request.text("reason"),
+    };
+    let next = config.link_to("listeners").to_string();
+    preview.conclude(request, review, &end, change_id, &next).await
+}

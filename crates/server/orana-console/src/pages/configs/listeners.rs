@@ -1,0 +1,78 @@
+//! The clients that follow a configuration, and the text that each has.
+
+use askama::Template;
+use orana_api::Protocol;
+use orana_api::configs::{ConfigListener, ListListeners};
+
+use super::OpenConfig;
+use crate::html::Html;
+use crate::page::PageResult;
+use crate::request::PageRequest;
+use crate::ui::{self, Level};
+use crate::words::Sentence;
+
+pub(super) const MAX_ROWS: usize = 500;
+
+#[derive(Template)]
+#[template(path = "configs/listeners.html")]
+struct ListenersTemplate<'a> {
+    request: &'a PageRequest,
+    config: &'a OpenConfig<'a>,
+    header: Html,
+    listeners: Vec<ConfigListener>,
+    hidden: usize,
+}
+
+/// The address by which a gray release selects the client, or else that of its connection.
+pub(in crate::pages) fn address_of(listener: &ConfigListener) -> String {
+    let reported = listener.reported_address.clone();
+    reported.unwrap_or_else(|| connection_host(listener))
+}
+
+fn connection_host(listener: &ConfigListener) -> String {
+    listener.address.ip().to_canonical().to_string()
+}
+
+pub(in crate::pages) fn connection_of(request: &PageRequest, listener: &ConfigListener) -> Sentence {
+    match listener.frontend {
+        // A client that polls uses many connections, so it has no port.
+        Protocol::Nacos if listener.address.port() == 0 => request.say("configs-long-poll"),
+        Protocol::Nacos => request.say("configs-grpc"),
+        protocol => request.label("protocol", protocol),
+    }
+}
+
+impl OpenConfig<'_> {
+    /// Which text a listener has.
+    pub(super) fn state_of(&self, listener: &ConfigListener) -> Html {
+        let request = self.request;
+        match (&listener.tag, self.version) {
+            _ if !listener.current => ui::state(Level::Warn, request.say("configs-has-older")),
+            _ if listener.gray => ui::state(Level::Info, request.say("configs-gray-text")),
+            (Some(tag), _) => ui::state(Level::Info, request.say("configs-has-tag").with("tag", tag)),
+            _ if self.text().is_empty() => ui::state(Level::Idle, request.say("configs-has-nothing")),
+            (None, Some(version)) => ui::state(
+                Level::Ok,
+                request.say("configs-version-number").with("version", version),
+            ),
+            (None, None) => ui::state(Level::Ok, request.say("configs-has-present")),
+        }
+    }
+}
+
+pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
+    let request = config.request;
+    let mut listeners = request.call(&ListListeners { config: config.path() }).await?.listeners;
+    // Those that are behind must not be cut off.
+    listeners.sort_by_key(|listener| listener.current);
+    let hidden = listeners.len().saturating_sub(MAX_ROWS);
+    listeners.truncate(MAX_ROWS);
+    let template = ListenersTemplate {
+        request,
+        config,
+        header: config.header("listeners", Html::default()),
+        listeners,
+        hidden,
+    };
+    config.page(&template).show()
+}

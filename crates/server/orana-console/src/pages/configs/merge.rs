@@ -1,0 +1,192 @@
+//! Joins an edit with what someone else has published since it began. The user decides where both have changed
+//! the same lines.
+
+use askama::Template;
+use orana_api::MAX_PAGE_SIZE;
+use orana_api::configs::{GetVersion, ListVersions};
+use similar::{MergeResolution, TextMerge};
+
+use super::OpenConfig;
+use super::content::MAX_COLOURED_BYTES;
+use super::editor::{ATTRIBUTE_FIELDS, Edit};
+use crate::html::Html;
+use crate::page::{PageResult, Review, ReviewWidth};
+use crate::request::{ApiResult, PageRequest};
+use crate::ui;
+
+/// A run of lines of the merged text.
+#[derive(Debug, PartialEq)]
+pub(super) enum MergedPart {
+    Agreed(String),
+    Conflict(Conflict),
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) struct Conflict {
+    /// In the published text, from 1.
+    line: usize,
+    published: String,
+    edited: String,
+}
+
+#[derive(Template)]
+#[template(path = "configs/conflicts.html")]
+struct ConflictsTemplate<'a> {
+    request: &'a PageRequest,
+    config: &'a OpenConfig<'a>,
+    conflicts: Vec<&'a Conflict>,
+    /// The edit as it was before the merge.
+    fields: Html,
+}
+
+impl Conflict {
+    /// `choice` is the value of its radio buttons.
+    fn resolve(&self, choice: &str) -> Option<String> {
+        match choice {
+            "published" => Some(self.published.clone()),
+            "edited" => Some(self.edited.clone()),
+            "both" if self.published.is_empty() || self.published.ends_with('\n') => {
+                Some(format!("{}{}", self.published, self.edited))
+            }
+            "both" => Some(format!("{}\n{}", self.published, self.edited)),
+            _ => None,
+        }
+    }
+}
+
+impl ConflictsTemplate<'_> {
+    fn difference(&self, conflict: &Conflict) -> Html {
+        let request = self.request;
+        let mut unified = format!("@@ -{line} +{line} @@\n", line = conflict.line);
+        for (sign, text) in [('-', &conflict.published), ('+', &conflict.edited)] {
+            unified.extend(text.lines().map(|line| format!("{sign}{line}\n")));
+        }
+        request.diff(&unified, self.config.live_title(), request.say("configs-side-draft"))
+    }
+}
+
+pub(super) fn merge(base: &str, edited: &str, published: &str) -> Vec<MergedPart> {
+    // The merge has no time limit, so large texts are one conflict.
+    if [base, edited, published]
+        .iter()
+        .any(|text| text.len() > MAX_COLOURED_BYTES)
+    {
+        return vec![MergedPart::Conflict(Conflict {
+            line: 1,
+            published: published.to_owned(),
+            edited: edited.to_owned(),
+        })];
+    }
+    let merged = TextMerge::from_lines(base, edited, published);
+    let mut parts = Vec::new();
+    for region in merged.regions() {
+        let edited: String = region
+            .ours_range()
+            .filter_map(|index| merged.ours_line(index))
+            .collect();
+        let published: String = region
+            .theirs_range()
+            .filter_map(|index| merged.theirs_line(index))
+            .collect();
+        parts.push(match region.resolution() {
+            MergeResolution::Conflict => MergedPart::Conflict(Conflict {
+                line: region.theirs_range().start + 1,
+                published,
+                edited,
+            }),
+            MergeResolution::Theirs => MergedPart::Agreed(published),
+            _ => MergedPart::Agreed(edited),
+        });
+    }
+    parts
+}
+
+/// `choice` gives the answer to the conflict with a number, from 0. `None` if a conflict has no answer.
+pub(super) fn join<'a>(parts: &[MergedPart], choice: impl Fn(usize) -> &'a str) -> Option<String> {
+    let mut text = String::new();
+    let mut conflicts = 0;
+    for part in parts {
+        match part {
+            MergedPart::Agreed(lines) => text.push_str(lines),
+            MergedPart::Conflict(conflict) => {
+                text.push_str(&conflict.resolve(choice(conflicts))?);
+                conflicts += 1;
+            }
+        }
+    }
+    Some(text)
+}
+
+/// The text with this entity tag; empty if it is not kept. A tag is the id of the change that has written the text.
+pub(super) async fn base_text(config: &OpenConfig<'_>, etag: &str) -> ApiResult<String> {
+    let Ok(revision) = etag.trim_matches('"').parse::<u64>() else {
+        return Ok(String::new());
+    };
+    let query = ListVersions {
+        config: config.path(),
+        size: Some(MAX_PAGE_SIZE),
+        ..ListVersions::default()
+    };
+    let versions = config.request.call_quietly(&query).await?.versions;
+    // A write of the same text gives it a new tag, but no new version.
+    let base = versions.iter().find(|version| {
+        let written = version.id.as_ref().and_then(|id| id.parse::<u64>().ok());
+        written.is_some_and(|written| written <= revision) || version.version == Some(0)
+    });
+    let Some(number) = base.and_then(|base| base.version) else {
+        return Ok(String::new());
+    };
+    let query = GetVersion {
+        config: config.path(),
+        number,
+    };
+    Ok(config.request.call_quietly(&query).await?.text)
+}
+
+/// Asks which side of each conflict stays. The answers hold for the present version only.
+pub(super) fn ask(config: &OpenConfig<'_>, edit: &Edit, parts: &[MergedPart]) -> PageResult {
+    let request = config.request;
+    let conflicts = parts.iter().filter_map(|part| match part {
+        MergedPart::Conflict(conflict) => Some(conflict),
+        MergedPart::Agreed(_) => None,
+    });
+    let fields = [
+        edit.fields(request),
+        request.posted_fields(&ATTRIBUTE_FIELDS),
+        request.hidden_field("merged_with", config.etag()),
+    ];
+    let template = ConflictsTemplate {
+        request,
+        config,
+        conflicts: conflicts.collect(),
+        fields: Html::join(fields, ""),
+    };
+    let review = Review {
+        title: request.say("configs-merge-title").with("key", &config.name.key).html(),
+        subtitle: config.subtitle(),
+        body: Html::of(&template),
+        confirm: Some(request.say("configs-merge").html()),
+        back: config.link_to("edit"),
+        width: ReviewWidth::Wide,
+        ..Review::default()
+    };
+    review.show(request)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_of_different_lines_are_joined_and_others_need_a_choice() {
+        let base = "a: 1\nb: 1\nc: 1\nd: 1";
+        let apart = merge(base, "a: 2\nb: 1\nc: 1\nd: 1", "a: 1\nb: 1\nc: 1\nd: 3");
+        assert_eq!(join(&apart, |_| "").as_deref(), Some("a: 2\nb: 1\nc: 1\nd: 3"));
+
+        let same_line = merge(base, "a: 2\nb: 1\nc: 1\nd: 2", "a: 1\nb: 1\nc: 1\nd: 3");
+        assert_eq!(join(&same_line, |_| ""), None);
+        for (choice, end) in [("edited", "d: 2"), ("published", "d: 3"), ("both", "d: 3\nd: 2")] {
+            assert_eq!(join(&same_line, |_| choice), Some(format!("a: 2\nb: 1\nc: 1\n{end}")));
+        }
+    }
+}

@@ -1,0 +1,227 @@
+//! The review before an edit or a gray text is published to all clients.
+
+use askama::Template;
+use orana_api::TextList;
+use orana_api::configs::PutConfig;
+
+use super::content::is_checked;
+use super::editor::{ATTRIBUTE_FIELDS, Edit};
+use super::{OpenConfig, merge, type_name};
+use crate::html::Html;
+use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::pages::changes::{self, Preview};
+use crate::request::PageRequest;
+use crate::ui::{self, Level};
+use crate::words::Sentence;
+
+/// The times after which the server can undo a change by itself.
+const REVERT_DELAYS: [&str; 4] = ["5m", "30m", "2h", "24h"];
+
+#[derive(Template)]
+#[template(path = "configs/publish.html")]
+enum PublishPart<'a> {
+    #[template(block = "merged")]
+    Merged {
+        request: &'a PageRequest,
+        heading: Sentence,
+    },
+    #[template(block = "revert")]
+    Revert {
+        request: &'a PageRequest,
+        delays: &'a [&'a str],
+    },
+    #[template(block = "footer")]
+    Footer {
+        request: &'a PageRequest,
+        config: &'a OpenConfig<'a>,
+        offers_gray: bool,
+        is_merged: bool,
+    },
+}
+
+impl OpenConfig<'_> {
+    /// Of a review.
+    pub(super) fn subtitle(&self) -> Html {
+        let sentence = self.request.say("configs-review-hint");
+        sentence.with("group", &self.name.group).html()
+    }
+
+    pub(super) fn published_meanwhile(&self) -> Sentence {
+        let Some(stored) = &self.stored else {
+            return self.request.say("configs-deleted-meanwhile");
+        };
+        let current = &stored.summary.current;
+        let sentence = self.request.say("configs-published-meanwhile");
+        let sentence = sentence.with("user", changes::author(&current.user, &current.client));
+        sentence.with("version", current.version.unwrap_or_default())
+    }
+
+    /// A confirmation holds for the version that the review has shown, which its field `etag` names.
+    pub(super) fn hold_back_if_changed(&self, preview: &mut Preview) {
+        if self.request.is_confirmed() && self.request.value("etag") != self.etag() {
+            preview.is_held_back = true;
+            preview.add_check(Level::Warn, self.published_meanwhile());
+        }
+    }
+}
+
+/// The difference only shows the text.
+fn check_attributes(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview) {
+    let request = config.request;
+    let stored = config.stored.as_ref().map(|stored| &stored.summary.current.attributes);
+    let stored = stored.cloned().unwrap_or_default();
+    let tags = write.tags.as_deref().map(|tags| TextList::split(tags).0.join(", "));
+    for (name, old, new) in [
+        ("type", "", write.format.as_deref().map(type_name)),
+        ("application", stored.application.as_str(), write.application.as_deref()),
+        ("tags", stored.tags.join(", ").as_str(), tags.as_deref()),
+        ("description", stored.description.as_str(), write.description.as_deref()),
+    ] {
+        let sentence = match new {
+            Some(new) if new == old => continue,
+            Some("") => request.say("configs-check-cleared"),
+            Some(new) => request.say("configs-check-attribute").with("value", new),
+            None => continue,
+        };
+        preview.add_check(Level::Info, sentence.markup("name", request.label("configs", name)));
+    }
+}
+
+fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview, has_findings: bool) {
+    let request = config.request;
+    let syntax = write.format.as_deref().unwrap_or(config.syntax());
+    if is_checked(syntax) && !has_findings {
+        preview.add_check(
+            Level::Ok,
+            request.say("configs-check-valid").with("syntax", type_name(syntax)),
+        );
+    }
+    if let Some(version) = config
+        .version
+        .filter(|_| config.stored.is_some() && !preview.is_held_back)
+    {
+        preview.add_check(Level::Ok, request.say("configs-check-newest").with("version", version));
+    }
+    match config.gray_text() {
+        Some(gray) if gray == write.text => preview.add_check(Level::Ok, request.say("configs-check-is-gray")),
+        Some(_) => preview.add_check(Level::Warn, request.say("configs-check-ends-gray")),
+        None => preview.add_check(Level::Ok, request.say("configs-check-no-gray")),
+    }
+    check_attributes(config, write, preview);
+}
+
+/// `is_merged` says that the user has not seen this text yet.
+async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageResult {
+    let request = config.request;
+    let write = PutConfig {
+        if_match: Some(edit.etag.clone()).filter(|etag| !etag.is_empty()),
+        if_none_match: edit.etag.is_empty().then(|| "*".to_owned()),
+        revert_after: request.parsed("revert_after")?,
+        reason: request.text("reason"),
+        ..edit.to_write(config)
+    };
+    let dry_run = PutConfig {
+        dry_run: true,
+        ..write.clone()
+    };
+    let tried = request.call_quietly(&dry_run).await.map(|written| written.change);
+    let has_findings = tried.as_ref().is_ok_and(|change| {
+        let mut codes = change.findings.iter().map(|finding| &finding.code);
+        codes.any(|code| code.contains("syntax"))
+    });
+    let mut preview = Preview::of(request, tried).await?;
+    if is_merged {
+        let heading = config.published_meanwhile();
+        preview.preface = Html::of(&PublishPart::Merged { request, heading });
+        preview.is_held_back = true;
+    }
+    if config.gray_text() == Some(edit.text.as_str()) {
+        preview.receivers.retain(|listener| !listener.gray);
+    }
+    add_checks(config, &write, &mut preview, has_findings);
+
+    let is_possible = preview.problem.is_none() && !preview.is_empty && request.may_operate();
+    let mut fields = vec![edit.fields(request), request.posted_fields(&ATTRIBUTE_FIELDS)];
+    if is_possible {
+        let delays = &REVERT_DELAYS;
+        fields.push(Html::of(&PublishPart::Revert { request, delays }));
+    }
+    let has_nacos_clients = preview
+        .receivers
+        .iter()
+        .any(|listener| listener.reported_address.is_some());
+    let confirm = match preview.receivers.len() {
+        0 => request.say("configs-publish"),
+        count => request.say("configs-publish-to").count(count),
+    };
+    let review = Review {
+        title: request
+            .say("configs-publish-title")
+            .with("key", &config.name.key)
+            .html(),
+        subtitle: config.subtitle(),
+        body: Html::join(fields, ""),
+        footer: Html::of(&PublishPart::Footer {
+            request,
+            config,
+            offers_gray: is_possible && has_nacos_clients && config.gray_text().is_none(),
+            is_merged,
+        }),
+        confirm: Some(confirm.html()),
+        back: config.link_to("edit"),
+        width: ReviewWidth::Wide,
+        ..Review::default()
+    };
+    let next = config.link().to_string();
+    preview
+        .conclude(request, review, &write, |written| written.change.id, &next)
+        .await
+}
+
+/// The text of the editor, merged with what others have published since.
+pub(super) async fn review_edit(config: &OpenConfig<'_>) -> PageResult {
+    let request = config.request;
+    let Some(mut edit) = Edit::posted(config) else {
+        return PageAnswer::redirect(config.link_to("edit"));
+    };
+    if !request.is_confirmed() {
+        // Cancel leads back to the draft. The editor itself says why a text cannot be one.
+        let _ = edit.save(config).await;
+    }
+    let is_merged = edit.etag != config.etag();
+    if is_merged && config.stored.is_some() {
+        let base = merge::base_text(config, &edit.etag).await?;
+        let parts = merge::merge(&base, &edit.text, config.text());
+        let has_choices = request.value("merged_with") == config.etag();
+        let choice = |number: usize| {
+            if has_choices {
+                request.value(&format!("conflict-{number}"))
+            } else {
+                ""
+            }
+        };
+        match merge::join(&parts, choice) {
+            Some(text) => edit.text = text,
+            None => return merge::ask(config, &edit, &parts),
+        }
+    }
+    config.etag().clone_into(&mut edit.etag);
+    review(config, &edit, is_merged).await
+}
+
+/// The text of the open gray release.
+pub(super) async fn review_gray(config: &OpenConfig<'_>) -> PageResult {
+    if Edit::posted(config).is_some() {
+        return review_edit(config).await;
+    }
+    // A confirmation comes with the text that the review has shown.
+    let Some(text) = config.gray_text().filter(|_| !config.request.is_confirmed()) else {
+        return PageAnswer::redirect(config.link_to("gray"));
+    };
+    let edit = Edit {
+        text: text.to_owned(),
+        etag: config.etag().to_owned(),
+        is_beside_draft: true,
+    };
+    review(config, &edit, false).await
+}
