@@ -44,6 +44,12 @@ impl PageSelector {
         PageSelector { max_size, ..self }
     }
 
+    /// For rows that are in the wanted order already.
+    pub(crate) fn unsorted(mut self) -> PageSelector {
+        self.options.sort = None;
+        self
+    }
+
     /// The most rows of a page.
     pub(crate) fn size(&self) -> OperationResult<usize> {
         within("size", self.options.size.unwrap_or(DEFAULT_SIZE), self.max_size)

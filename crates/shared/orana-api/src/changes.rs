@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::configs::ConfigName;
+use crate::rules::{CallerEffect, ShareEffect};
 use crate::{ExportFormat, ListOptions, ListRequest, Message, PointInTime, TextList, TimeSpan};
 
 /// What an operator wants.
@@ -210,6 +211,12 @@ pub struct ChangeEffect {
     pub consumers: ConsumerEffect,
     /// The consumers for which the effect is unknown.
     pub not_judged: Vec<UnjudgedConsumers>,
+    /// Before and after, by caller; at most 50 rows. Those that lose their providers come first.
+    #[serde(default)]
+    pub callers: Vec<CallerEffect>,
+    /// If weights change: the shares at the first consumer that uses them; at most 50 rows.
+    #[serde(default)]
+    pub shares: Vec<ShareEffect>,
 }
 
 /// The providers that remain after a change.
@@ -242,6 +249,9 @@ pub struct ConsumerEffect {
 pub struct UnjudgedConsumers {
     /// The reason.
     pub why: String,
+    /// The reason as a code: `limit`, `old-dubbo` or `unnamed`.
+    #[serde(default)]
+    pub code: String,
     /// Their number.
     pub count: usize,
 }

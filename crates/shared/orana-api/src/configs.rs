@@ -12,6 +12,7 @@ pub use self::gray::{
     StartGrayRelease,
 };
 use crate::changes::ChangeResult;
+use crate::rules::RuleClause;
 use crate::{Message, Page, PathField, PathValues, Problem, TimeSpan};
 
 /// The largest text of a configuration, for all protocols.
@@ -34,7 +35,8 @@ pub struct ConfigName {
 pub enum ConfigPath {
     /// `/v1/configs/{namespace}/{group}/{key}`.
     Config(ConfigName),
-    /// `/v1/rules/{key}`: a rule in the namespace `public`, in the group where Dubbo reads it.
+    /// `/v1/rules/{key}`: a rule in the namespace `public`, in the group where Dubbo reads it. With the parameter
+    /// `namespace`, the server reads that path as the other one.
     Rule(String),
 }
 
@@ -240,6 +242,9 @@ pub struct RuleSummary {
     pub state: RuleState,
     /// The number of services that it concerns.
     pub services: usize,
+    /// What it says; at most 50 clauses. Only the list of rules has them.
+    #[serde(default)]
+    pub clauses: Vec<RuleClause>,
 }
 
 list_request! {

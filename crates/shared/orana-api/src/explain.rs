@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::rules::RuleClause;
+
 /// Shows the providers that a consumer reaches, and why.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -53,6 +55,12 @@ pub struct CallExplanation {
     pub notes: Vec<String>,
     /// Why the call would fail.
     pub no_provider_reason: Option<String>,
+    /// The method of the call.
+    #[serde(default)]
+    pub method: String,
+    /// Whether no provider has that method.
+    #[serde(default)]
+    pub unknown_method: bool,
 }
 
 /// What a part of a rule has removed.
@@ -71,6 +79,8 @@ pub struct RoutingStage {
     pub after: usize,
     /// The addresses of the removed providers.
     pub removed: Vec<String>,
+    /// What the rule says; `null` if the stage is no rule.
+    pub clause: Option<RuleClause>,
 }
 
 /// A provider that can receive the call.
@@ -93,6 +103,9 @@ pub struct TextSetting {
     pub value: String,
     /// A rule, a provider, the consumer, or `default`.
     pub origin: String,
+    /// The kind of that origin.
+    #[serde(default)]
+    pub source: SettingSource,
 }
 
 /// A number with its origin.
@@ -103,4 +116,24 @@ pub struct NumberSetting {
     pub value: u64,
     /// A rule, a provider, the consumer, or `default`.
     pub origin: String,
+    /// The kind of that origin.
+    #[serde(default)]
+    pub source: SettingSource,
 }
+
+/// Where a setting of a call comes from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum SettingSource {
+    /// Nothing sets it.
+    #[default]
+    Default,
+    /// The URL of the consumer.
+    Consumer,
+    /// The URL of a provider.
+    Provider,
+    /// An override.
+    Rule,
+}
+display_as_name!(SettingSource);

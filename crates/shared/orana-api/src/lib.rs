@@ -34,10 +34,12 @@ pub mod namespaces;
 pub mod overview;
 mod problem;
 pub mod processes;
+pub mod rules;
 pub mod services;
 pub mod status;
 pub mod suspects;
 pub mod test_calls;
+pub mod traffic;
 pub mod transfers;
 pub mod tree;
 

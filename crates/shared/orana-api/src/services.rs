@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use crate::journal::JournalEntry;
 use crate::monitor::CallStatistics;
 use crate::processes::{Consumer, ServiceInstance};
-use crate::{Page, Written};
+use crate::rules::RuleClause;
+use crate::{Page, Protocol, Written};
 
 /// The namespace of clients that name none.
 pub const DEFAULT_NAMESPACE: &str = "public";
@@ -69,6 +70,8 @@ pub enum ServiceFilter {
     Unknown,
     /// The state `blocked` or `no_provider`.
     Failing,
+    /// The state `blocked`, `no_provider` or `degraded`, or many failed calls.
+    Problem,
     /// Dubbo interfaces with providers that take calls, and without consumers.
     NoConsumer,
     /// Services with providers of which none takes calls.
@@ -104,6 +107,18 @@ pub struct Service {
     pub providers: usize,
     /// The instances that are healthy, and that no override disables.
     pub taking_calls: usize,
+    /// The instances that take no calls because they are drained or switched off.
+    #[serde(default)]
+    pub withdrawn: usize,
+    /// The protocols of its calls, such as `dubbo`, `tri` or `http`.
+    #[serde(default)]
+    pub protocols: Vec<String>,
+    /// The protocols with which its providers have registered.
+    #[serde(default)]
+    pub registered_through: Vec<Protocol>,
+    /// Whether at least 5 calls, and 5 % of all, have failed in the last complete minute.
+    #[serde(default)]
+    pub calls_fail: bool,
     /// Registered consumers and subscribers of all protocols. A client that is both counts once.
     pub consumers: usize,
     /// The applications of its providers.
@@ -124,7 +139,7 @@ pub struct Service {
 }
 
 /// A rule that leaves consumers without a provider.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct BlockingRule {
     /// The rule, with its key and line.
@@ -133,6 +148,19 @@ pub struct BlockingRule {
     pub consumers: Vec<String>,
     /// The number of those consumers.
     pub count: usize,
+    /// The key of its document; empty if it is registered as a URL.
+    #[serde(default)]
+    pub key: String,
+    /// The id of the change that has written it, for an undo.
+    pub change: Option<String>,
+    /// The time of that change, in milliseconds since 1970.
+    pub at: Option<i64>,
+    /// The user that has made that change.
+    pub by: Option<String>,
+    /// What it says.
+    pub clause: Option<RuleClause>,
+    /// If no provider has the value that a route asks for: the values that they have for that parameter.
+    pub other_values: Option<Vec<String>>,
 }
 
 /// An entry in the directory of providers that no consumer uses.
@@ -185,7 +213,7 @@ pub struct Namespace {
 }
 
 list_request! {
-    /// Lists services with their numbers.
+    /// Lists services with their numbers. With `sort=worst`, those that need an operator come first.
     pub struct ListServices {
         /// Only this namespace; all if absent.
         pub namespace: Option<String>,
@@ -197,6 +225,10 @@ list_request! {
         pub app: Option<String>,
         /// Only services with this state or property.
         pub state: Option<ServiceFilter>,
+        /// Only services of this kind.
+        pub kind: Option<ServiceKind>,
+        /// Only services with a provider that has registered with this protocol.
+        pub through: Option<Protocol>,
     }
 }
 endpoint!(ListServices => ServiceList, GET "/v1/services", Query);
@@ -214,6 +246,26 @@ pub struct ServiceList {
     pub without_filters: Option<usize>,
     /// If a search finds nothing: the id of a service with a similar name.
     pub nearest: Option<String>,
+    /// With `sort=worst`: the numbers before `app`, `state`, `kind` and `through` are applied.
+    pub totals: Option<ServiceTotals>,
+}
+
+/// The numbers of a set of services.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ServiceTotals {
+    /// All services.
+    pub services: usize,
+    /// Those that the filter `problem` selects.
+    pub problems: usize,
+    /// Those of the kind `interface`.
+    pub interfaces: usize,
+    /// Those of the kind `application`.
+    pub applications: usize,
+    /// The providers of all services.
+    pub providers: usize,
+    /// Those that take calls.
+    pub taking_calls: usize,
 }
 
 /// Shows one service, with the reason if it has no provider.

@@ -47,7 +47,7 @@ impl ConfigSettings {
 }
 
 /// The URL of the configuration center at the address of a registry. As in Dubbo, the group of the
-/// registry becomes namespace and group of the center.
+/// registry becomes namespace and group of the center, unless the address names a namespace.
 pub(super) fn from_registry(registry: &ServiceUrl) -> ServiceUrl {
     let mut url = registry.edit();
     // For an application registry, the product is a parameter.
@@ -59,7 +59,7 @@ pub(super) fn from_registry(registry: &ServiceUrl) -> ServiceUrl {
         url = url.protocol(product);
     }
     if let Some(group) = registry.parameter("group").filter(|group| !group.is_empty()) {
-        url = url.set("namespace", group);
+        url = url.set_if_absent("namespace", group);
     }
     url.remove("registry").build()
 }
@@ -106,6 +106,8 @@ mod tests {
         for without in ["zookeeper://a:2181", "zookeeper://a:2181?group="] {
             assert_eq!(from_registry(&url(without)).parameter("namespace"), None, "{without}");
         }
+        let named = from_registry(&url("nacos://a:8848?namespace=dev&group=shop"));
+        assert_eq!(named.parameter("namespace"), Some("dev"));
         let application = from_registry(&url("service-discovery-registry://a:2181?registry=zookeeper"));
         assert_eq!(
             (application.protocol(), application.parameter("registry")),

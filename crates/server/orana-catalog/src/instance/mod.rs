@@ -133,6 +133,11 @@ impl Instance {
         self.primary().process_id
     }
 
+    /// The protocol of its calls, such as `dubbo` or `http`.
+    pub fn scheme(&self) -> &str {
+        &self.primary().facts.scheme
+    }
+
     /// Its version of Dubbo; empty for other applications.
     pub fn release(&self) -> &Arc<str> {
         &self.primary().facts.release

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::ProblemCode;
 use orana_api::changes::{ApplyIntent, ChangeDetails, ChangeResult, GetChange, IntentKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
+use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_rights, recorded_writes};
 use orana_member::unix_ms;
 use orana_state::Zxid;
@@ -50,8 +50,11 @@ fn provided_interfaces(
     let mut services = visible_services(snapshot, caller, Some(namespace));
     services.retain(|service| service.involves(name));
     if services.is_empty() {
-        return Err(OperationError::not_found(format!(
-            "no process of the application `{name}` is registered in the namespace `{namespace}`"
+        return Err(OperationError::not_found(message!(
+            "intent-unknown-application",
+            "no process of the application `{name}` is registered in the namespace `{namespace}`",
+            name = name,
+            namespace = namespace
         )));
     }
     services.retain(|service| {
@@ -60,8 +63,12 @@ fn provided_interfaces(
             && may_read_details(service, caller)
     });
     if services.is_empty() {
-        let reason = format!("`{name}` provides no Dubbo interface; name the `service` that it calls, or use a drain");
-        return Err(OperationError::field("application", reason));
+        let reason = message!(
+            "intent-only-consumer",
+            "`{name}` provides no Dubbo interface; name the `service` that it calls, or use a drain",
+            name = name
+        );
+        return Err(OperationError::invalid("application", reason));
     }
     Ok(services)
 }
@@ -90,9 +97,9 @@ impl IntentScope {
                 (ids.join(", "), ids.iter().map(find).collect::<OperationResult<_>>()?)
             }
             _ => {
-                return Err(OperationError::field(
+                return Err(OperationError::invalid(
                     "service",
-                    "name either `service` or `application`",
+                    message!("intent-no-scope", "name either `service` or `application`"),
                 ));
             }
         };
@@ -101,9 +108,12 @@ impl IntentScope {
                 first.id.namespace.clone()
             }
             _ => {
-                return Err(OperationError::field(
+                return Err(OperationError::invalid(
                     "service",
-                    "intents apply to Dubbo interfaces; a drain works for all services",
+                    message!(
+                        "intent-no-interface",
+                        "intents apply to Dubbo interfaces; a drain works for all services"
+                    ),
                 ));
             }
         };
@@ -134,7 +144,7 @@ impl IntentScope {
             writes.push(PlannedWrite::new(&present, after));
         }
         let mut change = PlannedChange::new(&request.intent.to_string(), &self.subject, writes);
-        change.warnings = plan.warnings.into_iter().map(Into::into).collect();
+        change.warnings = plan.warnings;
         Ok(change)
     }
 }

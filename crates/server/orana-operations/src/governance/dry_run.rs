@@ -6,10 +6,13 @@ use std::time::{Duration, Instant};
 
 use orana::{Explanation, RegistrySnapshot};
 use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnjudgedConsumers};
+use orana_api::rules::CallerEffect;
+use orana_api::services::BlockingRule;
 use orana_core::ServiceUrl;
 use orana_state::InstanceAddress;
 
-use super::routed_service::{RoutedConsumer, RoutedService, RuleSource};
+use super::caller_effects::{CallerEffects, settings_of};
+use super::routed_service::{RoutedConsumer, RoutedService, RuleSource, rule_subject};
 use super::tried_methods::tried_methods;
 use crate::{OperationError, OperationResult};
 
@@ -18,10 +21,34 @@ pub(crate) const DRY_RUN_TIME: Duration = Duration::from_secs(3);
 /// The most names in an answer.
 pub(crate) const MAX_LISTED: usize = 20;
 const MAX_CONSUMERS: usize = 1_000;
-const LIMIT_REACHED: &str = "a dry run ends after 1,000 consumers or 3 seconds";
-const READS_ONLY_URLS: &str = "Dubbo 2.6 reads only copies of the rules of services";
 /// The name of the consumer that stands in if none is registered.
 const ANY_CONSUMER: &str = "any";
+
+/// Why a dry run has not tried the calls of a consumer.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Omission {
+    OldDubbo,
+    Limit,
+    Unnamed,
+}
+
+impl Omission {
+    fn describe(self, count: usize) -> UnjudgedConsumers {
+        let (code, why) = match self {
+            Omission::OldDubbo => ("old-dubbo", "Dubbo 2.6 reads only copies of the rules of services"),
+            Omission::Limit => ("limit", "a dry run ends after 1,000 consumers or 3 seconds"),
+            Omission::Unnamed => (
+                "unnamed",
+                "a route asks for their application, which they have not named",
+            ),
+        };
+        UnjudgedConsumers {
+            why: why.to_owned(),
+            code: code.to_owned(),
+            count,
+        }
+    }
+}
 
 /// What the present rules do to a service.
 #[derive(Debug, Default, PartialEq)]
@@ -30,6 +57,8 @@ pub(crate) struct RuleVerdict {
     pub(crate) disabled: BTreeMap<String, String>,
     /// The consumers that have no provider for some method, by the rule that removes the last one.
     pub(crate) blocked: BTreeMap<String, BTreeSet<String>>,
+    /// The rule that blocks the most consumers, or else one that disables providers. Its consumers are not set.
+    pub(crate) cause: Option<BlockingRule>,
     /// Whether there was no time yet to try the rules.
     pub(crate) is_pending: bool,
 }
@@ -46,7 +75,8 @@ pub(super) struct RuleComparison<'a> {
     judged: BTreeSet<String>,
     affected: BTreeSet<String>,
     stranded: BTreeSet<String>,
-    not_judged: BTreeMap<&'static str, usize>,
+    not_judged: BTreeMap<Omission, usize>,
+    callers: CallerEffects,
     /// Also counts the effect on a consumer that stands in.
     pub(super) has_effect: bool,
     /// Whether a consumer will use `consistenthash`.
@@ -96,7 +126,7 @@ pub(super) async fn explain(
 }
 
 /// One consumer of each application and host, or else one that stands in.
-fn distinct_consumers<'a>(
+pub(super) fn distinct_consumers<'a>(
     service: &RoutedService,
     consumers: impl Iterator<Item = &'a RoutedConsumer>,
 ) -> Vec<RoutedConsumer> {
@@ -148,7 +178,10 @@ pub(crate) async fn judge(
     let methods = tried_methods(service, &[&registry]);
     let mut verdict = RuleVerdict::default();
     let mut disabled_for_all: Option<BTreeMap<String, String>> = None;
-    for consumer in distinct_consumers(service, service.consumers.iter())
+    let needs_names = service.routes_by_application(rules);
+    let mut known: Vec<_> = service.consumers.iter().collect();
+    known.retain(|consumer| !needs_names || !consumer.application().is_empty());
+    for consumer in distinct_consumers(service, known.iter().copied())
         .iter()
         .take(MAX_CONSUMERS)
     {
@@ -160,7 +193,7 @@ pub(crate) async fn judge(
                 None => disabled_for_all = Some(disabled),
             }
             if let Some(rule) = blocking_rule(&explanation)
-                && !service.consumers.is_empty()
+                && !known.is_empty()
             {
                 verdict
                     .blocked
@@ -220,6 +253,7 @@ impl<'a> RuleComparison<'a> {
             affected: BTreeSet::new(),
             stranded: BTreeSet::new(),
             not_judged: BTreeMap::new(),
+            callers: CallerEffects::default(),
             has_effect: false,
             ignores_weights: false,
         }
@@ -232,10 +266,10 @@ impl<'a> RuleComparison<'a> {
     /// Counts a service for which there is no time.
     pub(super) fn skip(&mut self, consumers: usize) {
         self.services += 1;
-        self.leave_out(LIMIT_REACHED, consumers.max(1));
+        self.leave_out(Omission::Limit, consumers.max(1));
     }
 
-    fn leave_out(&mut self, reason: &'static str, consumers: usize) {
+    fn leave_out(&mut self, reason: Omission, consumers: usize) {
         if consumers > 0 {
             *self.not_judged.entry(reason).or_default() += consumers;
         }
@@ -248,8 +282,17 @@ impl<'a> RuleComparison<'a> {
         planned: &RuleSource<'_>,
     ) -> OperationResult<()> {
         self.services += 1;
-        let (old, recent): (Vec<_>, Vec<_>) = service.consumers.iter().partition(|consumer| consumer.reads_only_urls);
-        self.leave_out(READS_ONLY_URLS, old.len());
+        let needs_names = service.routes_by_application(present) || service.routes_by_application(planned);
+        let mut recent = Vec::new();
+        for consumer in &service.consumers {
+            if consumer.reads_only_urls {
+                self.leave_out(Omission::OldDubbo, 1);
+            } else if needs_names && consumer.application().is_empty() {
+                self.leave_out(Omission::Unnamed, 1);
+            } else {
+                recent.push(consumer);
+            }
+        }
         let are_registered = !recent.is_empty();
         let consumers = distinct_consumers(service, recent.into_iter());
 
@@ -263,11 +306,12 @@ impl<'a> RuleComparison<'a> {
         let mut shortest_list = Vec::new();
         for consumer in consumers {
             if self.is_over() {
-                self.leave_out(LIMIT_REACHED, 1);
+                self.leave_out(Omission::Limit, 1);
                 continue;
             }
             self.runs += 1;
             let mut is_complete = true;
+            let mut rows = Vec::new();
             for (position, method) in methods.iter().enumerate() {
                 if position > 0 && Instant::now() > self.deadline {
                     is_complete = false;
@@ -275,14 +319,24 @@ impl<'a> RuleComparison<'a> {
                 }
                 let before = explain(&before, &consumer, method).await?;
                 let after = explain(&after, &consumer, method).await?;
-                self.compare(are_registered.then_some(&consumer.name), &before, &after);
+                let changes = self.compare(are_registered.then_some(&consumer.name), &before, &after);
+                rows.push(CallerEffect {
+                    service: rule_subject(&service.key),
+                    application: if are_registered { consumer.application() } else { "" }.to_owned(),
+                    consumers: usize::from(are_registered),
+                    method: (self.method.is_some() || methods.len() > 1).then(|| method.clone()),
+                    changes,
+                    before: settings_of(&before),
+                    after: settings_of(&after),
+                });
                 let length = after.candidates.len();
                 if length > 0 && (shortest_list.is_empty() || length < shortest_list.len()) {
                     shortest_list = after.candidates;
                 }
             }
+            self.callers.add(&rows);
             if !is_complete {
-                self.leave_out(LIMIT_REACHED, 1);
+                self.leave_out(Omission::Limit, 1);
             } else if are_registered {
                 self.judged.insert(consumer.name);
             }
@@ -292,24 +346,24 @@ impl<'a> RuleComparison<'a> {
         Ok(())
     }
 
-    /// `consumer` is `None` if it only stands in.
-    fn compare(&mut self, consumer: Option<&String>, before: &Explanation, after: &Explanation) {
+    /// Returns whether the call changes. `consumer` is `None` if it only stands in.
+    fn compare(&mut self, consumer: Option<&String>, before: &Explanation, after: &Explanation) -> bool {
         self.ignores_weights |= after.loadbalance.value == "consistenthash";
         if CallOutcome::of(before) == CallOutcome::of(after) {
-            return;
+            return false;
         }
         self.has_effect = true;
+        self.callers.add_shares(before, after);
         self.affected.extend(consumer.cloned());
         if after.candidates.is_empty() && !before.candidates.is_empty() {
             self.stranded.extend(consumer.cloned());
         }
+        true
     }
 
     pub(super) fn into_effect(self) -> ChangeEffect {
-        let not_judged = self.not_judged.into_iter().map(|(why, count)| UnjudgedConsumers {
-            why: why.to_owned(),
-            count,
-        });
+        let not_judged = self.not_judged.into_iter().map(|(why, count)| why.describe(count));
+        let (callers, shares) = self.callers.finish();
         ChangeEffect {
             services: self.services,
             instances: InstanceEffect {
@@ -323,103 +377,11 @@ impl<'a> RuleComparison<'a> {
                 names: self.stranded.into_iter().take(MAX_LISTED).collect(),
             },
             not_judged: not_judged.collect(),
+            callers,
+            shares,
         }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use super::*;
-
-    const DISABLE_FIRST: &str =
-        "side: consumer\n  providerAddresses: ['10.0.0.1:20880']\n  parameters: {disabled: true}";
-
-    /// A route if `item` is a condition, otherwise an override.
-    fn rule(item: &'static str) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
-        let (key, list) = if item.contains("=>") {
-            ("a.B::.condition-router", "force: true\nconditions")
-        } else {
-            ("a.B::.configurators", "configs")
-        };
-        let text = format!("configVersion: v2.7\nscope: service\nkey: a.B\nenabled: true\n{list}:\n- {item}\n");
-        move |wanted| (wanted == key).then(|| text.as_str().into())
-    }
-
-    fn far_deadline() -> Instant {
-        Instant::now() + Duration::from_secs(3_600)
-    }
-
-    #[tokio::test]
-    async fn the_verdict_names_disabled_providers_and_blocked_consumers() {
-        for (item, consumers, disabled, blocked) in [
-            ("=> region=r1", 2, 0, 0),
-            ("=> region=r9", 2, 0, 2),
-            ("=> region=r9", 0, 0, 0),
-            ("method=reserve => region=r9", 2, 0, 2),
-            ("host=10.0.1.1 =>", 2, 0, 1),
-            (DISABLE_FIRST, 2, 1, 0),
-            (DISABLE_FIRST, 0, 1, 0),
-            (
-                "side: provider\n  addresses: ['10.0.0.1:20880']\n  parameters: {disabled: true}",
-                2,
-                1,
-                0,
-            ),
-            (
-                "side: consumer\n  addresses: ['10.0.1.1']\n  parameters: {disabled: true}",
-                2,
-                0,
-                1,
-            ),
-        ] {
-            let verdict = judge(&RoutedService::example(3, consumers), &rule(item), far_deadline())
-                .await
-                .unwrap();
-            let found = (verdict.disabled.len(), verdict.blocked.values().flatten().count());
-            assert_eq!(found, (disabled, blocked), "{item}: {verdict:?}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
-        let target = InstanceAddress::parse("10.0.0.2");
-        for (item, expected) in [
-            ("=> region=r1", false),
-            ("=> region=r2", true),
-            ("=> region=r9", false),
-            (DISABLE_FIRST, true),
-        ] {
-            let service = RoutedService::example(2, 1);
-            let strands = strands_consumers(&service, &rule(item), &target, far_deadline()).await;
-            assert_eq!(strands, Ok(expected), "{item}");
-        }
-    }
-
-    #[tokio::test]
-    async fn the_effect_counts_instances_and_consumers() {
-        for (item, remain, affected, without_provider) in [
-            ("=> region=r1", 1, 2, 0),
-            ("=> region=r9", 0, 2, 2),
-            ("host=10.0.1.1 =>", 3, 1, 1),
-            ("host=10.9.9.9 =>", 3, 0, 0),
-            ("side: consumer\n  parameters: {timeout: 5}", 3, 2, 0),
-        ] {
-            let mut comparison = RuleComparison::new(None, far_deadline());
-            comparison
-                .add(&RoutedService::example(3, 2), &|_| None, &rule(item))
-                .await
-                .unwrap();
-            let ChangeEffect {
-                instances, consumers, ..
-            } = comparison.into_effect();
-            assert_eq!((instances.of, consumers.judged), (3, 2), "{item}");
-            assert_eq!(
-                (instances.remain, consumers.affected, consumers.without_provider),
-                (remain, affected, without_provider),
-                "{item}"
-            );
-        }
-    }
-}
+mod tests;

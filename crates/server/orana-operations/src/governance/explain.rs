@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use orana::Explanation;
 use orana_access::Caller;
-use orana_api::explain::{CallCandidate, CallExplanation, ExplainCall, NumberSetting, RoutingStage, TextSetting};
-use orana_member::unix_ms;
+use orana_api::explain::{
+    CallCandidate, CallExplanation, ExplainCall, NumberSetting, RoutingStage, SettingSource, TextSetting,
+};
+use orana_api::message;
 
-use super::dry_run;
 use super::routed_service::{RoutedConsumer, RoutedService};
+use super::{ServiceClauses, dry_run};
 use crate::inventory::{ServiceRef, find_service};
 use crate::{OperationError, OperationResult, Operations};
 
@@ -21,8 +23,27 @@ fn find_consumer(service: &RoutedService, wanted: Option<&str>) -> RoutedConsume
     registered.unwrap_or_else(|| service.assumed_consumer(wanted.unwrap_or("any")))
 }
 
-fn describe(explanation: Explanation, consumer: String, providers: usize, revision: i64) -> CallExplanation {
+/// The SDK gives the origin of a setting in words.
+fn source_of(origin: &str) -> SettingSource {
+    match origin.split(' ').next() {
+        Some("override") => SettingSource::Rule,
+        Some("provider") => SettingSource::Provider,
+        Some("consumer") => SettingSource::Consumer,
+        _ => SettingSource::Default,
+    }
+}
+
+/// The call that was explained.
+struct ExplainedCall {
+    consumer: String,
+    method: String,
+    providers: usize,
+    revision: i64,
+}
+
+fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClauses<'_>) -> CallExplanation {
     let stages = explanation.stages.into_iter().map(|stage| RoutingStage {
+        clause: clauses.named_in(&stage.rule).cloned(),
         name: stage.name,
         rule: stage.rule,
         before: stage.before,
@@ -35,18 +56,22 @@ fn describe(explanation: Explanation, consumer: String, providers: usize, revisi
         probability: candidate.probability,
     });
     let [loadbalance, cluster] = [explanation.loadbalance, explanation.cluster].map(|setting| TextSetting {
+        source: source_of(&setting.origin),
         value: setting.value,
         origin: setting.origin,
     });
     let [retries, timeout] = [explanation.retries, explanation.timeout].map(|setting| NumberSetting {
+        source: source_of(&setting.origin),
         value: setting.value,
         origin: setting.origin,
     });
     CallExplanation {
-        consumer,
-        revision,
+        consumer: call.consumer,
+        method: call.method,
+        revision: call.revision,
+        unknown_method: explanation.unknown_method.is_some(),
         registered: explanation.registered,
-        not_listed: providers.saturating_sub(explanation.registered),
+        not_listed: call.providers.saturating_sub(explanation.registered),
         stages: stages.collect(),
         candidates: candidates.collect(),
         loadbalance,
@@ -54,6 +79,7 @@ fn describe(explanation: Explanation, consumer: String, providers: usize, revisi
         retries,
         timeout,
         mock: explanation.mock.map(|mock| TextSetting {
+            source: source_of(&mock.origin),
             value: mock.value,
             origin: mock.origin,
         }),
@@ -76,8 +102,9 @@ impl Operations {
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
         let book = self.rule_book(&snapshot).await?;
-        let Some(routed) = book.routed(&service, unix_ms()) else {
-            return Err(OperationError::field("id", "rules apply to Dubbo interfaces only"));
+        let Some(routed) = self.routed_with_subscribers(&book, &service).await else {
+            let cause = message!("no-dubbo-interface", "rules apply to Dubbo interfaces only");
+            return Err(OperationError::invalid("id", cause));
         };
         let consumer = find_consumer(&routed, request.consumer.as_deref());
         let rules = book.texts(&service.id.namespace);
@@ -88,11 +115,13 @@ impl Operations {
             .and_then(|provider| provider.list("methods").next());
         let method = request.method.as_deref().or(first_method).unwrap_or("any");
         let explanation = dry_run::explain(&registry, &consumer, method).await?;
-        Ok(describe(
-            explanation,
-            consumer.name,
-            routed.providers.len(),
-            snapshot.revision,
-        ))
+        let call = ExplainedCall {
+            consumer: consumer.name,
+            method: method.to_owned(),
+            providers: routed.providers.len(),
+            revision: snapshot.revision,
+        };
+        let clauses = ServiceClauses::read(&book, &service.id.namespace, &routed);
+        Ok(describe(explanation, call, &clauses))
     }
 }

@@ -6,8 +6,11 @@
 //!  undo   ─▶ undo.rs ────┘
 //! ```
 
+mod caller_effects;
 mod changed_lines;
 mod changes;
+mod clause_origins;
+mod clauses;
 mod config_list;
 mod configs;
 pub(crate) mod drafts;
@@ -22,15 +25,20 @@ mod routed_service;
 mod rule_book;
 mod rule_editor;
 pub(crate) mod rule_list;
+mod rule_switch;
 mod rule_value;
+pub(crate) mod shares;
 mod syntax;
 pub(crate) mod test_calls;
 mod transfer;
 mod tried_methods;
 pub(crate) mod undo;
+mod unknown_methods;
 mod validation;
 mod versions;
 
 pub(crate) use changed_lines::ChangedLines;
+pub(crate) use clause_origins::ServiceClauses;
+pub(crate) use routed_service::{silent_consumers, subscriber_name};
 pub(crate) use rule_book::{RuleBook, RuleRevisions, governs, rule_subject_of};
 pub(crate) use versions::describe_config_id;

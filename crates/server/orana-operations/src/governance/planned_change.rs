@@ -15,7 +15,7 @@ use orana_state::{RecordWrite, State, Zxid};
 
 use super::dry_run::{DRY_RUN_TIME, RuleComparison};
 use super::versions::{etag, text_of, unified_diff};
-use super::{describe_config_id, governs, legacy_rules, validation};
+use super::{describe_config_id, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::{REVERTS, Timer};
 use crate::inventory::visible_services;
 use crate::masking::sees_secrets;
@@ -234,7 +234,13 @@ impl Operations {
         }
         let book = self.rule_book(snapshot).await?;
         let mut comparison = RuleComparison::new(options.method.as_deref(), Instant::now() + DRY_RUN_TIME);
-        for service in visible_services(snapshot, caller, None) {
+        let services = visible_services(snapshot, caller, None);
+        for rule in &rules {
+            change
+                .warnings
+                .extend(unknown_methods::find(&snapshot.state, &services, rule));
+        }
+        for service in services {
             if !rules.iter().any(|rule| governs(&rule.id, &service)) {
                 continue;
             }
@@ -251,7 +257,7 @@ impl Operations {
                     None => present(key),
                 }
             };
-            if let Some(routed) = book.routed(&service, unix_ms()) {
+            if let Some(routed) = self.routed_with_subscribers(&book, &service).await {
                 comparison.add(&routed, &present, &planned).await?;
             }
         }

@@ -5,8 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana::RegistrySnapshot;
+use orana_access::Frontend;
+use orana_catalog::{Service, Subscriber};
 use orana_core::{ServiceKey, ServiceUrl};
 use orana_state::InstanceAddress;
+
+use super::rule_value::RuleValue;
 
 /// Returns the text of the rule with this key, in the namespace of the service.
 pub(crate) type RuleSource<'a> = dyn Fn(&str) -> Option<Arc<str>> + Sync + 'a;
@@ -61,6 +65,31 @@ pub(crate) fn is_before_dubbo_27(release: &str) -> bool {
     ("2.0".."2.7").contains(&release)
 }
 
+/// The consumers of an interface that only subscribe, as `APPLICATION@HOST`; the application can be empty. With
+/// Nacos, Dubbo registers no consumer by default, and only Nacos has further namespaces.
+pub(crate) fn silent_consumers(service: &Service, subscribers: &[Arc<Subscriber>]) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for consumer in service.consumers(subscribers) {
+        if let (None, Some(subscriber)) = (consumer.registered, consumer.subscriber)
+            && subscriber.frontend == Frontend::Nacos
+        {
+            names.insert(subscriber_name(subscriber));
+        }
+    }
+    names
+}
+
+pub(crate) fn subscriber_name(subscriber: &Subscriber) -> String {
+    let application = subscriber.label.application.as_deref().unwrap_or_default();
+    format!("{application}@{}", subscriber.address.ip().to_canonical())
+}
+
+impl RoutedConsumer {
+    pub(super) fn application(&self) -> &str {
+        self.url.parameter("application").unwrap_or_default()
+    }
+}
+
 impl RoutedProvider {
     pub(crate) fn application(&self) -> &str {
         self.url.parameter("application").unwrap_or_default()
@@ -91,6 +120,21 @@ impl RoutedService {
             .map(str::to_owned)
             .chain([rule_subject(&self.key)])
             .collect()
+    }
+
+    /// Adds the result of [`silent_consumers`].
+    pub(crate) fn with_consumers(mut self, names: &BTreeSet<String>) -> RoutedService {
+        let added: Vec<_> = names.iter().map(|name| self.assumed_consumer(name)).collect();
+        self.consumers.extend(added);
+        self
+    }
+
+    /// Whether a route of the service asks for the application. Then a consumer without one cannot be judged.
+    pub(super) fn routes_by_application(&self, rules: &RuleSource<'_>) -> bool {
+        let text = rules(&format!("{}.condition-router", rule_subject(&self.key)));
+        let document = RuleValue::parse(&text.unwrap_or_default());
+        let mut conditions = document.get("conditions").items().iter().map(RuleValue::condition);
+        conditions.any(|condition| condition.is_none_or(|known| known.when.contains("application")))
     }
 
     /// A consumer that is not registered. `name` is `APPLICATION` or `APPLICATION@HOST`.

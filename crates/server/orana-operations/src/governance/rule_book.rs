@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use orana_catalog::{Config, ConfigId, DamagedRecord, Health, Listing, Service, ServiceKind, Snapshot, StartPhase};
 use orana_core::ServiceUrl;
+use orana_member::unix_ms;
 use orana_state::{ServiceDirectory, State, path};
 
-use super::routed_service::{RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27};
+use super::routed_service::{RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, silent_consumers};
 use crate::{OperationResult, Operations};
 
 /// The ends of the keys of the rules that change what a consumer reaches.
-const ROUTING_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-router"];
+pub(super) const ROUTING_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-router"];
 /// The directories of an interface with rules that are URLs.
 const RULE_CATEGORIES: [&str; 2] = ["configurators", "routers"];
 
@@ -178,5 +179,14 @@ impl Operations {
     pub(crate) async fn rule_book(self: &Arc<Self>, snapshot: &Snapshot) -> OperationResult<Arc<RuleBook>> {
         let state = snapshot.state.clone();
         self.blocking(move |_| Ok(Arc::new(RuleBook::read(state)))).await
+    }
+
+    /// As [`RuleBook::routed`], with the consumers that only subscribe. It asks all members for them.
+    pub(crate) async fn routed_with_subscribers(&self, book: &RuleBook, service: &Service) -> Option<RoutedService> {
+        let routed = book.routed(service, unix_ms())?;
+        let directories = std::slice::from_ref(service.id.directory());
+        let report = self.catalog.subscribers(directories, 0).await;
+        let subscribers = report.by_directory.first().map_or(&[][..], Vec::as_slice);
+        Some(routed.with_consumers(&silent_consumers(service, subscribers)))
     }
 }

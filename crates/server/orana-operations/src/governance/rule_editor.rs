@@ -3,9 +3,11 @@
 
 use std::fmt;
 
+use orana_api::message;
 use orana_wire::rule::yaml::{self, YamlEntry, YamlValue};
 
 use super::rule_value::RuleValue;
+use crate::OperationError;
 
 /// The top-level lists of the three kinds of rules.
 const ITEM_LISTS: [&str; 3] = ["configs", "conditions", "tags"];
@@ -27,6 +29,17 @@ impl fmt::Display for EditRefusal {
             EditRefusal::UnusualLineEnds => formatter.write_str("its line ends are unusual"),
             EditRefusal::NoDashes { list } => write!(formatter, "`{list}` is not written with one dash for each item"),
         }
+    }
+}
+
+impl EditRefusal {
+    pub(super) fn into_error(self, key: &str) -> OperationError {
+        OperationError::conflict(message!(
+            "rule-layout",
+            "cannot change `{key}`, because {reason}; edit its text instead",
+            key = key,
+            reason = self
+        ))
     }
 }
 

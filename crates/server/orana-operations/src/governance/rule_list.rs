@@ -8,9 +8,10 @@ use orana_api::configs::{ConfigSummary, ListRules, RuleList, RuleState, RuleSumm
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{ConfigId, Service};
 
+use super::clause_origins::add_authors;
 use super::rule_value::RuleValue;
 use super::versions::summarize_config;
-use super::{RuleBook, describe_config_id, governs, rule_subject_of, validation};
+use super::{RuleBook, clauses, describe_config_id, governs, rule_subject_of, validation};
 use crate::inventory::{ServiceRef, find_service, visible_services};
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
@@ -73,6 +74,7 @@ pub(crate) fn summarize_rules(
             subject: subject.to_owned(),
             state: state_of(&key, &rule.text, concerned),
             services: concerned,
+            clauses: Vec::new(),
         });
     }
     for key in ConfigId::misplaced_keys(&book.state) {
@@ -91,10 +93,29 @@ pub(crate) fn summarize_rules(
                 subject: subject.to_owned(),
                 state: RuleState::Misplaced,
                 services: 0,
+                clauses: Vec::new(),
             });
         }
     }
     rows
+}
+
+/// Adds the clauses, unless an access list hides the text from the caller.
+fn add_clauses(rule: &mut RuleSummary, book: &RuleBook, caller: &Caller) {
+    let name = &rule.config.name;
+    let Ok(id) = ConfigId::of_rule(&name.namespace, &name.key) else {
+        return;
+    };
+    let Some(text) = book.texts(&name.namespace)(&name.key) else {
+        return;
+    };
+    let is_hidden = caller.is_guest() || (id.is_protected(&book.state) && !caller.overrides_access_lists());
+    if is_hidden || rule.state == RuleState::Misplaced {
+        return;
+    }
+    let placed = clauses::of_document(&name.key, &text);
+    rule.clauses = placed.into_iter().map(|placed| placed.clause).collect();
+    add_authors(&book.state, &id, &mut rule.clauses);
 }
 
 impl Operations {
@@ -129,7 +150,10 @@ impl Operations {
             rules.retain(|rule| {
                 words.occur_in(&rule.config.name.key) && scope.as_ref().is_none_or(|scope| is_in_scope(rule, scope))
             });
-            let selected = operations.pages(&request).of(&rules)?;
+            let mut selected = operations.pages(&request).of(&rules)?;
+            for rule in &mut selected.rows {
+                add_clauses(rule, &book, &caller);
+            }
             Ok(RuleList {
                 page: selected.page,
                 rules: selected.rows,

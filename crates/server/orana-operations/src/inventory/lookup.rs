@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller};
+use orana_api::message;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, Snapshot};
 use orana_core::{ServiceKey, nearest_name};
@@ -142,18 +143,29 @@ pub(crate) fn find_service(
     let service = match wanted.candidates(&visible)[..] {
         [service] => service.clone(),
         [one, other, ..] => {
-            return Err(OperationError::not_found(format!(
-                "`{id}` names several services, such as `{}` and `{}`; use one of these ids",
-                one.id, other.id
+            return Err(OperationError::not_found(message!(
+                "ambiguous-service",
+                "`{id}` names several services, such as `{one}` and `{other}`; use one of these ids",
+                id = id,
+                one = one.id,
+                other = other.id
             )));
         }
         [] => {
             if !wanted.candidates(&snapshot.services).is_empty() {
                 return Err(caller.refuse_foreign(id).into());
             }
-            let nearest = nearest_service(&visible, id);
-            let hint = nearest.map_or(String::new(), |nearest| format!("; did you mean `{nearest}`?"));
-            return Err(OperationError::not_found(format!("there is no service `{id}`{hint}")));
+            let in_scope = visible_services(snapshot, caller, wanted.namespace);
+            let cause = match nearest_service(&in_scope, id) {
+                Some(nearest) => message!(
+                    "misspelt-service",
+                    "there is no service `{id}`; did you mean `{nearest}`?",
+                    id = id,
+                    nearest = nearest
+                ),
+                None => message!("unknown-service", "there is no service `{id}`", id = id),
+            };
+            return Err(OperationError::not_found(cause));
         }
     };
     if wanted.is_change && !wanted.names_namespace_of(&service.id) {

@@ -17,6 +17,8 @@ mod processes;
 mod search;
 mod services;
 mod standing;
+mod traffic;
+mod urgency;
 
 pub(crate) use addresses::{parse_address, runs_at};
 pub(crate) use lookup::{ServiceRef, find_service, may_read_details, visible_services};

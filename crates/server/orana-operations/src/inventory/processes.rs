@@ -20,7 +20,7 @@ pub(crate) fn describe_frontend(frontend: Frontend) -> Protocol {
     }
 }
 
-fn describe_protocol(protocol: Option<ClientProtocol>) -> Protocol {
+pub(super) fn describe_protocol(protocol: Option<ClientProtocol>) -> Protocol {
     match protocol {
         None => Protocol::ZooKeeper,
         Some(ClientProtocol::Nacos) => Protocol::Nacos,

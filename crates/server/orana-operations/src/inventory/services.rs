@@ -1,6 +1,6 @@
 //! Lists, shows and removes services.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use orana_access::Caller;
@@ -9,13 +9,15 @@ use orana_api::services::{
     self as api, GetService, IgnoredEntry, ListServices, OtherService, RemoveService, ServiceDetails, ServiceFilter,
     ServiceList, ServiceState,
 };
-use orana_api::{MAX_PAGE_SIZE, ProblemCode, Written};
-use orana_catalog::{CatalogError, Service, ServiceKind};
+use orana_api::{MAX_PAGE_SIZE, ProblemCode, Protocol, Written};
+use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind};
 use orana_core::ServiceKey;
 use orana_state::{InstanceEvent, ServiceDirectory};
 
 use super::lookup::{has_words, interface_of, nearest_service};
+use super::processes::describe_protocol;
 use super::standing::ServiceStanding;
+use super::urgency::{Urgency, calls_fail, calls_of, totals};
 use super::{ServiceRef, find_service, may_read_details, visible_services};
 use crate::governance::test_calls;
 use crate::journal::{self, JournalQuery};
@@ -27,8 +29,35 @@ use crate::{OperationError, OperationResult, Operations, shorten};
 const MAX_SERVICES_OF_PAGE: u32 = 100 * MAX_PAGE_SIZE;
 /// The journal also has the departures of consumers, so the newest entry may not be the wanted one.
 const MAX_DEPARTURES: usize = 50;
+/// The value of `sort` that is no field.
+const WORST_FIRST: &str = "worst";
 
-fn describe(standing: &ServiceStanding, caller: &Caller, rates: &CallRates) -> api::Service {
+fn describe_kind(kind: ServiceKind) -> api::ServiceKind {
+    match kind {
+        ServiceKind::Interface => api::ServiceKind::Interface,
+        ServiceKind::Application => api::ServiceKind::Application,
+        ServiceKind::Plain => api::ServiceKind::Plain,
+    }
+}
+
+fn registered_through(service: &Service) -> BTreeSet<Protocol> {
+    let registrations = service.providers().flat_map(|provider| &provider.registrations);
+    registrations.map(|entry| describe_protocol(entry.protocol)).collect()
+}
+
+/// The providers that an operator, a rule or their own client has taken out.
+fn count_withdrawn(standing: &ServiceStanding) -> usize {
+    if standing.taking_calls == standing.service.provider_count() {
+        return 0;
+    }
+    let is_withdrawn = |provider: &&Instance| {
+        matches!(provider.health(i64::MAX), Health::Drained | Health::SwitchedOff(_))
+            || standing.disabling_rule(provider).is_some()
+    };
+    standing.service.providers().filter(is_withdrawn).count()
+}
+
+pub(super) fn describe(standing: &ServiceStanding, caller: &Caller, rates: &CallRates) -> api::Service {
     let service = &standing.service;
     let id = &service.id;
     // The name of an entry is a URL, which can have a token or a password.
@@ -41,21 +70,23 @@ fn describe(standing: &ServiceStanding, caller: &Caller, rates: &CallRates) -> a
         reason: entry.reason.clone(),
     });
     let has_details = may_read_details(service, caller);
+    let protocols: BTreeSet<&str> = service.providers().map(Instance::scheme).collect();
+    let calls = calls_of(service, rates);
     api::Service {
         id: id.to_string(),
         namespace: id.namespace.to_string(),
         group: id.group.to_string(),
         name: id.short_name().into_owned(),
-        kind: match service.kind {
-            ServiceKind::Interface => api::ServiceKind::Interface,
-            ServiceKind::Application => api::ServiceKind::Application,
-            ServiceKind::Plain => api::ServiceKind::Plain,
-        },
+        kind: describe_kind(service.kind),
         interface: interface_of(id).to_owned(),
         dubbo_group: id.key().and_then(ServiceKey::group).map(str::to_owned),
         version: id.key().and_then(ServiceKey::version).map(str::to_owned),
         providers: service.provider_count(),
         taking_calls: standing.taking_calls,
+        withdrawn: count_withdrawn(standing),
+        protocols: protocols.into_iter().map(str::to_owned).collect(),
+        registered_through: Vec::from_iter(registered_through(service)),
+        calls_fail: calls_fail(&calls),
         consumers: standing.consumers,
         provided_by: service.provided_by.iter().map(ToString::to_string).collect(),
         called_by: standing.called_by.iter().map(ToString::to_string).collect(),
@@ -63,12 +94,12 @@ fn describe(standing: &ServiceStanding, caller: &Caller, rates: &CallRates) -> a
         blocked_by: standing.blocked_by().filter(|_| has_details),
         ignored: if has_details { ignored.collect() } else { Vec::new() },
         rules: standing.rule_keys.clone(),
-        calls: rates.in_namespace(&id.namespace, &id.short_name()),
+        calls,
     }
 }
 
 /// `neighbours` is the number of services in its directory.
-fn passes(standing: &ServiceStanding, filter: ServiceFilter, neighbours: usize) -> bool {
+fn passes(standing: &ServiceStanding, filter: ServiceFilter, neighbours: usize, rates: &CallRates) -> bool {
     let service = &standing.service;
     match filter {
         ServiceFilter::Ok => standing.state == ServiceState::Ok,
@@ -78,6 +109,7 @@ fn passes(standing: &ServiceStanding, filter: ServiceFilter, neighbours: usize) 
         ServiceFilter::Unused => standing.state == ServiceState::Unused,
         ServiceFilter::Unknown => standing.state == ServiceState::Unknown,
         ServiceFilter::Failing => standing.is_failing(),
+        ServiceFilter::Problem => Urgency::of(standing, rates).is_problem(),
         ServiceFilter::NoConsumer => {
             service.kind == ServiceKind::Interface && standing.taking_calls > 0 && standing.consumers == 0
         }
@@ -87,7 +119,12 @@ fn passes(standing: &ServiceStanding, filter: ServiceFilter, neighbours: usize) 
     }
 }
 
-fn retain_wanted(standings: &mut Vec<ServiceStanding>, all: &[Arc<Service>], request: &ListServices) {
+fn retain_wanted(
+    standings: &mut Vec<ServiceStanding>,
+    all: &[Arc<Service>],
+    request: &ListServices,
+    rates: &CallRates,
+) {
     let mut by_directory: HashMap<&ServiceDirectory, usize> = HashMap::new();
     for service in all {
         *by_directory.entry(service.id.directory()).or_default() += 1;
@@ -98,7 +135,15 @@ fn retain_wanted(standings: &mut Vec<ServiceStanding>, all: &[Arc<Service>], req
             .copied()
             .unwrap_or_default();
         request.app.as_ref().is_none_or(|name| standing.involves(name))
-            && request.state.is_none_or(|filter| passes(standing, filter, neighbours))
+            && request
+                .state
+                .is_none_or(|filter| passes(standing, filter, neighbours, rates))
+            && request
+                .kind
+                .is_none_or(|kind| describe_kind(standing.service.kind) == kind)
+            && request
+                .through
+                .is_none_or(|protocol| registered_through(&standing.service).contains(&protocol))
     });
 }
 
@@ -129,7 +174,9 @@ impl Operations {
 
         let book = self.rule_book(&snapshot).await?;
         let rates = CallRates::read(self, GroupBy::Service).await;
-        if request.state.is_none() && request.app.is_none() && request.sort.is_none() && !found.is_empty() {
+        let has_filter =
+            request.state.is_some() || request.app.is_some() || request.kind.is_some() || request.through.is_some();
+        if !has_filter && request.sort.is_none() && !found.is_empty() {
             // Only the services on the page need their subscribers and rules.
             let selected = pages.cut(found)?;
             let standings = self.standings(&book, selected.rows).await?;
@@ -139,12 +186,21 @@ impl Operations {
                 services: services.collect(),
                 without_filters: None,
                 nearest: None,
+                totals: None,
             });
         }
         let mut standings = self.standings(&book, found).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
-            retain_wanted(&mut standings, &visible, &request);
+            let is_worst_first = request.sort.as_deref() == Some(WORST_FIRST);
+            let totals = is_worst_first.then(|| totals(&standings, &rates));
+            retain_wanted(&mut standings, &visible, &request, &rates);
+            let pages = if is_worst_first {
+                standings.sort_by_cached_key(|standing| Urgency::of(standing, &rates));
+                pages.unsorted()
+            } else {
+                pages
+            };
             let selected = pages.describing(&standings, |standing| describe(standing, &caller, &rates))?;
             let failed_search = request.q.filter(|_| standings.is_empty());
             Ok(ServiceList {
@@ -152,6 +208,7 @@ impl Operations {
                 services: selected.rows,
                 without_filters: failed_search.as_ref().map(|_| without_filters),
                 nearest: failed_search.and_then(|words| nearest_service(&visible, &words)),
+                totals,
             })
         })
         .await

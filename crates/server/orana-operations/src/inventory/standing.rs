@@ -6,17 +6,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_api::services::{BlockingRule, ServiceState};
-use orana_catalog::{Instance, Service, ServiceId, Snapshot, Subscriber};
+use orana_catalog::{Consumer, Instance, Service, ServiceId, Snapshot, Subscriber};
 use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
 use orana_state::ServiceDirectory;
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleVerdict};
-use crate::governance::{RuleBook, RuleRevisions};
+use crate::governance::{RuleBook, RuleRevisions, ServiceClauses, silent_consumers, subscriber_name};
 use crate::{OperationResult, Operations};
 
-/// The time for the consumers of one service.
-const VERDICT_TIME: Duration = Duration::from_millis(250);
+/// The time for the consumers of one service. Those that are not tried count as not blocked.
+const VERDICT_TIME: Duration = Duration::from_secs(1);
 /// At this size, the cache starts again.
 const MAX_VERDICTS: usize = 50_000;
 
@@ -34,13 +34,14 @@ pub(super) struct ServiceStanding {
     verdict: Arc<RuleVerdict>,
 }
 
-/// The verdicts of the services with rules. One holds until its service or one of the rules changes.
+/// The verdicts of the services with rules. One holds until its service, its consumers or a rule changes.
 #[derive(Default)]
 pub(crate) struct VerdictCache(Mutex<HashMap<ServiceId, CachedVerdict>>);
 
 struct CachedVerdict {
     serial: u64,
     rules: RuleRevisions,
+    silent_consumers: BTreeSet<String>,
     verdict: Arc<RuleVerdict>,
 }
 
@@ -135,23 +136,44 @@ impl ServiceStanding {
         if self.state != ServiceState::Blocked {
             return None;
         }
-        match self.verdict.blocked.iter().max_by_key(|(_, consumers)| consumers.len()) {
-            Some((rule, consumers)) => Some(BlockingRule {
-                rule: rule.clone(),
-                consumers: consumers.iter().take(MAX_LISTED).cloned().collect(),
-                count: consumers.len(),
-            }),
-            // Overrides have disabled all providers.
-            None => self.verdict.disabled.values().next().map(|rule| BlockingRule {
-                rule: rule.clone(),
-                consumers: Vec::new(),
-                count: self.consumers,
-            }),
+        let mut rule = BlockingRule {
+            rule: self.verdict.main_rule()?.clone(),
+            ..self.verdict.cause.clone().unwrap_or_default()
+        };
+        // Without blocked consumers, overrides have disabled all providers.
+        rule.count = self.consumers;
+        if let Some(consumers) = self.verdict.blocked.get(&rule.rule) {
+            rule.consumers = consumers.iter().take(MAX_LISTED).cloned().collect();
+            let all = self.service.consumers(&self.subscribers);
+            let processes = all.iter().filter(|one| consumers.contains(&verdict_name(one))).count();
+            rule.count = processes.max(consumers.len());
         }
+        Some(rule)
+    }
+
+    /// Whether rules leave a consumer without a provider for some method.
+    pub(super) fn blocks(&self, consumer: &Consumer<'_>) -> bool {
+        let name = verdict_name(consumer);
+        self.verdict.blocked.values().any(|names| names.contains(&name))
+    }
+}
+
+/// `APPLICATION@HOST`. Processes that agree in both are judged as one.
+fn verdict_name(consumer: &Consumer<'_>) -> String {
+    match (consumer.registered, consumer.subscriber) {
+        (Some(instance), _) => format!("{}@{}", instance.application(), instance.address.host),
+        (None, Some(subscriber)) => subscriber_name(subscriber),
+        (None, None) => String::new(),
     }
 }
 
 impl RuleVerdict {
+    /// The rule that blocks the most consumers, or else one that disables providers.
+    fn main_rule(&self) -> Option<&String> {
+        let blocking = self.blocked.iter().max_by_key(|(_, consumers)| consumers.len());
+        blocking.map(|(rule, _)| rule).or(self.disabled.values().next())
+    }
+
     fn disabling_rule(&self, provider: &Instance) -> Option<&str> {
         self.disabled.get(&provider.address.to_string()).map(String::as_str)
     }
@@ -164,14 +186,19 @@ impl VerdictCache {
         &self,
         book: &RuleBook,
         service: &Service,
+        subscribers: &[Arc<Subscriber>],
         deadline: Instant,
     ) -> OperationResult<Arc<RuleVerdict>> {
         let Some(rules) = book.revisions_for(service) else {
             return Ok(Arc::default());
         };
         let is_late = Instant::now() > deadline;
+        let silent_consumers = silent_consumers(service, subscribers);
+        let is_current = |cached: &CachedVerdict| {
+            cached.serial == service.serial && cached.rules == rules && cached.silent_consumers == silent_consumers
+        };
         match self.0.lock().get(&service.id) {
-            Some(cached) if is_late || (cached.serial == service.serial && cached.rules == rules) => {
+            Some(cached) if is_late || is_current(cached) => {
                 return Ok(cached.verdict.clone());
             }
             None if is_late => {
@@ -186,7 +213,12 @@ impl VerdictCache {
             return Ok(Arc::default());
         };
         let texts = book.texts(&service.id.namespace);
-        let verdict = Arc::new(dry_run::judge(&routed, &texts, Instant::now() + VERDICT_TIME).await?);
+        let routed = routed.with_consumers(&silent_consumers);
+        let mut verdict = dry_run::judge(&routed, &texts, Instant::now() + VERDICT_TIME).await?;
+        verdict.cause = verdict
+            .main_rule()
+            .map(|rule| ServiceClauses::read(book, &service.id.namespace, &routed).blocking_rule(rule));
+        let verdict = Arc::new(verdict);
         let mut cache = self.0.lock();
         if cache.len() >= MAX_VERDICTS {
             cache.clear();
@@ -196,6 +228,7 @@ impl VerdictCache {
             CachedVerdict {
                 serial: service.serial,
                 rules,
+                silent_consumers,
                 verdict: verdict.clone(),
             },
         );
@@ -210,24 +243,27 @@ impl Operations {
         book: &Arc<RuleBook>,
         services: Vec<Arc<Service>>,
     ) -> OperationResult<Vec<ServiceStanding>> {
-        let deadline = Instant::now() + DRY_RUN_TIME;
-        let mut verdicts = Vec::with_capacity(services.len());
-        for service in &services {
-            verdicts.push(self.verdicts.verdict(book, service, deadline).await?);
-        }
         // The versions of an interface share their directory.
         let directories: BTreeSet<&ServiceDirectory> = services.iter().map(|service| service.id.directory()).collect();
         let directories: Vec<ServiceDirectory> = directories.into_iter().cloned().collect();
         let report = self.catalog.subscribers(&directories, 0).await;
+        let deadline = Instant::now() + DRY_RUN_TIME;
+        let mut judged = Vec::with_capacity(services.len());
+        for service in services {
+            let position = directories.binary_search(service.id.directory()).ok();
+            let subscribers = position.and_then(|position| report.by_directory.get(position));
+            let subscribers = subscribers.cloned().unwrap_or_default();
+            let verdict = self.verdicts.verdict(book, &service, &subscribers, deadline).await?;
+            judged.push((service, subscribers, verdict));
+        }
         let book = book.clone();
         self.blocking(move |_| {
-            let standing = |(service, verdict): (Arc<Service>, _)| {
-                let position = directories.binary_search(service.id.directory()).ok();
-                let subscribers = position.and_then(|position| report.by_directory.get(position));
+            let mut standings = Vec::with_capacity(judged.len());
+            for (service, subscribers, verdict) in judged {
                 let rule_keys = book.keys_for(&service);
-                ServiceStanding::new(service, subscribers.cloned().unwrap_or_default(), rule_keys, verdict)
-            };
-            Ok(services.into_iter().zip(verdicts).map(standing).collect())
+                standings.push(ServiceStanding::new(service, subscribers, rule_keys, verdict));
+            }
+            Ok(standings)
         })
         .await
     }

@@ -1,8 +1,8 @@
 //! Collects the edits of one intent in the rule documents, and makes the documents that do not exist yet.
 
 use std::collections::BTreeMap;
-use std::fmt::Display;
 
+use orana_api::message;
 use orana_core::ServiceKey;
 
 use crate::governance::routed_service::{RuleSource, rule_subject};
@@ -105,11 +105,6 @@ impl<'a> DocumentEditor<'a> {
 
     pub(super) fn edit(&mut self, subject: RuleSubject<'_>, edit: &ItemEdit<'_>) -> OperationResult<()> {
         let key = subject.document_key(edit.kind);
-        let cannot_edit = |reason: &dyn Display| {
-            OperationError::conflict(format!(
-                "cannot change `{key}`, because {reason}; edit its text instead"
-            ))
-        };
         let present = self
             .edited
             .remove(&key)
@@ -123,17 +118,20 @@ impl<'a> DocumentEditor<'a> {
         let inner_key = subject.inner_key();
         let has_other_key = edit.kind == RuleKind::Override && !document.says("key", &inner_key);
         if !edit.added.is_empty() && (document.is_disabled() || has_other_key) {
-            return Err(cannot_edit(&format_args!(
-                "it is disabled, or its `key` is not `{inner_key}`"
+            return Err(OperationError::conflict(message!(
+                "rule-ignored",
+                "cannot change `{key}`, because it is disabled, or its `key` is not `{inner_key}`; edit its text instead",
+                key = key,
+                inner_key = inner_key
             )));
         }
         if let Some(force) = self.force
             && edit.kind != RuleKind::Override
         {
-            text = set_field(&text, "force", &force.to_string()).map_err(|refusal| cannot_edit(&refusal))?;
+            text = set_field(&text, "force", &force.to_string()).map_err(|refusal| refusal.into_error(&key))?;
         }
         let text = replace_items(&text, edit.kind.list(), edit.is_replaced, &edit.added);
-        let text = text.map_err(|refusal| cannot_edit(&refusal))?;
+        let text = text.map_err(|refusal| refusal.into_error(&key))?;
         self.edited.insert(key, text);
         Ok(())
     }

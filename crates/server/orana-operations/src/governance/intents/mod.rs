@@ -12,8 +12,8 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use orana_api::TextList;
 use orana_api::changes::{ApplyIntent, CallTimeout, IntentKind};
+use orana_api::{Message, TextList, message};
 use orana_state::InstanceAddress;
 
 use super::routed_service::{RoutedProvider, RoutedService, RuleSource};
@@ -28,7 +28,7 @@ const MIN_SHARE_WEIGHT: f64 = 100.0;
 pub(super) struct IntentPlan {
     /// The new texts by their keys. An empty text deletes its rule.
     pub(super) texts: BTreeMap<String, String>,
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<Message>,
 }
 
 struct IntentPlanner<'a> {
@@ -37,7 +37,7 @@ struct IntentPlanner<'a> {
     /// Those of `services`; if the request names an application, only its own.
     providers: Vec<&'a RoutedProvider>,
     editor: DocumentEditor<'a>,
-    warnings: Vec<String>,
+    warnings: Vec<Message>,
 }
 
 /// `services` are those that the request names, or those that its application provides.
@@ -123,9 +123,14 @@ impl IntentPlanner<'_> {
 
     fn number(&self, field: &str, number: Option<u32>, range: RangeInclusive<u32>) -> OperationResult<Option<u32>> {
         match self.value(field, number)? {
-            Some(number) if !range.contains(&number) => Err(OperationError::field(
+            Some(number) if !range.contains(&number) => Err(OperationError::invalid(
                 field,
-                format_args!("expected a whole number from {} to {}", range.start(), range.end()),
+                message!(
+                    "intent-range",
+                    "expected a whole number from {min} to {max}",
+                    min = range.start(),
+                    max = range.end()
+                ),
             )),
             number => Ok(number),
         }
@@ -151,29 +156,35 @@ impl IntentPlanner<'_> {
                 // A rule can outlive its instance.
                 selected.insert(text.clone());
             } else {
-                return Err(OperationError::field(
+                return Err(OperationError::invalid(
                     "addresses",
-                    format_args!("no provider is registered at `{text}`"),
+                    message!(
+                        "intent-unknown-address",
+                        "no provider is registered at `{address}`",
+                        address = text
+                    ),
                 ));
             }
         }
         if let Some(condition) = &self.request.condition {
             let Some((key, value)) = condition.split_once('=') else {
-                return Err(OperationError::field("where", "expected `PARAMETER=VALUE`"));
+                return Err(OperationError::invalid(
+                    "where",
+                    message!("intent-bad-condition", "expected `PARAMETER=VALUE`"),
+                ));
             };
             selected.extend(self.addresses_where(|provider| provider.url.parameter(key.trim()) == Some(value.trim())));
         }
         if selected.is_empty() {
-            return Err(OperationError::field(
+            return Err(OperationError::invalid(
                 "addresses",
-                "select registered instances with `addresses` or `where`",
+                message!(
+                    "intent-no-selection",
+                    "select registered instances with `addresses` or `where`"
+                ),
             ));
         }
         Ok(selected)
-    }
-
-    fn warn(&mut self, warning: &str) {
-        self.warnings.push(warning.to_owned());
     }
 
     /// In the document of an application, `side: consumer` means its own outgoing calls. So a setting for its
@@ -199,12 +210,18 @@ impl IntentPlanner<'_> {
         let chosen = self.selected()?;
         let others = &self.addresses_where(|provider| provider.is_listed) - &chosen;
         if others.is_empty() {
-            return Err(OperationError::field(
+            return Err(OperationError::invalid(
                 "addresses",
-                "all instances are selected, so none is left for the other calls",
+                message!(
+                    "intent-all-selected",
+                    "all instances are selected, so none is left for the other calls"
+                ),
             ));
         }
-        self.warn("the share holds for the present instances; set it again after instances have come or gone");
+        self.warnings.push(message!(
+            "intent-share-is-fixed",
+            "the share holds for the present instances; set it again after instances have come or gone"
+        ));
         let [chosen_weight, other_weight] = share_weights(percent, chosen.len(), others.len());
         let of_chosen = chosen.iter().map(|address| (address.clone(), chosen_weight));
         let of_others = others.iter().map(|address| (address.clone(), other_weight));
@@ -218,7 +235,10 @@ impl IntentPlanner<'_> {
         weights: Vec<(String, u32)>,
     ) -> OperationResult<()> {
         if self.providers.iter().any(|provider| provider.is_warming_up) {
-            self.warn("some instances are warming up, so their weights are still lower");
+            self.warnings.push(message!(
+                "intent-warming-up",
+                "some instances are warming up, so their weights are still lower"
+            ));
         }
         let item = |(address, weight): &(String, u32)| {
             let address = quote(address);
@@ -266,7 +286,12 @@ impl IntentPlanner<'_> {
         let key = match self.request.method.as_deref() {
             None | Some("") => name.to_owned(),
             Some(method) if method.chars().all(is_method_letter) => format!("{method}.{name}"),
-            Some(_) => return Err(OperationError::field("method", "expected the name of a method")),
+            Some(_) => {
+                return Err(OperationError::invalid(
+                    "method",
+                    message!("intent-bad-method", "expected the name of a method"),
+                ));
+            }
         };
         let item = value.map(|value| format!("{head}side: consumer\nparameters: {{{key}: {value}}}"));
         self.edit_services(&ItemEdit {
@@ -287,7 +312,10 @@ impl IntentPlanner<'_> {
                 ));
             }
             if self.addresses_where(|_| true).is_subset(&addresses) {
-                self.warn("running consumers keep the last provider although it is disabled; use a drain instead");
+                self.warnings.push(message!(
+                    "intent-last-disabled",
+                    "running consumers keep the last provider although it is disabled; use a drain instead"
+                ));
             }
         }
         self.edit_services(&ItemEdit {
@@ -305,7 +333,10 @@ impl IntentPlanner<'_> {
             added.extend(barring_condition("allow", "!=", items(&self.request.allow))?);
             added.extend(barring_condition("deny", "=", items(&self.request.deny))?);
             if added.is_empty() {
-                return Err(OperationError::field("allow", "name hosts in `allow` or `deny`"));
+                return Err(OperationError::invalid(
+                    "allow",
+                    message!("intent-no-hosts", "name hosts in `allow` or `deny`"),
+                ));
             }
         }
         let is_access_list = |item: &RuleValue| {
@@ -347,7 +378,10 @@ impl IntentPlanner<'_> {
         };
         // `NetUtils.matchIpRange` takes such an address for IPv6.
         if selected.iter().any(|address| address.starts_with("127.")) {
-            self.warn("Dubbo Java cannot match loopback addresses in a tag rule");
+            self.warnings.push(message!(
+                "intent-loopback-tag",
+                "Dubbo Java cannot match loopback addresses in a tag rule"
+            ));
         }
         let applications: BTreeSet<&str> = self.providers.iter().map(|provider| provider.application()).collect();
         for application in applications {
@@ -375,9 +409,9 @@ fn barring_condition(field: &str, operator: &str, hosts: &[String]) -> Operation
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b".:*,-_".contains(&byte))
     {
-        return Err(OperationError::field(
+        return Err(OperationError::invalid(
             field,
-            "expected hosts such as `10.0.0.7` or `10.0.1.*`",
+            message!("intent-bad-hosts", "expected hosts such as `10.0.0.7` or `10.0.1.*`"),
         ));
     }
     Ok((!hosts.is_empty()).then(|| quote(&format!("host {operator} {hosts} =>"))))

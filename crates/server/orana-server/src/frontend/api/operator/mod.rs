@@ -57,6 +57,7 @@ fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
             route(Viewer, Operations::list_consumers).rows(|list| list.consumers),
         )
         .add(on, route(Viewer, Operations::explain_call))
+        .add(on, route(Viewer, Operations::get_traffic))
         .add(on, route(Viewer, Operations::compare_instances))
         .add(
             on,
@@ -129,6 +130,7 @@ fn changes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
             route(ViewerButNoGuest, Operations::list_changes).rows(|list| list.changes),
         )
         .add(on, route(Operator, Operations::apply_intent).creates())
+        .add(on, route(Operator, Operations::switch_rule))
         .add(on, route(ViewerButNoGuest, Operations::get_change))
         .add(on, route(Operator, Operations::undo_change))
         .add(on, route(Operator, Operations::call_method))

@@ -14,9 +14,9 @@ use utoipa::openapi::{
 };
 use utoipa::{PartialSchema, ToSchema};
 
-use super::TypedRoute;
 use super::export::{CSV_TYPE, JSON_LINES_TYPE};
 use super::fields::HEADER_FIELDS;
+use super::{TypedRoute, rule_path};
 use crate::http::PROBLEM_TYPE;
 
 pub(super) const PATH: &str = "/v1/openapi.json";
@@ -117,6 +117,14 @@ where
         .operation_id(Some(snake_case(&E::name()) + if is_for_rule { "_of_rule" } else { "" }))
         .summary(request.description.clone())
         .parameters(Some(parameters(&request, path, E::INPUT)));
+    if rule_path::is_short_form(E::PATHS, path) {
+        let namespace = ParameterBuilder::new()
+            .name(rule_path::NAMESPACE)
+            .parameter_in(ParameterIn::Query)
+            .description(Some("The namespace of the rule; `public` if absent."))
+            .schema(Some(String::schema()));
+        operation = operation.parameter(namespace);
+    }
 
     let body = match E::INPUT {
         RequestInput::Query => None,

@@ -8,6 +8,7 @@
 mod document;
 mod export;
 mod fields;
+mod rule_path;
 mod scope;
 mod typed_route;
 

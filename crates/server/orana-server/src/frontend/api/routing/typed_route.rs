@@ -20,7 +20,7 @@ use tokio::sync::Semaphore;
 use utoipa::ToSchema;
 
 use super::fields::FieldTable;
-use super::{RequestScope, RouteAccess, caller_of, export};
+use super::{RequestScope, RouteAccess, caller_of, export, rule_path};
 use crate::http::{ApiError, read_limited_body, session_ticket, set_session_cookie};
 
 const MAX_JSON_BYTES: usize = 3 << 20;
@@ -215,6 +215,10 @@ impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
         if self.fields.has("dry_run") && !fields.asks_for_dry_run() {
             self.access.check(head)?;
         }
+        let mut rule_namespace = None;
+        if rule_path::is_short_form(E::PATHS, head.uri.path()) {
+            rule_namespace = fields.take_text(rule_path::NAMESPACE);
+        }
         if self.fields.has("ticket") && !fields.has("ticket") {
             let ticket = session_ticket(&head.headers, caller.origin().is_encrypted);
             fields.set_text("ticket", &ticket.unwrap_or_default());
@@ -224,7 +228,8 @@ impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
 
         let invalid = |detail| ApiError::new(StatusCode::BAD_REQUEST, detail);
         let path = Path::<PathValues>::from_request_parts(head, &()).await;
-        let Path(path) = path.map_err(|rejection| invalid(rejection.body_text()))?;
+        let Path(mut path) = path.map_err(|rejection| invalid(rejection.body_text()))?;
+        rule_path::place_rule(&mut path, rule_namespace)?;
         request.set_path_values(&path).map_err(ApiError)?;
         scope.add_path(head.uri.path(), &path);
         let text = str::from_utf8(text).map_err(|error| invalid(format!("invalid body: {error}")))?;

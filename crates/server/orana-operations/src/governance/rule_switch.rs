@@ -1,0 +1,43 @@
+//! Switches a rule document off or on.
+
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::changes::ChangeResult;
+use orana_api::message;
+use orana_api::rules::SwitchRule;
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_catalog::{Access, Config, ConfigId, check_rights};
+
+use super::configs::next_version;
+use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
+use super::rule_book::ROUTING_KINDS;
+use super::rule_editor::set_field;
+use super::rule_subject_of;
+use crate::{OperationError, OperationResult, Operations};
+
+impl Operations {
+    /// Switches a rule document off or on.
+    ///
+    /// # Errors
+    /// If there is no such override, route or tag rule, or if its layout allows no safe edit.
+    pub async fn switch_rule(self: &Arc<Self>, caller: &Caller, request: SwitchRule) -> OperationResult<ChangeResult> {
+        let key = &request.key;
+        let id = ConfigId::of_rule(request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), key)?;
+        let snapshot = self.catalog.snapshot().await?;
+        check_rights(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
+        let config = Config::read(&snapshot.state, &id)?;
+        let (_, kind) = rule_subject_of(key);
+        let Some(present) = config.version().filter(|_| ROUTING_KINDS.contains(&kind)) else {
+            let cause = message!("unknown-rule", "there is no rule `{key}` with a switch", key = key);
+            return Err(OperationError::not_found(cause));
+        };
+        let text = set_field(&present.text, "enabled", &request.enabled.to_string());
+        let text = text.map_err(|refusal| refusal.into_error(key))?;
+        let write = PlannedWrite::new(&config, Some(next_version(Some(present), text)));
+        let action = if request.enabled { "enable rule" } else { "disable rule" };
+        let change = PlannedChange::new(action, &id.shown_key(), vec![write]);
+        let options = ChangeOptions::new(request.dry_run, None, request.reason);
+        self.publish(snapshot, caller, change, &options).await
+    }
+}

@@ -1,0 +1,199 @@
+//! The calls around one service: its callers, the shares of its instances, and its callees.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_access::Caller;
+use orana_api::monitor::CallStatistics;
+use orana_api::traffic::{
+    CallerGroup, GetTraffic, InstanceShare, ParameterValue, ParameterValues, ServiceTraffic, WeightCause,
+};
+use orana_catalog::{Instance, Service};
+use orana_member::unix_ms;
+
+use super::processes::{describe_consumer, parameters};
+use super::services::describe;
+use super::standing::ServiceStanding;
+use super::urgency::Urgency;
+use super::{ServiceRef, find_service, visible_services};
+use crate::governance::shares::{RoutedShare, routed_shares};
+use crate::governance::{ServiceClauses, silent_consumers};
+use crate::masking::is_secret_name;
+use crate::monitor::{CallRates, CallTotals, GroupBy};
+use crate::{OperationResult, Operations};
+
+/// After this time, the consumers that were tried stand for all.
+const SHARE_TIME: Duration = Duration::from_millis(250);
+const MAX_CALLEES: usize = 50;
+const MAX_PARAMETERS: usize = 12;
+const MAX_VALUES: usize = 20;
+const MAX_VALUE_BYTES: usize = 64;
+/// Operators route by these, so they come first, and count even if all providers agree.
+const USUAL_PARAMETERS: [&str; 5] = ["region", "zone", "revision", "dubbo.tag", "env"];
+/// These describe a process, not a group.
+const OWN_PARAMETERS: [&str; 6] = ["pid", "timestamp", "weight", "methods", "bind.ip", "bind.port"];
+
+/// The calls that these applications have made of a service. `rates` are by caller and service.
+fn calls_from<'a>(applications: impl Iterator<Item = &'a str>, service: &Service, rates: &CallRates) -> CallStatistics {
+    let mut sum: Option<CallTotals> = None;
+    for application in applications {
+        let name = format!("{application} {}", service.id.short_name());
+        if let Some(totals) = rates.get(&service.id.namespace, &name) {
+            sum.get_or_insert_default().add(totals);
+        }
+    }
+    sum.map(|totals| totals.describe(1)).unwrap_or_default()
+}
+
+fn callers(standing: &ServiceStanding, rates: &CallRates) -> Vec<CallerGroup> {
+    let service = &standing.service;
+    let mut groups: BTreeMap<String, CallerGroup> = BTreeMap::new();
+    for consumer in service.consumers(&standing.subscribers) {
+        let Some(row) = describe_consumer(service, consumer) else {
+            continue;
+        };
+        let application = row.application.unwrap_or_default();
+        let is_cut_off = standing.taking_calls == 0 || standing.blocks(&consumer);
+        let group = groups.entry(application).or_default();
+        group.consumers += 1;
+        group.without_provider += usize::from(is_cut_off);
+    }
+    let mut callers = Vec::new();
+    for (application, group) in groups {
+        callers.push(CallerGroup {
+            calls: calls_from(std::iter::once(application.as_str()), service, rates),
+            application,
+            ..group
+        });
+    }
+    callers.sort_by_key(|group| (group.without_provider == 0, Reverse(group.consumers)));
+    callers
+}
+
+/// The clients of other services spread their calls by the registered weights.
+fn plain_shares(service: &Service) -> BTreeMap<String, RoutedShare> {
+    let serving = service.providers().filter(|provider| provider.takes_calls());
+    let weights: Vec<(String, f64)> = serving
+        .map(|provider| (provider.address.to_string(), provider.record().weight))
+        .collect();
+    let total: f64 = weights.iter().map(|(_, weight)| weight).sum();
+    let share = |(address, weight): (String, f64)| {
+        let routed = RoutedShare {
+            weight: weight as u32,
+            full_weight: weight as u32,
+            share: if total > 0.0 { weight / total } else { 0.0 },
+        };
+        (address, routed)
+    };
+    weights.into_iter().map(share).collect()
+}
+
+/// `routed` is `None` if no consumer reaches the provider.
+fn describe_share(provider: &Instance, routed: Option<&RoutedShare>) -> InstanceShare {
+    let registered = provider.record().weight;
+    let (weight, cause) = match routed {
+        None if provider.is_drained => (0.0, Some(WeightCause::Drain)),
+        None if !provider.takes_calls() => (0.0, Some(WeightCause::State)),
+        None => (0.0, Some(WeightCause::Rule)),
+        Some(routed) if routed.weight < routed.full_weight => (routed.weight.into(), Some(WeightCause::WarmUp)),
+        Some(routed) if routed.weight != registered as u32 => (routed.weight.into(), Some(WeightCause::Rule)),
+        Some(_) => (registered, None),
+    };
+    InstanceShare {
+        address: provider.address.to_string(),
+        weight: weight / provider.weight_unit(),
+        share: routed.map_or(0.0, |routed| routed.share),
+        cause,
+    }
+}
+
+/// The parameters with few and short values in which the providers differ.
+fn dividing_parameters(service: &Service) -> Vec<ParameterValues> {
+    let mut by_name: BTreeMap<String, BTreeMap<String, Vec<String>>> = BTreeMap::new();
+    for provider in service.providers() {
+        for (name, value) in parameters(service, provider, false) {
+            let values = by_name.entry(name).or_default();
+            if values.len() <= MAX_VALUES {
+                values.entry(value).or_default().push(provider.address.to_string());
+            }
+        }
+    }
+    by_name.retain(|name, values| {
+        let is_common = values.values().any(|some| some.len() == service.provider_count());
+        let is_readable = values.len() <= MAX_VALUES && values.keys().all(|value| value.len() <= MAX_VALUE_BYTES);
+        let is_wanted = USUAL_PARAMETERS.contains(&name.as_str()) || !is_common;
+        is_wanted && is_readable && !OWN_PARAMETERS.contains(&name.as_str()) && !is_secret_name(name)
+    });
+    let mut found = Vec::new();
+    for (name, values) in by_name {
+        let values = values
+            .into_iter()
+            .map(|(value, addresses)| ParameterValue { value, addresses });
+        found.push(ParameterValues {
+            name,
+            values: values.collect(),
+        });
+    }
+    found.sort_by_key(|parameter| !USUAL_PARAMETERS.contains(&parameter.name.as_str()));
+    found.truncate(MAX_PARAMETERS);
+    found
+}
+
+impl Operations {
+    /// Shows the callers and callees of a service, and the share of each instance.
+    pub async fn get_traffic(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: GetTraffic,
+    ) -> OperationResult<ServiceTraffic> {
+        let snapshot = self.catalog.snapshot().await?;
+        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
+        let service = find_service(&snapshot, caller, wanted)?;
+        let namespace = service.id.namespace.clone();
+        let book = self.rule_book(&snapshot).await?;
+        // Only their subscribers tell which services an application without Dubbo calls.
+        let neighbours = visible_services(&snapshot, caller, Some(&namespace));
+        let mut standings = self.standings(&book, neighbours).await?;
+        let position = standings.iter().position(|standing| standing.service.id == service.id);
+        let Some(standing) = position.map(|position| standings.remove(position)) else {
+            return Ok(ServiceTraffic::default());
+        };
+
+        let mut traffic = ServiceTraffic {
+            revision: snapshot.revision,
+            ..ServiceTraffic::default()
+        };
+        let mut of_rules = None;
+        if let Some(routed) = book.routed(&service, unix_ms()) {
+            let routed = routed.with_consumers(&silent_consumers(&service, &standing.subscribers));
+            let texts = book.texts(&namespace);
+            of_rules = Some(routed_shares(&routed, &texts, Instant::now() + SHARE_TIME).await?);
+            traffic.url_rules = ServiceClauses::read(&book, &namespace, &routed).of_urls();
+        }
+        let by_service = CallRates::read(self, GroupBy::Service).await;
+        let by_caller = CallRates::read(self, GroupBy::CallerAndService).await;
+        let caller = caller.clone();
+        self.blocking(move |_| {
+            let shares = of_rules.unwrap_or_else(|| plain_shares(&service));
+            for provider in service.providers() {
+                let routed = shares.get(&provider.address.to_string());
+                traffic.shares.push(describe_share(provider, routed));
+            }
+            traffic.parameters = dividing_parameters(&service);
+            traffic.callers = callers(&standing, &by_caller);
+
+            let applications = &service.provided_by;
+            standings.retain(|other| !other.called_by.is_disjoint(applications));
+            standings.sort_by_cached_key(|other| Urgency::of(other, &by_service));
+            for other in standings.iter().take(MAX_CALLEES) {
+                let mut callee = describe(other, &caller, &by_service);
+                callee.calls = calls_from(applications.iter().map(|name| &**name), &other.service, &by_caller);
+                traffic.callees.push(callee);
+            }
+            Ok(traffic)
+        })
+        .await
+    }
+}

@@ -1,0 +1,64 @@
+//! Decides which services need an operator, and which of them first.
+
+use orana_api::monitor::CallStatistics;
+use orana_api::services::{ServiceState, ServiceTotals};
+use orana_catalog::{Service, ServiceKind};
+
+use super::standing::ServiceStanding;
+use crate::monitor::CallRates;
+
+/// Fewer errors in a minute can be chance.
+const MIN_ERRORS: u32 = 5;
+const MIN_ERROR_SHARE: f64 = 0.05;
+
+/// The worst one sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Urgency {
+    Blocked,
+    NoProvider,
+    CallsFail,
+    Degraded,
+    Unknown,
+    Healthy,
+    Unused,
+}
+
+/// The calls of a service in the last complete minute.
+pub(super) fn calls_of(service: &Service, rates: &CallRates) -> CallStatistics {
+    rates.in_namespace(&service.id.namespace, &service.id.short_name())
+}
+
+pub(super) fn calls_fail(calls: &CallStatistics) -> bool {
+    calls.errors >= Some(MIN_ERRORS) && calls.error_share >= Some(MIN_ERROR_SHARE)
+}
+
+impl Urgency {
+    pub(super) fn of(standing: &ServiceStanding, rates: &CallRates) -> Urgency {
+        match standing.state {
+            ServiceState::Blocked => Urgency::Blocked,
+            ServiceState::NoProvider => Urgency::NoProvider,
+            ServiceState::Unused => Urgency::Unused,
+            _ if calls_fail(&calls_of(&standing.service, rates)) => Urgency::CallsFail,
+            ServiceState::Degraded => Urgency::Degraded,
+            ServiceState::Unknown => Urgency::Unknown,
+            ServiceState::Ok => Urgency::Healthy,
+        }
+    }
+
+    pub(super) fn is_problem(self) -> bool {
+        self <= Urgency::Degraded
+    }
+}
+
+pub(super) fn totals(standings: &[ServiceStanding], rates: &CallRates) -> ServiceTotals {
+    let mut totals = ServiceTotals::default();
+    for standing in standings {
+        totals.services += 1;
+        totals.problems += usize::from(Urgency::of(standing, rates).is_problem());
+        totals.interfaces += usize::from(standing.service.kind == ServiceKind::Interface);
+        totals.applications += usize::from(standing.service.kind == ServiceKind::Application);
+        totals.providers += standing.service.provider_count();
+        totals.taking_calls += standing.taking_calls;
+    }
+    totals
+}

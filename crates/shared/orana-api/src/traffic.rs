@@ -1,0 +1,106 @@
+//! Where the calls of a service come from, how they spread over its instances, and what its providers call.
+
+use serde::{Deserialize, Serialize};
+
+use crate::monitor::CallStatistics;
+use crate::rules::RuleClause;
+use crate::services::Service;
+
+/// Shows the callers and callees of a service, and the share of each instance.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetTraffic {
+    /// The id or the name of the service.
+    #[serde(skip)]
+    pub id: String,
+    /// Its namespace, unless `id` has it.
+    pub namespace: Option<String>,
+    /// Its group, unless `id` has it.
+    pub group: Option<String>,
+}
+endpoint!(GetTraffic => ServiceTraffic, GET "/v1/services/{id}/traffic", Query, path(id));
+
+/// The calls around one service.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ServiceTraffic {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// Those without a provider first, then those with the most consumers.
+    pub callers: Vec<CallerGroup>,
+    /// The services that the applications of its providers call, the worst first; at most 50. Their `calls` are
+    /// those of these applications.
+    pub callees: Vec<Service>,
+    /// One for each provider.
+    pub shares: Vec<InstanceShare>,
+    /// The parameters that divide the providers into groups, such as `region`.
+    pub parameters: Vec<ParameterValues>,
+    /// Its rules that are registered as URLs, as Dubbo 2.6 does.
+    pub url_rules: Vec<RuleClause>,
+}
+
+/// The consumers of one application.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CallerGroup {
+    /// Empty for the clients that have named none.
+    pub application: String,
+    /// Their number.
+    pub consumers: usize,
+    /// Those that reach no provider.
+    pub without_provider: usize,
+    /// Their calls of the service in the last complete minute.
+    #[serde(flatten)]
+    pub calls: CallStatistics,
+}
+
+/// What consumers make of one instance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct InstanceShare {
+    /// `HOST:PORT`.
+    pub address: String,
+    /// The weight that consumers use, in the unit of its client.
+    pub weight: f64,
+    /// Its part of the calls, from 0 to 1, if all consumers call equally often and by weight.
+    pub share: f64,
+    /// Why that weight is not the registered one.
+    pub cause: Option<WeightCause>,
+}
+
+/// Why consumers use another weight than the registered one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum WeightCause {
+    /// A rule sets the weight, or sends all calls elsewhere.
+    Rule,
+    /// The weight grows after the start.
+    WarmUp,
+    /// The instance is drained.
+    Drain,
+    /// The instance takes no calls for another reason.
+    State,
+}
+display_as_name!(WeightCause);
+
+/// A parameter with the values that providers have.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ParameterValues {
+    /// Its name.
+    pub name: String,
+    /// Sorted by value.
+    pub values: Vec<ParameterValue>,
+}
+
+/// One value of a parameter.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ParameterValue {
+    /// The value.
+    pub value: String,
+    /// `HOST:PORT` of the providers that have it.
+    pub addresses: Vec<String>,
+}
