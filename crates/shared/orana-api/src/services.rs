@@ -246,7 +246,7 @@ pub struct ServiceList {
     pub without_filters: Option<usize>,
     /// If a search finds nothing: the id of a service with a similar name.
     pub nearest: Option<String>,
-    /// With `sort=worst`: the numbers before `app`, `state`, `kind` and `through` are applied.
+    /// In a sorted or filtered list: the numbers before `app`, `state`, `kind` and `through` are applied.
     pub totals: Option<ServiceTotals>,
 }
 

@@ -21,3 +21,216 @@ message-intent-share-is-fixed = The share holds for the present instances. Set i
 message-intent-warming-up = Some instances are warming up, so their weights are still lower.
 message-intent-last-disabled = Running consumers keep the last provider although it is disabled. Use a drain instead.
 message-intent-loopback-tag = Dubbo Java cannot match loopback addresses in a tag rule.
+
+## Rules as sentences
+
+rules-and-more = { $items } and { $count } more
+rules-force-all = All calls go only to { $target }
+rules-force-from = Calls from <b>{ $calls }</b> go only to { $target }
+rules-force-others = Calls from all but <b>{ $calls }</b> go only to { $target }
+rules-force-method = Calls of { $calls } go only to { $target }
+rules-force-matching = Calls with { $calls } go only to { $target }
+rules-prefer-all = All calls go to { $target }, if an instance matches
+rules-prefer-from = Calls from <b>{ $calls }</b> go to { $target }, if an instance matches
+rules-prefer-others = Calls from all but <b>{ $calls }</b> go to { $target }, if an instance matches
+rules-prefer-method = Calls of { $calls } go to { $target }, if an instance matches
+rules-prefer-matching = Calls with { $calls } go to { $target }, if an instance matches
+rules-refuse-all = All calls are refused
+rules-refuse-from = Calls from <b>{ $calls }</b> are refused
+rules-refuse-others = Only <b>{ $calls }</b> may call
+rules-refuse-method = Calls of { $calls } are refused
+rules-refuse-matching = Calls with { $calls } are refused
+rules-timeout-all = Calls time out after <b>{ $value }</b>
+rules-timeout-method = Calls of <code>{ $method }</code> time out after <b>{ $value }</b>
+rules-no-retries-all = Failed calls are <b>not retried</b>
+rules-no-retries-method = Failed calls of <code>{ $method }</code> are <b>not retried</b>
+rules-retries-all = { $count ->
+    [one] Failed calls are retried <b>once</b>
+   *[other] Failed calls are retried <b>{ $count } times</b>
+  }
+rules-retries-method = { $count ->
+    [one] Failed calls of <code>{ $method }</code> are retried <b>once</b>
+   *[other] Failed calls of <code>{ $method }</code> are retried <b>{ $count } times</b>
+  }
+rules-balance-all = Calls are balanced by <code>{ $value }</code>
+rules-balance-method = Calls of <code>{ $method }</code> are balanced by <code>{ $value }</code>
+rules-parameter-all = Calls use <code>{ $value }</code>
+rules-parameter-method = Calls of <code>{ $method }</code> use <code>{ $value }</code>
+rules-disabled = No calls go to { $instances }
+rules-only-at = { $rule }, at { $instances }
+rules-only-for = { $rule }, for { $callers }
+rules-only-if = { $rule }, under the conditions in its text
+rules-weight = Weight <b>{ $weight }</b> for { $instances }
+rules-share = <b>{ $share }</b> of the calls go to { $target }
+rules-tag = Only calls with the tag <code>{ $tag }</code> go to { $instances }
+rules-tag-by-parameters = Calls with the tag <code>{ $tag }</code> go to instances with certain parameters
+rules-other = Only the text of this rule tells what it does
+
+## How a rule blocks consumers
+
+rules-blocks-value-by = { $user }'s rule sends { $callers } to <code>{ $target }</code>, and no instance has that { $key }.
+rules-blocks-value-anonymous = A rule sends { $callers } to <code>{ $target }</code>, and no instance has that { $key }.
+rules-blocks-route-by = { $user }'s rule sends { $callers } to <code>{ $target }</code>, and no available instance matches.
+rules-blocks-route-anonymous = A rule sends { $callers } to <code>{ $target }</code>, and no available instance matches.
+rules-blocks-refusal-by = { $user }'s rule refuses the calls of { $callers }.
+rules-blocks-refusal-anonymous = A rule refuses the calls of { $callers }.
+rules-blocks-disabled-by = { $user }'s rule disables the last instance that could take these calls.
+rules-blocks-disabled-anonymous = A rule disables the last instance that could take these calls.
+rules-blocks-tag-by = { $user }'s tag rule leaves no instance for the calls of { $callers }.
+rules-blocks-tag-anonymous = A tag rule leaves no instance for the calls of { $callers }.
+rules-blocks-other-by = { $user }'s rule leaves no instance for these calls.
+rules-blocks-other-anonymous = A rule or a tag leaves no instance for these calls.
+
+## The list of rules
+
+rules-verdict = { $count ->
+    [one] 1 rule document. No consumer is cut off by a rule.
+   *[other] { $count } rule documents. No consumer is cut off by a rule.
+  }
+rules-verdict-blocked = { $count ->
+    [one] Rules leave consumers of 1 service without a provider.
+   *[other] Rules leave consumers of { $count } services without a provider.
+  }
+rules-add = Add a rule
+rules-write-text = Write as YAML
+rules-show-text = Show as YAML
+rules-filter = Filter by service or application
+rules-none = { $namespace } has no rules. A rule sets time-outs, weights or routes of a Dubbo service while it runs.
+rules-no-match = No rule in { $namespace } matches “<b>{ $words }</b>”.
+rules-kind-configurators = Settings of { $name }
+rules-kind-condition-router = Routes of { $name }
+rules-kind-tag-router = Tags of { $name }
+rules-kind-other = Rule of { $name }
+rules-state-no-match = No registered process reads it
+rules-state-invalid = Its text has an error
+rules-state-misplaced = Stored outside the group dubbo, where Dubbo does not look
+rules-leaves-consumers = { $count ->
+    [one] <span class="level">Leaves 1 consumer without a provider</span>
+   *[other] <span class="level">Leaves { $count } consumers without a provider</span>
+  }
+rules-switched-off = Switched off
+rules-registered-by-client = Registered by a client, as in Dubbo 2.6
+rules-switch-title-on = Switch on the rule in
+rules-switch-title-off = Switch off the rule in
+rules-switch-on = Switch on
+rules-switch-off = Switch off
+
+## The effect of a change
+
+rules-effect = Effect on the callers
+rules-now = Now
+rules-after = After the change
+rules-share-now = Share now
+rules-share-after = Share after the change
+rules-no-change = No change
+rules-no-provider = No provider
+rules-providers = { $count ->
+    [one] 1 provider
+   *[other] { $count } providers
+  }
+rules-any-caller = Any caller
+rules-effect-timeout = time-out <b>{ $value }</b>
+rules-effect-retries = { $count ->
+    [one] <b>1 retry</b>
+   *[other] <b>{ $count } retries</b>
+  }
+rules-effect-spread = other instances or weights
+rules-effect-no-service = The change concerns no registered service.
+rules-effect-assumed = No consumer could be tried, so one was assumed.
+rules-effect-tried = { $count ->
+    [one] Tried against the 1 live consumer.
+   *[other] Tried against the { $count } live consumers.
+  }
+rules-untried-limit = There was no time to try { $count } more.
+rules-untried-old-dubbo = Not tried: { $count } with Dubbo 2.6, which reads only copies of the rules of services.
+rules-untried-unnamed = Not tried: { $count } whose application is not known.
+rules-accept = { $count ->
+    [one] I accept that 1 consumer will have no provider
+   *[other] I accept that { $count } consumers will have no provider
+  }
+rules-accept-any = I accept that callers will have no provider
+rules-accept-method = Publish it although no provider has the method
+rules-nothing-changes = The rules say this already, so nothing changes.
+
+## The forms
+
+rules-kinds = Kinds of rules
+rules-tab-timeout = Time-out
+rules-tab-retries = Retries
+rules-tab-route = Route
+rules-tab-share = Share
+rules-tab-weight = Weight
+rules-tab-balance = Balancing
+rules-tab-tag = Tag
+rules-tab-access = Access
+rules-tab-disable = Disable
+rules-title-timeout = Set a time-out in
+rules-title-retries = Set the retries in
+rules-title-route = Route calls in
+rules-title-share = Share the calls in
+rules-title-weight = Set a weight in
+rules-title-balance = Choose the load balancer in
+rules-title-tag = Tag instances in
+rules-title-access = Limit who may call in
+rules-title-disable = Disable instances in
+rules-remove-timeout = Remove the time-out that a rule sets
+rules-remove-retries = Remove the retries that a rule sets
+rules-remove-route = Remove the route of these calls
+rules-remove-share = Remove the share, with all weights that rules set
+rules-remove-weight = Remove the weights that a rule gives these instances
+rules-remove-balance = Remove the load balancer that a rule sets
+rules-remove-tag = Remove this tag
+rules-remove-access = Remove both lists
+rules-remove-disable = Enable these instances again
+rules-for-service = For the calls of { $name }
+rules-for-services = For the calls of { $count } services. The choices are those of the first one.
+rules-for-application = For the calls of all services of { $name }. The choices are those of the first one.
+rules-field-timeout = Time-out in milliseconds
+rules-field-retries = Retries after a failure
+rules-field-balance = Load balancer
+rules-field-weight = New weight
+rules-field-percent = Percent of the calls
+rules-field-tag = Name of the tag
+rules-field-allow = Only these hosts may call
+rules-field-deny = These hosts may not call
+rules-field-when = Which calls
+rules-field-then = Go to
+rules-field-where = Instances with a parameter
+rules-field-instances = Or single instances
+rules-field-force = If no instance matches
+rules-force-keep = As for the other rules
+rules-force-off = Ignore the rule
+rules-force-on = Fail the call
+rules-own-conditions = Write the conditions yourself
+rules-field-own-when = Condition on the call
+rules-field-own-then = Condition on the instance
+rules-field-revert = Undo automatically
+rules-revert-never = Never
+rules-revert-in = After { $duration }
+rules-choose = Choose…
+rules-all-methods = All methods
+rules-all-calls = All calls
+rules-calls-from = Calls from { $name }
+rules-calls-of = Calls of { $name }
+rules-group = { $count ->
+    [one] { $condition } (1 instance)
+   *[other] { $condition } ({ $count } instances)
+  }
+rules-instance-now = <span class="mono">{ $address }</span> <small>now weight { $weight }, { $share } of the calls</small>
+rules-balancer-random = random: by chance and weight
+rules-balancer-roundrobin = roundrobin: in turn, by weight
+rules-balancer-leastactive = leastactive: fewest running calls
+rules-balancer-shortestresponse = shortestresponse: fastest answers
+rules-balancer-consistenthash = consistenthash: by the first argument
+rules-present-default = Now: <b>{ $value }</b>, the default of Dubbo.
+rules-present-consumer = Now: <b>{ $value }</b>, set by the consumer.
+rules-present-provider = Now: <b>{ $value }</b>, set by the provider.
+rules-present-rule = Now: <b>{ $value }</b>, set by a rule.
+rules-present-clause = Now: { $rule }.
+rules-present-none = Now: no rule of this kind.
+rules-effect-hint = Fill in the form to see what changes for each caller.
+rules-preview = Preview
+rules-publish = Publish
+rules-continue = Continue
+rules-no-interfaces = Rules apply to Dubbo interfaces, and this namespace has none.
+rules-more-services = These are the first 1,000. For another service, add the rule on its page.

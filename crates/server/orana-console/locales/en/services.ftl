@@ -3,3 +3,252 @@
 message-unknown-service = There is no service <code>{ $id }</code> in this namespace.
 message-misspelt-service = There is no service <code>{ $id }</code> in this namespace. Did you mean <code>{ $nearest }</code>?
 message-ambiguous-service = <code>{ $id }</code> names several services, such as <code>{ $one }</code> and <code>{ $other }</code>.
+
+## States and columns
+
+services-state-ok = Healthy
+services-state-degraded = Degraded
+services-state-blocked = Blocked by a rule
+services-state-no-provider = No provider
+services-state-unused = Unused
+services-state-unknown = Not confirmed
+services-calls-fail = Calls fail
+services-service = Service
+services-state = State
+services-instances = Instances
+services-protocol = Protocol
+services-consumers = Consumers
+services-calls-per-minute = Calls/min
+services-errors = Errors
+services-average = Average time
+services-slowest = Slowest
+services-address = Address
+services-application = Application
+services-caller = Caller
+services-method = Method
+services-running-for = Running for
+services-effective-weight = Effective weight
+services-share = Share of calls
+services-unnamed = Unnamed clients
+services-consumer-count = { $count ->
+    [one] 1 consumer
+   *[other] { $count } consumers
+  }
+services-via-zookeeper = via ZooKeeper
+services-via-nacos = via Nacos
+services-via-eureka = via Eureka
+services-via-dubbo = via Dubbo
+services-via-http = via Orana
+services-via-import = via an import
+
+## The list
+
+services-verdict = { $count ->
+    [one] { $count } of { $services } services needs attention. { $serving } of { $instances } instances take calls.
+   *[other] { $count } of { $services } services need attention. { $serving } of { $instances } instances take calls.
+  }
+services-verdict-fine = { $count ->
+    [one] 1 service, and none needs attention. { $serving } of { $instances } instances take calls.
+   *[other] { $count } services, and none needs attention. { $serving } of { $instances } instances take calls.
+  }
+services-cause-errors = { $share } of the calls failed in the last minute
+services-cause-blocked = { $count ->
+    [one] { $count } of { $all } consumers has no provider
+   *[other] { $count } of { $all } consumers have no provider
+  }
+services-cause-waiting = { $count ->
+    [one] 1 consumer waits for one
+   *[other] { $count } consumers wait for one
+  }
+services-cause-withdrawn = { $count ->
+    [one] 1 instance is drained or disabled
+   *[other] { $count } instances are drained or disabled
+  }
+services-cause-unhealthy = { $count ->
+    [one] 1 instance is not healthy
+   *[other] { $count } instances are not healthy
+  }
+services-add-instance = Add an instance
+services-export-csv = Export as CSV
+services-export-json = Export as JSON lines
+services-filter = Filter by name, application or group
+services-kind = Kind
+services-kind-all = All <small>{ $count }</small>
+services-kind-interface = Dubbo interfaces <small>{ $count }</small>
+services-kind-application = Dubbo applications <small>{ $count }</small>
+services-kind-plain = Services <small>{ $count }</small>
+services-registered-via = Registered via
+services-via-all = Registered via: all
+services-only-all = State: all
+services-only-problem = Only problems
+services-only-failing = Blocked or without a provider
+services-only-blocked = Blocked by a rule
+services-only-no-provider = No provider
+services-only-degraded = Degraded
+services-only-ok = Healthy
+services-only-no-consumer = No consumer
+services-only-only-drained = No instance takes calls
+services-only-unused = Unused
+services-only-under-rule = With rules
+services-only-several-versions = Several versions
+services-linked-group = Group: { $name }
+services-linked-dubbo-group = Dubbo group: { $name }
+services-linked-app = Application: { $name }
+services-shown = { $count ->
+    [one] { $shown } of 1 service
+   *[other] { $shown } of { $count } services
+  }
+services-no-reports = – means that the service reports no calls
+services-none = No service is registered in { $namespace }. The <a href="{ $link }">overview</a> shows how to connect.
+services-none-filtered = No service in { $namespace } matches these filters.
+services-no-match = No service in { $namespace } matches “<b>{ $words }</b>”.
+services-elsewhere = { $count ->
+    [one] <a href="{ $link }">1 service does</a> in other namespaces or without the filters.
+   *[other] <a href="{ $link }">{ $count } services do</a> in other namespaces or without the filters.
+  }
+services-nearest = Did you mean { $link }?
+
+## One service
+
+services-provided-by = provided by { $applications }
+services-test-call = Test call
+services-open-in = Open in { $namespace }
+services-open-other = Open { $name } in { $namespace }
+services-remove = Remove the service
+services-remove-title = Remove { $name } from
+services-remove-effect = It has no instances and no consumers. Its settings go with it. It returns when a client registers it again.
+services-remove-in-use = It has instances or consumers, so it cannot be removed.
+services-tab-summary = Summary
+services-tab-consumers = Consumers
+services-tab-routing = Routing
+services-tab-calls = Calls
+services-tab-methods = Methods
+services-tab-journal = Journal
+services-blocked = { $count ->
+    [one] { $count } of { $all } consumers has no provider
+   *[other] { $count } of { $all } consumers have no provider
+  }
+services-blocked-since = { $count ->
+    [one] { $count } of { $all } consumers has had no provider since { $time }
+   *[other] { $count } of { $all } consumers have had no provider since { $time }
+  }
+services-blocked-all = A rule leaves no instance that takes calls
+services-other-values = The instances have { $values }.
+services-edit-rule = Edit the rule
+services-undo-rule = Undo the rule
+services-nothing-serves = No instance takes calls
+services-consumers-wait = { $count ->
+    [one] 1 consumer has no provider
+   *[other] { $count } consumers have no provider
+  }
+services-all-out = Drained or disabled instances: { $withdrawn }. Instances that are not healthy: { $failing }. Bring one back, or open it to see why.
+services-last-left = The last provider left at { $time }. Start one again.
+services-never-provided = The journal knows no provider with this name. Check the name, the version, the group and the namespace of the consumers.
+services-provided-elsewhere = These have providers: { $services }
+services-open-journal = Open the journal
+services-show-calls = Show the calls
+services-others-serve = { $count ->
+    [one] The other one takes all calls.
+   *[other] The other { $count } take all calls.
+  }
+services-unused = This service has no instances and no consumers
+services-mapped = { $count ->
+    [one] 1 instance has registered only their application
+   *[other] { $count } instances have registered only their application
+  }
+services-mapped-text = They count here because Dubbo maps this interface to their application.
+services-ignored = { $count ->
+    [one] 1 entry among the providers cannot be used by any consumer
+   *[other] { $count } entries among the providers cannot be used by any consumer
+  }
+
+## Its summary
+
+services-last-minute = last minute
+services-explain = Explain a call
+services-callers = Callers
+services-callees = Callees
+services-no-callers = No known caller
+services-no-callees = No known callee
+services-more-nodes = { $count } more
+services-rate = { $count }/min
+services-cut-off = { $count ->
+    [one] 1 consumer, no provider
+   *[other] { $count } consumers, no provider
+  }
+services-taking-calls = { $count ->
+    [one] { $count } of { $all } takes calls
+   *[other] { $count } of { $all } take calls
+  }
+services-columns = Metadata columns
+services-filter-processes = Filter by address or application
+services-no-instances = No instance is registered.
+services-no-rows = Nothing in this service matches the filter.
+services-instance-up = Takes calls
+services-instance-starting = Starting
+services-instance-unhealthy = Unhealthy
+services-instance-switched-off = Disabled
+services-instance-drained = Drained
+services-instance-suspect = Not heard from
+services-weight-rule = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>by a rule</small>
+services-weight-warm-up = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>while it warms up</small>
+services-weight-drain = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>by the drain</small>
+services-weight-state = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>by its state</small>
+services-drain = Drain
+services-undrain = Bring back
+services-set-weight = Set weight
+services-compare = Compare
+services-in-force = { $count } in force
+services-no-rules = No rule changes the calls of this service.
+services-compare-title = Compare instances
+services-differences = { $count ->
+    [one] 1 parameter differs. { $equal } are the same.
+   *[other] { $count } parameters differ. { $equal } are the same.
+  }
+services-parameter = Parameter
+services-not-set = Not set
+services-no-difference = These instances differ only in their addresses and start times.
+
+## Its other tabs
+
+services-no-consumers = No client has registered as a consumer, and none follows the list of instances.
+services-list = List of instances
+services-list-current = Up to date
+services-list-behind = Has an older list
+services-list-unknown = Does not follow it
+services-known-as = Known as
+services-registered = Registered consumer
+services-subscriber = Subscriber
+services-client = Client
+services-reaches = A call of <code>{ $method }</code> from { $caller } can go to { $count } of { $all } instances
+services-reaches-none = A call of <code>{ $method }</code> from { $caller } finds no provider
+services-reaches-no-method = No provider has a method <code>{ $method }</code>, so this call fails
+services-stage-listed = { $count ->
+    [one] The registry lists 1 instance
+   *[other] The registry lists { $count } instances
+  }
+services-not-listed = It leaves out { $count } that are drained, disabled or not healthy
+services-stage-usable = The consumer cannot use some instances: they are disabled, or have another protocol
+services-stage-method = Only some instances have the method
+services-stage-tag = A call goes only to instances with its own tag
+services-stage-other = A setting of the consumer narrows the list
+services-removes = Removes { $instances }
+services-removes-none = Removes no instance from this call
+services-remaining = { $count } left
+services-strategy = Cluster strategy
+services-mock = Mock
+services-source-default = Default
+services-source-consumer = Set by the consumer
+services-source-provider = Set by the provider
+services-source-rule = Set by a rule
+services-reached = Instances that can get the call
+services-no-calls = No application has reported calls of this service in the last hour. Dubbo reports them with <code>dubbo.monitor.protocol=registry</code>.
+services-calls-by-method = By method
+services-calls-by-application = By caller
+services-last-hour = last hour
+services-open-monitor = Open in the monitor
+services-no-methods = The providers have not published their methods.
+services-parameters = Parameters
+services-result = Result
+services-comings-and-goings = Instances and consumers that came and went
+services-no-events = The journal has no entry for this service.

@@ -193,7 +193,7 @@ impl Operations {
         let caller = caller.clone();
         self.blocking(move |_| {
             let is_worst_first = request.sort.as_deref() == Some(WORST_FIRST);
-            let totals = is_worst_first.then(|| totals(&standings, &rates));
+            let totals = Some(totals(&standings, &rates));
             retain_wanted(&mut standings, &visible, &request, &rates);
             let pages = if is_worst_first {
                 standings.sort_by_cached_key(|standing| Urgency::of(standing, &rates));

@@ -1,21 +1,42 @@
-//! To be written.
+//! Rules as sentences, the forms that write them, and their effect.
+
+mod blocking;
+mod choices;
+mod effect;
+mod intent;
+mod list;
+mod rows;
+mod sentences;
+mod switch;
 
 use orana_api::changes::ChangeEffect;
+use orana_api::services::BlockingRule;
+pub(super) use rows::{RuleContext, edit_link, rule_rows};
+pub(super) use sentences::{clause_sentence, code_list};
 
 use crate::html::Html;
 use crate::page::{PageAnswer, PageResult};
 use crate::request::PageRequest;
 
-pub(super) async fn open(_request: &PageRequest, _path: &[&str]) -> PageResult {
-    PageAnswer::not_found()
+pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
+    match path {
+        [] => list::show(request).await,
+        [key, "switch"] => switch::review(request, key).await,
+        _ => PageAnswer::not_found(),
+    }
 }
 
 /// The form of an intent, such as a new time-out.
-pub(super) async fn intent(_request: &PageRequest) -> PageResult {
-    PageAnswer::not_found()
+pub(super) async fn intent(request: &PageRequest) -> PageResult {
+    intent::review(request).await
 }
 
 /// The before-and-after table of a change of rules, with a check box that is required if it cuts consumers off.
-pub(super) fn effect(_request: &PageRequest, _effect: &ChangeEffect) -> Html {
-    Html::default()
+pub(super) fn effect(request: &PageRequest, effect: &ChangeEffect) -> Html {
+    effect::table(request, effect)
+}
+
+/// Says how a rule leaves consumers without a provider.
+pub(super) fn blocking_cause(request: &PageRequest, rule: &BlockingRule) -> Html {
+    blocking::cause(request, rule)
 }

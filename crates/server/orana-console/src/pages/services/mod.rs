@@ -1,8 +1,109 @@
-//! To be written.
+//! The list of services, and one service with its tabs.
 
+mod comparison;
+mod consumers;
+mod graph;
+mod list;
+mod notices;
+mod removal;
+mod routing;
+mod service;
+mod summary;
+mod tabs;
+
+use orana_api::services::{Service, ServiceState};
+
+use crate::html::Html;
 use crate::page::{PageAnswer, PageResult};
 use crate::request::PageRequest;
+use crate::ui::{self, Level};
 
-pub(super) async fn open(_request: &PageRequest, _path: &[&str]) -> PageResult {
-    PageAnswer::not_found()
+pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
+    match path {
+        [] => Box::pin(list::show(request)).await,
+        [id] => Box::pin(service::show(request, id, "")).await,
+        [id, "compare"] => Box::pin(comparison::show(request, id)).await,
+        [id, "remove"] => Box::pin(removal::review(request, id)).await,
+        [id, tab] => Box::pin(service::show(request, id, tab)).await,
+        _ => PageAnswer::not_found(),
+    }
+}
+
+/// The state of a service with its shape and colour.
+pub(super) fn state_label(request: &PageRequest, state: ServiceState) -> Html {
+    ui::state(state_level(state), request.label("services-state", state))
+}
+
+/// A Dubbo interface without package, version and group; any other name without group and namespace.
+pub(super) fn short_name(id: &str) -> String {
+    let name = id.split('@').next().unwrap_or_default();
+    match name.split_once(':') {
+        Some((interface, _)) => interface.rsplit('.').next().unwrap_or_default().to_owned(),
+        None => name.to_owned(),
+    }
+}
+
+fn state_level(state: ServiceState) -> Level {
+    match state {
+        ServiceState::Blocked | ServiceState::NoProvider => Level::Down,
+        ServiceState::Degraded => Level::Warn,
+        ServiceState::Ok => Level::Ok,
+        ServiceState::Unused | ServiceState::Unknown => Level::Idle,
+    }
+}
+
+/// Whether failed calls are the worst that can be said of a service.
+fn has_failing_calls(service: &Service) -> bool {
+    service.calls_fail && state_level(service.state) != Level::Down
+}
+
+/// The level and the words for the state of a service, with its calls.
+fn verdict(request: &PageRequest, service: &Service) -> (Level, Html) {
+    if has_failing_calls(service) {
+        return (Level::Down, request.say("services-calls-fail").html());
+    }
+    let label = request.label("services-state", service.state);
+    (state_level(service.state), label.html())
+}
+
+/// The instances that take no calls although nobody has taken them out.
+fn failing_instances(service: &Service) -> usize {
+    service
+        .providers
+        .saturating_sub(service.taking_calls + service.withdrawn)
+}
+
+fn health_cells(service: &Service) -> Html {
+    ui::health(&[
+        (Level::Ok, service.taking_calls),
+        (Level::Idle, service.withdrawn),
+        (Level::Down, failing_instances(service)),
+    ])
+}
+
+/// The names by which users know the protocols of the calls of a service.
+fn protocol_names(service: &Service) -> Vec<String> {
+    let name = |scheme: &String| match scheme.as_str() {
+        "dubbo" => "Dubbo".to_owned(),
+        "tri" => "Triple".to_owned(),
+        "grpc" => "gRPC".to_owned(),
+        other => other.to_uppercase(),
+    };
+    service.protocols.iter().map(name).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_interface_loses_its_package() {
+        for (id, expected) in [
+            ("com.shop.StockService:1.0.0:", "StockService"),
+            ("com.shop.StockService::@DEFAULT_GROUP@dev", "StockService"),
+            ("search.shop.com@SHOP@dev", "search.shop.com"),
+        ] {
+            assert_eq!(short_name(id), expected);
+        }
+    }
 }
