@@ -33,6 +33,7 @@ pub struct DubboRegistryClient {
     stream: TcpStream,
     held: BytesMut,
     package: JavaPackage,
+    interface: &'static str,
     next: i64,
     notifications: VecDeque<NotifiedList>,
 }
@@ -65,9 +66,17 @@ impl DubboRegistryClient {
             stream,
             held: BytesMut::new(),
             package,
+            interface: package.registry_service(),
             next: 1,
             notifications: VecDeque::new(),
         })
+    }
+
+    /// Sends one `count://` URL to the monitor at this port, whose calls have the same form.
+    pub fn report_calls(port: u16, url: &str) -> Result<()> {
+        let mut client = DubboRegistryClient::connect(port, JavaPackage::Apache)?;
+        client.interface = "org.apache.dubbo.monitor.MonitorService";
+        client.call("collect", url, None).map(drop)
     }
 
     /// Registers a URL and waits for the response.
@@ -157,13 +166,13 @@ impl DubboRegistryClient {
         let url = ServiceUrl::parse(url)?;
         let package = self.package;
         let mut types = vec![package.url_class()];
-        let mut attachments = BTreeMap::from([("path", package.registry_service().to_owned())]);
+        let mut attachments = BTreeMap::from([("path", self.interface.to_owned())]);
         if let Some(listener) = listener {
             types.push(package.notify_listener());
             attachments.insert("sys_callback_arg-1", listener.to_string());
         }
         let descriptor = ParameterDescriptor::from_java_names(types);
-        let head = InvocationHead::new(package.registry_service(), None, method, descriptor);
+        let head = InvocationHead::new(self.interface, None, method, descriptor);
         let id = self.next;
         self.next += 1;
         let mut out = BytesMut::new();

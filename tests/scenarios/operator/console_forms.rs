@@ -36,13 +36,13 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
         ensure!(!browser.html.contains(PASSWORD));
 
         browser.submit(
-            "/addresses/10.0.0.1",
-            "drain",
+            "/addresses/drain?address=10.0.0.1",
+            "confirm",
             &[("for", "30m"), ("reason", "deployment")],
         )?;
-        browser.shows(&["Drained", "deployment", "By ada"])?;
+        browser.shows(&["Drained", "deployment", "ada started it"])?;
         browser.open(STOCK_PAGE)?.shows(&["Degraded (1 of 2)"])?;
-        browser.submit("/addresses/10.0.0.1", "bring_back", &[])?;
+        browser.submit("/addresses/undrain?address=10.0.0.1", "confirm", &[])?;
         browser.open(STOCK_PAGE)?.shows(&["2 of 2 instances take calls"])?;
 
         check_intents(&mut browser)?;

@@ -10,5 +10,6 @@ mod dubbo_intents;
 mod dubbo_monitor;
 mod governance_explain;
 mod import;
+mod instances;
 mod one_truth;
 mod openapi;

@@ -21,7 +21,7 @@ const POLL_TIME: TimeSpan = TimeSpan(Duration::from_secs(1));
 #[command(after_help = "Without -n, the address is drained in all namespaces.")]
 pub(crate) struct DrainCommand {
     /// The host or instance. Without it, the drains are listed
-    #[arg(value_name = "HOST[:PORT]", value_parser = parse_address)]
+    #[arg(value_name = "HOST[:PORT]", value_parser = parse_drain)]
     address: Option<String>,
     /// End the drain after this time, such as 30m
     #[arg(long = "for", value_name = "TIME", requires = "address")]
@@ -48,6 +48,14 @@ pub(crate) struct DrainCommand {
     namespace: NamespaceArgs,
     #[command(flatten)]
     client: OperatorArgs,
+}
+
+/// An address, or the id of a drain in one namespace: `ADDRESS@NAMESPACE`.
+fn parse_drain(text: &str) -> Result<String, &'static str> {
+    match text.split_once('@') {
+        Some((address, namespace)) => Ok(format!("{}@{namespace}", parse_address(address)?)),
+        None => parse_address(text),
+    }
 }
 
 impl DrainCommand {
@@ -95,7 +103,7 @@ impl DrainCommand {
         })?;
         let rows = list.drains.iter().map(|drain| {
             row([
-                &drain.address,
+                &drain.id,
                 &drain.services,
                 &Time(drain.at),
                 &drain.until.map(Time),

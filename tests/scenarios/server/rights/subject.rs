@@ -79,6 +79,8 @@ impl Subject {
         template
             .replace("{name}", &self.name)
             .replace("{host}", &self.host)
+            // A refusal quotes the path of its request, which must not look like the secret.
+            .replace("{escaped-host}", &self.host.replace('.', "%2E"))
             .replace("{node}", &self.node)
             .replace("{directory}", &percent::encode(self.directory()))
             .replace("{url}", &url)

@@ -335,3 +335,5 @@ applications-service-blocked = Blocked by a rule
 applications-service-no-provider = No provider
 applications-service-unused = Unused
 applications-service-unknown = Unknown
+instances-weight-and-share = { $weight } <span class="muted">· { $share } of calls</span>
+instances-weight-by-rule = { $weight } <span class="muted">by a rule · { $share }</span>

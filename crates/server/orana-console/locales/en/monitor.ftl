@@ -34,7 +34,7 @@ monitor-zoom-in = Zoom in
 monitor-as-table = The same as a table
 monitor-time = Time
 monitor-setup = How to get statistics of calls
-monitor-setup-reports = Dubbo 2.6 to 3.2 and the Rust SDK send reports once a minute. Start the server with the setting <code>monitor</code>, and give each application this property:
+monitor-setup-reports = Dubbo 2.6 to 3.2 and the Rust SDK send reports once a minute. Start the server with <code>--monitor 127.0.0.1:7070</code>, and give each application this property. Outside of the default namespace, set <code>dubbo.monitor.address</code> to that address instead.
 monitor-setup-prometheus = Dubbo 3.3 has metrics for Prometheus instead. Let Prometheus find the processes here, and give its address to the server as the setting <code>prometheus</code>:
 
 ## Charts

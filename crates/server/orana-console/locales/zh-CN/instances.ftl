@@ -317,3 +317,5 @@ applications-service-blocked = 被规则阻断
 applications-service-no-provider = 无提供者
 applications-service-unused = 未使用
 applications-service-unknown = 未知
+instances-weight-and-share = { $weight } <span class="muted">· 流量占比 { $share }</span>
+instances-weight-by-rule = { $weight } <span class="muted">由规则设置 · { $share }</span>

@@ -31,7 +31,7 @@ monitor-zoom-in = 放大
 monitor-as-table = 以表格查看
 monitor-time = 时间
 monitor-setup = 如何获得调用统计
-monitor-setup-reports = Dubbo 2.6 至 3.2 及 Rust SDK 每分钟上报一次。请为服务端设置 <code>monitor</code>，并为每个应用添加以下属性：
+monitor-setup-reports = Dubbo 2.6 至 3.2 及 Rust SDK 每分钟上报一次。请使用 <code>--monitor 127.0.0.1:7070</code> 启动服务端，并为每个应用添加以下属性。在默认命名空间之外，请改为将 <code>dubbo.monitor.address</code> 设为该地址。
 monitor-setup-prometheus = Dubbo 3.3 改为提供 Prometheus 指标。请让 Prometheus 从此处发现进程，并通过设置 <code>prometheus</code> 将其地址告知服务端：
 
 ## Charts

@@ -18,7 +18,7 @@ use orana_state::{
 };
 
 use super::instances::{owner_of, provider_at, setting_change};
-use super::{ServiceRef, find_service, parse_address};
+use super::{ServiceRef, find_service, may_read_details, parse_address};
 use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -75,7 +75,8 @@ fn service_for(
             service = id
         )));
     }
-    if existing.is_some_and(|service| provider_at(service, address).is_ok()) {
+    // The registration of a protected service is refused later.
+    if existing.is_some_and(|service| may_read_details(service, caller) && provider_at(service, address).is_ok()) {
         return Err(OperationError::conflict(message!(
             "instance-exists",
             "`{address}` is an instance of `{service}` already",

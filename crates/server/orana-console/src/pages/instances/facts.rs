@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use orana_api::Protocol;
 use orana_api::instance_details::{InstanceDetails, StateCause};
-use orana_api::processes::InstanceState;
 use orana_api::services::HealthCheck;
+use orana_api::traffic::{InstanceShare, WeightCause};
 
 use crate::html::Html;
 use crate::request::PageRequest;
@@ -19,13 +19,13 @@ pub(super) struct Figure {
     pub(super) remark: Html,
 }
 
-/// `ruled_weight` is the weight that rules give the instance.
-pub(super) fn figures(request: &PageRequest, details: &InstanceDetails, ruled_weight: Option<f64>) -> [Figure; 5] {
+/// `share` is what consumers make of the instance.
+pub(super) fn figures(request: &PageRequest, details: &InstanceDetails, share: Option<&InstanceShare>) -> [Figure; 5] {
     [
         own_status(request, details),
         sign_of_life(request, details),
         registration(request, details),
-        weight(request, details, ruled_weight),
+        weight(request, details, share),
         running(request, details),
     ]
 }
@@ -131,12 +131,11 @@ fn registration(request: &PageRequest, details: &InstanceDetails) -> Figure {
     }
 }
 
-fn weight(request: &PageRequest, details: &InstanceDetails, ruled_weight: Option<f64>) -> Figure {
-    let effective = if details.process.takes_calls || details.process.state == InstanceState::Suspect {
-        ruled_weight.or(details.process.weight).unwrap_or_default()
-    } else {
-        0.0
-    };
+fn weight(request: &PageRequest, details: &InstanceDetails, share: Option<&InstanceShare>) -> Figure {
+    let effective = share
+        .map(|share| share.weight)
+        .or(details.process.weight)
+        .unwrap_or_default();
     let registered = ui::number(details.registered_weight);
     let remark = match details.process.weight {
         Some(set) if set != details.registered_weight => {
@@ -144,9 +143,14 @@ fn weight(request: &PageRequest, details: &InstanceDetails, ruled_weight: Option
         }
         _ => request.say("instances-weight-registered"),
     };
+    let value = match share.and_then(|share| share.cause) {
+        Some(WeightCause::Rule) => request.say("instances-weight-by-rule"),
+        _ => request.say("instances-weight-and-share"),
+    };
+    let value = value.with("share", ui::percent(share.map_or(0.0, |share| share.share)));
     Figure {
         label: request.say("instances-effective-weight"),
-        value: Html::text(ui::number(effective)),
+        value: value.with("weight", ui::number(effective)).html(),
         remark: remark.with("weight", registered).html(),
     }
 }

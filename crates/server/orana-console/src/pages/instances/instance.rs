@@ -6,6 +6,7 @@ use orana_api::instance_details::{InstanceDetails, MetadataEntry, StateCause};
 use orana_api::journal::{JournalEntry, ListJournal};
 use orana_api::processes::ListState;
 use orana_api::services::{GetService, ListConsumers, Service, ServiceKind};
+use orana_api::traffic::GetTraffic;
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Side};
 
 use super::facts::{self, Figure};
@@ -69,6 +70,12 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
         ..GetService::default()
     };
     let service = request.call_quietly(&query).await?.service;
+    let query = GetTraffic {
+        id: details.service.clone(),
+        ..GetTraffic::default()
+    };
+    let shares = request.call_quietly(&query).await?.shares;
+    let share = shares.iter().find(|share| share.address == details.process.address);
     let mut entries = journal_of(request, &details.process.address).await?;
     entries.retain(|entry| entry.service == service.interface || entry.service == details.process.application);
     entries.truncate(SHOWN_ENTRIES);
@@ -82,7 +89,7 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
         request,
         details: &details,
         service: &service,
-        figures: facts::figures(request, &details, None),
+        figures: facts::figures(request, &details, share),
         delivery,
         timeline: journal::timeline(request, &entries),
         changes: if audited.is_empty() {
