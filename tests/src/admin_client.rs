@@ -68,7 +68,7 @@ impl AdminClient {
         let mut command = Command::new(paths::orana_binary()?);
         command
             .args(arguments.split(' '))
-            .args(["--http", &format!("127.0.0.1:{}", self.port)]);
+            .args(["--server", &format!("127.0.0.1:{}", self.port)]);
         let output = command.env_remove("ORANA_BIN").output()?;
         ensure!(
             output.status.success(),

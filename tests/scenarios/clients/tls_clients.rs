@@ -227,7 +227,7 @@ fn required_certificates_keep_out_all_other_clients() {
         let (code, text) = orana(&[&["get", "/known", "--zookeeper", &server.address()], &identity[..]].concat())?;
         ensure!((code, &*text) == (Some(0), "yes\n"), "{text}");
         let http = format!("https://{}", server.admin());
-        let (code, text) = orana(&[&["status", "--http", &http], &identity[..]].concat())?;
+        let (code, text) = orana(&[&["status", "--server", &http], &identity[..]].concat())?;
         ensure!(code == Some(0), "{text}");
 
         let runtime = tokio::runtime::Runtime::new()?;

@@ -63,7 +63,7 @@ fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
         let address = cluster.server(followers[0]).admin().to_string();
         let file = scenario.dir().join("backup");
         let text = thread::scope(|scope| {
-            let saving = scope.spawn(|| orana(&["backup", "--http", &address], &file));
+            let saving = scope.spawn(|| orana(&["backup", "--server", &address], &file));
             cluster.kill(&[leader])?;
             saving.join().map_err(|_| anyhow::anyhow!("a thread panicked"))?
         })?;

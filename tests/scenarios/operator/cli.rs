@@ -68,7 +68,7 @@ fn check_services(scenario: &TestScenario) -> Result<()> {
     )?;
     let admin = server.admin().to_string();
 
-    let (code, out) = orana(&["services", "--json", "--http", &admin])?;
+    let (code, out) = orana(&["services", "--json", "--server", &admin])?;
     let list: Value = serde_json::from_str(&out)?;
     ensure!(code == Some(0) && list["total"] == 1, "{out}");
     let cart = json!({
@@ -78,7 +78,7 @@ fn check_services(scenario: &TestScenario) -> Result<()> {
     });
     ensure!(list["services"] == json!([cart]), "{out}");
 
-    let (code, out) = orana(&["status", "--json", "--http", &admin])?;
+    let (code, out) = orana(&["status", "--json", "--server", &admin])?;
     let status: Value = serde_json::from_str(&out)?;
     ensure!(
         code == Some(0) && status["role"].is_string() && status["version"].is_string(),

@@ -142,7 +142,7 @@ impl Registries {
         ]);
         command.args(["--zookeeper", &self.orana.address()]);
         command
-            .args(["--http", &self.orana.admin().to_string()])
+            .args(["--server", &self.orana.admin().to_string()])
             .args(arguments);
         Ok(command)
     }
@@ -330,7 +330,7 @@ fn a_node_is_still_followed_after_a_lost_connection() {
             "--from",
             &format!("zookeeper://{}", proxy.address()),
         ]);
-        command.args(["--zookeeper", &orana.address(), "--http", &orana.admin().to_string()]);
+        command.args(["--server", &orana.admin().to_string()]);
         let mut import = PeerProcess::start(command, "import", LogFile::new(scenario.dir().join("import.log")))?;
         import.wait_for("imported", CHANGE_TIMEOUT)?;
         let change = |text: &str| {
@@ -372,7 +372,7 @@ fn disabled_instances_of_nacos_are_copied_or_reported() {
             let import = || {
                 let mut command = Command::new(paths::orana_binary()?);
                 command.args(["import", "--from", &format!("nacos://{}", nacos.address())]);
-                run_import(command.args(["--http", &orana.admin().to_string()]))
+                run_import(command.args(["--server", &orana.admin().to_string()]))
             };
             let (code, _, messages) = import()?;
             ensure!(code == Some(0) && !messages.contains("cart"), "{messages}");
@@ -426,7 +426,7 @@ fn configurations_and_instances_of_nacos_are_copied() {
         let import = |arguments: &[&str]| {
             let mut command = Command::new(paths::orana_binary()?);
             command.args(["import", "--from", &format!("nacos://{}", nacos.address())]);
-            run_import(command.args(["--http", &orana.admin().to_string()]).args(arguments))
+            run_import(command.args(["--server", &orana.admin().to_string()]).args(arguments))
         };
         let (code, summary, messages) = import(&[])?;
         ensure!(code == Some(0), "{messages}");
@@ -490,7 +490,7 @@ fn instances_of_eureka_are_copied() {
             "--from",
             &format!("eureka://{CREDENTIALS}@{}", eureka.address()),
         ]);
-        let (code, summary, messages) = run_import(command.args(["--http", &orana.admin().to_string()]))?;
+        let (code, summary, messages) = run_import(command.args(["--server", &orana.admin().to_string()]))?;
         ensure!(code == Some(0), "{messages}");
         ensure_contains(&summary, " 1 live registrations")?;
         let list = orana.http_request("GET", "/v1/instances/cart", "")?;

@@ -385,7 +385,7 @@ fn operators_see_the_weight_that_dubbo_consumers_use() {
         registry.register_nodes(&[provider(1, "&weight=200")])?;
         let instance = format!("PUT /v1/{SERVICE}/instances/10.0.0.1:20880");
         let refusal = registry.api.expect(409, &instance, json!({"weight": 7}))?;
-        ensure!(refusal.to_string().contains("orana change weight"));
+        ensure!(refusal.to_string().contains("orana rule set weight"));
 
         // Nacos resets a weight that the request does not name.
         let update = format!("PUT /nacos/v1/ns/instance?serviceName=providers:{STOCK}::&ip=10.0.0.1&port=20880");

@@ -16,7 +16,7 @@ use crate::scripted::orana;
 
 /// Runs `orana cluster` against this server.
 fn cluster(server: &Server, arguments: &[&str]) -> (i32, String, String) {
-    orana(&[&["cluster", "--http", server.address("http")], arguments].concat())
+    orana(&[&["cluster", "--server", server.address("http")], arguments].concat())
 }
 
 fn document(server: &Server) -> Value {
@@ -74,7 +74,7 @@ fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
     let foreign = Server::start_with_data(&data[1], &joining);
     grown.signal(Signal::CONT);
     let start = Instant::now();
-    while !orana(&["status", "--check", "ready", "--http", foreign.address("http")])
+    while !orana(&["status", "--check", "ready", "--server", foreign.address("http")])
         .2
         .contains("belongs to cluster")
     {
@@ -109,7 +109,7 @@ fn the_peer_port_refuses_connections_until_the_state_is_loaded() {
     thread::scope(|scope| {
         // This server waits for the lock of the data directory.
         let starting = scope.spawn(|| Server::start_with_data(&data, &["--peer", &peer, "--http", &http]));
-        while orana(&["status", "--check", "live", "--http", &http]).0 != 0 {
+        while orana(&["status", "--check", "live", "--server", &http]).0 != 0 {
             assert!(!starting.is_finished(), "the server has ended");
             thread::sleep(Duration::from_millis(20));
         }

@@ -163,7 +163,7 @@ fn the_kubernetes_manifest_agrees_with_itself_and_with_the_server() {
     for probe in ["livenessProbe", "readinessProbe"] {
         let path = text(container, &format!("/{probe}/httpGet/path"));
         let check = path.strip_prefix("/health/").expect("a health check");
-        let (code, _, error) = orana(&["status", "--check", check, "--http", server.address("http")]);
+        let (code, _, error) = orana(&["status", "--check", check, "--server", server.address("http")]);
         assert_eq!(code, 0, "{error}");
         assert_eq!(text(container, &format!("/{probe}/httpGet/port")), "http");
     }
@@ -215,7 +215,7 @@ fn the_commands_of_the_container_work() {
     );
     let server = Server::start("deployment-container", &["--http", "127.0.0.1:0"]);
     let check: Vec<&str> = check[1..].iter().map(String::as_str).collect();
-    let (code, _, error) = orana(&[&check[..], &["--http", server.address("http")]].concat());
+    let (code, _, error) = orana(&[&check[..], &["--server", server.address("http")]].concat());
     assert_eq!(code, 0, "{error}");
 
     // What is copied from the repository exists, and the compiler is new enough.

@@ -57,7 +57,7 @@ fn the_commands_use_tls_and_client_certificates() {
     });
     let https = format!("https://{http}");
     for address in [http, &https] {
-        let (code, _, error) = orana(&[&["status", "--http", address], &identity[..]].concat());
+        let (code, _, error) = orana(&[&["status", "--server", address], &identity[..]].concat());
         assert_eq!(code, 0, "{error}");
     }
     let (code, text, error) = orana(&[&["ls", "/", "--zookeeper", zookeeper], &identity[..]].concat());
@@ -69,19 +69,28 @@ fn the_commands_use_tls_and_client_certificates() {
         assert_eq!(code, 3, "{error}");
     }
     // The session has ended with the command.
-    let (_, text, _) = orana(&[&["status", "--json", "--http", http], &identity[..]].concat());
+    let (_, text, _) = orana(&[&["status", "--json", "--server", http], &identity[..]].concat());
     assert!(
         text.contains("\"leases\":0") || text.contains("\"leases\": 0"),
         "{text}"
     );
 
-    let (code, _, error) = orana(&["status", "--http", http]);
+    // On the machine of the member, no argument is needed.
+    for command in [
+        &["status"][..],
+        &["services", "--applications"],
+        &["status", "--check", "ready"],
+    ] {
+        let (code, _, error) = orana(&[command, &["--server", http]].concat());
+        assert_eq!(code, 0, "{command:?}: {error}");
+    }
+    let (code, _, error) = orana(&["status", "--server", &format!("http://{http}")]);
     assert!(code != 0 && error.contains("this port requires TLS"), "{error}");
-    let (code, _, error) = orana(&["status", "--http", http, "--ca", &ca]);
+    let (code, _, error) = orana(&["status", "--server", http, "--ca", &ca]);
     assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
     let (code, _, error) = orana(&["ls", "/", "--zookeeper", zookeeper, "--ca", &ca]);
     assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
-    assert_ne!(orana(&["ls", "/", "--zookeeper", zookeeper]).0, 0);
+    assert_eq!(orana(&["ls", "/", "--zookeeper", zookeeper]).0, 0);
     let registry = format!("zookeeper://{zookeeper}?ssl-enabled=true&ssl-ca={ca}");
     let (code, _, error) = orana(&["providers", "com.shop.Cart", "--registry", &registry]);
     assert!(code != 0 && error.contains("CertificateRequired"), "{error}");

@@ -20,7 +20,7 @@ fn a_signal_stops_the_server_with_exit_code_zero() {
 fn acknowledged_registrations_survive_kill_9() {
     let settings = ["--http", "127.0.0.1:0"];
     let instance = |server: &Server, arguments: &[&str]| {
-        let (code, out, error) = orana(&[&["instance"], arguments, &["--http", server.address("http")]].concat());
+        let (code, out, error) = orana(&[&["instance"], arguments, &["--server", server.address("http")]].concat());
         assert_eq!(code, 0, "{error}");
         out
     };

@@ -189,7 +189,7 @@ fn orana(server: &Server, arguments: &[&str]) -> Command {
     command
         .arg("instance")
         .args(arguments)
-        .args(["--http", server.address("http")]);
+        .args(["--server", server.address("http")]);
     command
 }
 

@@ -3,12 +3,15 @@
 mod backup;
 mod cluster;
 mod default_ports;
+mod demo;
 mod deployment;
 mod encrypted;
 mod ending;
+mod frame;
 mod governance;
 mod http_api;
 mod monitors;
+mod names;
 mod operations_page;
 mod peers;
 mod questions;

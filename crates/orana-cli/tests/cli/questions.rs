@@ -140,7 +140,7 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
         )])
         .0
     };
-    let (code, out, notes) = orana(&["services", "--http", &script()]);
+    let (code, out, notes) = orana(&["services", "--server", &script()]);
     assert_eq!(code, 0);
     assert_eq!(
         out,
@@ -152,7 +152,7 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
         notes.contains("is no provider: its name has a broken escape: `%9d%b`"),
         "{notes}"
     );
-    let (_, out, _) = orana(&["services", "--json", "--http", &script()]);
+    let (_, out, _) = orana(&["services", "--json", "--server", &script()]);
     let expected = json!({"total": 2, "services": [
         {"interface": "com.a.Greeter", "group": "blue", "version": "1.0.0", "providers": 2, "consumers": 11,
             "id": "com.a.Greeter:1.0.0:blue", "namespace": "public", "registry_group": "DEFAULT_GROUP",
@@ -178,7 +178,7 @@ fn the_providers_of_a_server_have_their_health_and_their_exact_weight() {
         vec![service("a.Shop", 1, 0), service("a.ShopCart", 1, 0)],
     );
     let (address, _) = http(vec![services, page_of("instances", 1, vec![instance])]);
-    let (code, out, error) = orana(&["providers", "a.Shop", "--http", &address]);
+    let (code, out, error) = orana(&["providers", "a.Shop", "--server", &address]);
     assert_eq!((code, out.lines().count()), (0, 2), "{out}{error}");
     assert!(
         out.contains(" 2.5 ") && out.ends_with("switched_off by ada at 1970-01-01T00:01:00Z\n"),
@@ -190,7 +190,7 @@ fn the_providers_of_a_server_have_their_health_and_their_exact_weight() {
 fn all_pages_are_fetched() {
     let page = |count: usize| page_of("services", 501, vec![service("i", 1, 0); count]);
     let (address, request_lines) = http(vec![page(500), page(1)]);
-    let (code, out, _) = orana(&["services", "--http", &address]);
+    let (code, out, _) = orana(&["services", "--server", &address]);
     assert_eq!((code, out.lines().count()), (0, 502));
     assert_eq!(
         request_lines.iter().collect::<Vec<_>>(),
@@ -200,7 +200,7 @@ fn all_pages_are_fetched() {
         ]
     );
     let (address, request_lines) = http(vec![page(3)]);
-    let (_, out, _) = orana(&["services", "--page", "7", "--size", "3", "--http", &address]);
+    let (_, out, _) = orana(&["services", "--page", "7", "--size", "3", "--server", &address]);
     assert!(out.ends_with("3 of 501 services\n"), "{out}");
     assert_eq!(
         request_lines.iter().collect::<Vec<_>>(),
@@ -213,23 +213,23 @@ fn status_shows_unknown_fields_as_well() {
     let body = r#"{"role": "leader", "disk": {"free": 7}}"#;
     let script = || http(vec![(200, body.into())]).0;
     assert_eq!(
-        orana(&["status", "--http", &script()]).1,
+        orana(&["status", "--server", &script()]).1,
         "role    leader\n\ndisk\n  free  7 B\n"
     );
-    assert_eq!(json(&orana(&["status", "--json", "--http", &script()]).1), json(body));
+    assert_eq!(json(&orana(&["status", "--json", "--server", &script()]).1), json(body));
 }
 
 #[test]
 fn an_unavailable_or_invalid_admin_api_is_reported() {
     let refused = http(vec![(503, "still loading\n".into())]).0;
-    let (code, _, error) = orana(&["status", "--http", &refused]);
+    let (code, _, error) = orana(&["status", "--server", &refused]);
     assert!(
         code == 1 && error.contains("503") && error.contains("still loading"),
         "{error}"
     );
     let other = http(vec![(200, "<html>".into())]).0;
-    assert_eq!(orana(&["status", "--http", &other]).0, 1);
-    let (code, _, error) = orana(&["status", "--http", "127.0.0.1:1"]);
+    assert_eq!(orana(&["status", "--server", &other]).0, 1);
+    let (code, _, error) = orana(&["status", "--server", "127.0.0.1:1"]);
     assert!(code == 4 && error.contains("127.0.0.1:1"), "{error}");
 }
 

@@ -1,33 +1,12 @@
 //! Tests commands that query registries, also several at once: tables, JSON and exit codes. No server is
 //! running.
 
-use std::process::Command;
-
 use serde_json::Value;
+
+use crate::scripted::{orana, orana_with};
 
 /// An address without a server.
 const DEAD: &str = "zookeeper://127.0.0.1:1?timeout=400";
-
-/// Runs the binary without environment variables. Returns exit code, standard output and standard error.
-fn orana(arguments: &[&str]) -> (i32, String, String) {
-    orana_with(&[], arguments)
-}
-
-/// Runs the binary with only these environment variables.
-fn orana_with(variables: &[(&str, &str)], arguments: &[&str]) -> (i32, String, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_orana"))
-        .args(arguments)
-        .env_clear()
-        .envs(variables.iter().copied())
-        .output()
-        .expect("the binary runs");
-    let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
-    (
-        output.status.code().expect("an exit code"),
-        text(output.stdout),
-        text(output.stderr),
-    )
-}
 
 #[test]
 fn an_unknown_scheme_is_rejected_with_the_supported_ones() {

@@ -24,9 +24,15 @@ pub(crate) enum ScriptedReply {
 
 /// Runs the binary without environment variables. Returns exit code, standard output and standard error.
 pub(crate) fn orana(arguments: &[&str]) -> (i32, String, String) {
+    orana_with(&[], arguments)
+}
+
+/// Like [`orana`], with only these environment variables.
+pub(crate) fn orana_with(variables: &[(&str, &str)], arguments: &[&str]) -> (i32, String, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_orana"))
         .args(arguments)
         .env_clear()
+        .envs(variables.iter().copied())
         .output()
         .expect("the binary runs");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");

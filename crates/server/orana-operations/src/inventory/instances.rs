@@ -243,7 +243,7 @@ impl Operations {
             return Err(OperationError::conflict(message!(
                 "dubbo-parameters",
                 "Dubbo consumers take weight and parameters from the URL of a provider and from rules; use \
-                 `orana change weight`, or write a rule",
+                 `orana rule set weight`, or write a rule",
             )));
         }
         self.catalog
