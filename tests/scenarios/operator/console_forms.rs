@@ -41,9 +41,11 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
             &[("for", "30m"), ("reason", "deployment")],
         )?;
         browser.shows(&["Drained", "deployment", "ada started it"])?;
-        browser.open(STOCK_PAGE)?.shows(&["Degraded (1 of 2)"])?;
+        browser
+            .open(STOCK_PAGE)?
+            .shows(&["Degraded", "1 of 2 takes calls", "by the drain"])?;
         browser.submit("/addresses/undrain?address=10.0.0.1", "confirm", &[])?;
-        browser.open(STOCK_PAGE)?.shows(&["2 of 2 instances take calls"])?;
+        browser.open(STOCK_PAGE)?.shows(&["2 of 2 take calls"])?;
 
         check_intents(&mut browser)?;
         check_editor(&mut browser)?;
@@ -65,25 +67,37 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
 fn check_intents(browser: &mut Browser) -> Result<()> {
     let timeout = format!("/change?intent=timeout&service={STOCK}");
     browser
-        .submit(&timeout, "publish", &[("timeout", "soon")])?
-        .shows(&["`timeout`: expected", "value=\"soon\""])?;
+        .open(&timeout)?
+        .shows(&["Now: <b>1 s</b>", "value=\"reserve\""])?;
     browser
-        .submit(&timeout, "publish", &[("timeout", "2500")])?
-        .shows(&["<ins>", "timeout: 2500"])?;
-    let change = browser.path.clone();
+        .submit(&timeout, "confirm", &[("timeout", "soon")])?
+        .shows(&["is not valid here", "value=\"soon\""])?;
     browser
-        .submit(&change, "undo", &[])?
-        .shows(&["<del>", "timeout: 2500"])?;
+        .submit(&timeout, "confirm", &[("timeout", "2500"), ("method", "fnid")])?
+        .shows(&["No provider has a method <code>fnid</code>", "name=\"accept\""])?;
+    browser
+        .submit(&timeout, "preview", &[("timeout", "2500")])?
+        .shows(&["checkout", "time-out <b>2.5 s</b>"])?;
+    browser
+        .submit(&timeout, "confirm", &[("timeout", "2500")])?
+        .shows(&["Calls time out after <b>2.5 s</b>", "1 in force"])?;
+    browser
+        .submit(&timeout, "confirm", &[("remove", "true")])?
+        .shows(&["No rule changes the calls"])?;
 
     let route = format!("/change?intent=route&service={STOCK}");
-    let fields = [("then", "region=nowhere"), ("force", "true"), ("confirm", STOCK)];
+    let fields = [("then", "region=nowhere"), ("force", "true"), ("accept", "true")];
     browser
-        .submit(&route, "publish", &fields[..2])?
-        .shows(&["Consumers that would have no provider: 1"])?;
-    browser.submit(&route, "publish", &fields)?;
+        .submit(&route, "confirm", &fields[..2])?
+        .shows(&["I accept that 1 consumer will have no provider"])?;
+    browser.submit(&route, "confirm", &fields)?.shows(&[
+        "Blocked by a rule",
+        "ada's rule sends checkout to <code>region = nowhere</code>",
+        "Undo the rule",
+    ])?;
     browser
-        .open(STOCK_PAGE)?
-        .shows(&["Blocked by a rule", "checkout@10.0.0.3"])?;
+        .open("/rules")?
+        .shows(&["Leaves 1 consumer without a provider"])?;
     browser.open("/services?state=failing")?.shows(&[STOCK_PAGE])
 }
 
@@ -134,12 +148,12 @@ fn pages_and_commands_show_the_numbers_of_the_api() {
         ensure!(api.command("services")?.contains("degraded (2 of 3)"));
         let mut browser = Browser::new(api.port);
         browser.open(STOCK_PAGE)?.shows(&[
-            "Degraded (2 of 3)",
-            "Switched off",
-            "This entry is no provider",
+            "2 of 3 take calls",
+            "Disabled",
+            "cannot be used by any consumer",
             "%9d%b",
         ])?;
-        browser.open(&format!("{STOCK_PAGE}?tab=consumers"))?;
+        browser.open(&format!("{STOCK_PAGE}/consumers"))?;
         ensure!(browser.html.matches("data-row=").count() == service["consumers"]);
         Ok(())
     });
@@ -160,8 +174,8 @@ fn an_empty_service_is_removed_by_a_command_or_a_form() {
         }
         api.command("services --remove cart")?;
         let mut browser = Browser::new(api.port);
-        browser.open("/services/mail")?.shows(&["Remove this empty service"])?;
-        browser.submit("/services/mail", "remove", &[])?;
+        browser.open("/services/mail")?.shows(&["Remove the service"])?;
+        browser.submit("/services/mail/remove", "confirm", &[])?;
         ensure_fields(&api.get("services")?, json!({"total": 0}))
     });
 }

@@ -13,3 +13,4 @@ mod import;
 mod instances;
 mod one_truth;
 mod openapi;
+mod rule_namespaces;

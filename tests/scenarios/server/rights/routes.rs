@@ -82,6 +82,8 @@ pub(super) const READS: &[(SubjectKind, Route)] = &[
     (Rule, Grpc(GrpcCall::QueryConfig)),
     (Rule, get("GET /nacos/v1/cs/configs?group=dubbo&dataId={name}.tag-router")),
     (Rule, get("GET /v1/rules/{name}.tag-router")),
+    (Rule, get("GET /v1/rules/{name}.tag-router?namespace=public")),
+    (Rule, get("GET /v1/rules?q={name}")),
     (Rule, get("GET /v1/documents{node}")),
     (Metadata, ZooKeeper(ZooKeeperCall::GetData)),
     (Metadata, get("GET /nacos/v1/cs/configs?group=1f&dataId={name}")),
@@ -108,6 +110,7 @@ pub(super) const READS: &[(SubjectKind, Route)] = &[
     (Provider, get("GET /nacos/v1/ns/instance/list?serviceName=providers:{name}::")),
     (Provider, get("GET /v1/instances/{directory}")),
     (Provider, get("GET /v1/services/{name}::/instances")),
+    (Provider, get("GET /v1/services/{name}::/traffic")),
     (Provider, get("GET /v1/journal?subject={name}")),
 ];
 
@@ -134,6 +137,7 @@ pub(super) const WRITES: &[(SubjectKind, Route)] = &[
     (Rule, Http("POST /nacos/v1/cs/configs", "group=dubbo&dataId={name}.tag-router&content={encoded-rule}")),
     (Rule, Http("PUT /v1/rules/{name}.tag-router", "{rule}")),
     (Rule, get("DELETE /v1/rules/{name}.tag-router")),
+    (Rule, Http("POST /v1/rules/{name}.tag-router/switch", r#"{"enabled": false}"#)),
     (Metadata, ZooKeeper(ZooKeeperCall::SetData)),
     (Metadata, Http("POST /nacos/v1/cs/configs", "group=1f&dataId={name}&content={encoded-metadata}")),
     (Metadata, Http("PUT /v1/documents{node}", "forged")),
