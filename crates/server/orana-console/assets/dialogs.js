@@ -67,6 +67,8 @@ document.addEventListener('click', event => {
 
 document.addEventListener('submit', event => {
   const { target: form, submitter } = event;
+  // The browser saves the answer and keeps the page.
+  if (form.matches('[data-download]')) return void setTimeout(() => modal?.close());
   const staysInDialog = modal?.contains(form) && !submitter?.matches('[data-leave]');
   if (!staysInDialog && !submitter?.matches('[data-dialog]')) return;
   event.preventDefault();

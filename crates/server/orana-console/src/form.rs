@@ -1,5 +1,7 @@
 //! Reads the query of a URL and the body of a form.
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use orana_api::{Problem, ProblemCode, message};
 use orana_core::percent;
 
@@ -15,16 +17,34 @@ impl FormValues {
     pub(crate) fn parse(text: &str) -> ApiResult<FormValues> {
         let mut values = Vec::new();
         for pair in text.split('&').filter(|pair| !pair.is_empty()) {
-            if values.len() == MAX_FIELDS {
-                let cause = message!(
-                    "too-many-fields",
-                    "a form has at most {limit} fields",
-                    limit = MAX_FIELDS
-                );
-                return Err(Problem::new(ProblemCode::PayloadTooLarge, cause).into());
-            }
+            check_room(&values)?;
             let (name, value) = pair.split_once('=').unwrap_or((pair, "true"));
             values.push((decode(name)?, decode(value)?));
+        }
+        Ok(FormValues(values))
+    }
+
+    /// The body of a POST. A file in the field `NAME` becomes two values, so that a review can pass it on in hidden
+    /// fields: `NAME` with its content in Base64, and `NAME-name`.
+    pub(crate) async fn read(content_type: &str, body: &[u8]) -> ApiResult<FormValues> {
+        let Ok(boundary) = multer::parse_boundary(content_type) else {
+            return FormValues::parse(&String::from_utf8_lossy(body));
+        };
+        let whole = futures_util::stream::iter([Ok::<_, std::convert::Infallible>(body.to_vec())]);
+        let mut parts = multer::Multipart::new(whole, boundary);
+        let mut values = Vec::new();
+        while let Some(part) = parts.next_field().await.map_err(malformed)? {
+            check_room(&values)?;
+            let name = part.name().unwrap_or_default().to_owned();
+            let file_name = part.file_name().map(str::to_owned);
+            let content = part.bytes().await.map_err(malformed)?;
+            match file_name {
+                Some(file_name) => {
+                    values.push((format!("{name}-name"), file_name));
+                    values.push((name, BASE64_STANDARD.encode(content)));
+                }
+                None => values.push((name, String::from_utf8_lossy(&content).into_owned())),
+            }
         }
         Ok(FormValues(values))
     }
@@ -46,10 +66,23 @@ pub(crate) fn decode_segment(segment: &str) -> ApiResult<String> {
 }
 
 fn decode(text: &str) -> ApiResult<String> {
-    match percent::decode(text) {
-        Ok(decoded) => Ok(decoded.into_owned()),
-        Err(error) => Err(Problem::new(ProblemCode::BadRequest, format!("invalid URL or form: {error}")).into()),
+    Ok(percent::decode(text).map_err(malformed)?.into_owned())
+}
+
+fn malformed(error: impl std::fmt::Display) -> Problem {
+    Problem::new(ProblemCode::BadRequest, format!("invalid URL or form: {error}"))
+}
+
+fn check_room(values: &[(String, String)]) -> ApiResult<()> {
+    if values.len() < MAX_FIELDS {
+        return Ok(());
     }
+    let cause = message!(
+        "too-many-fields",
+        "a form has at most {limit} fields",
+        limit = MAX_FIELDS
+    );
+    Err(Problem::new(ProblemCode::PayloadTooLarge, cause).into())
 }
 
 #[cfg(test)]

@@ -61,6 +61,10 @@ pub(crate) struct Review {
     /// Where Cancel leads without a script.
     pub(crate) back: Link,
     pub(crate) width: ReviewWidth,
+    /// Whether the body has a field for a file.
+    pub(crate) uploads: bool,
+    /// Whether the answer to the main button is a file.
+    pub(crate) downloads: bool,
 }
 
 #[derive(Clone, Copy, Default)]

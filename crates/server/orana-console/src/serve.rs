@@ -105,7 +105,11 @@ async fn read_request(mut context: ConsoleContext, head: &Parts, body: &[u8]) ->
         context.api = context.api.with_header(header::COOKIE, cookie.clone());
     }
     let query = FormValues::parse(head.uri.query().unwrap_or_default())?;
-    let form = if head.method == Method::POST { body } else { &[] };
+    let form = if head.method == Method::POST {
+        FormValues::read(&header_text(head, header::CONTENT_TYPE), body).await?
+    } else {
+        FormValues::default()
+    };
     let language = preference(head, &query, "lang").unwrap_or_else(|| header_text(head, header::ACCEPT_LANGUAGE));
     let scheme = if context.is_encrypted { "https" } else { "http" };
     let host = match head.uri.authority() {
@@ -119,7 +123,7 @@ async fn read_request(mut context: ConsoleContext, head: &Parts, body: &[u8]) ->
         language: Language::choose(&language),
         path: head.uri.path().to_owned(),
         query,
-        form: FormValues::parse(&String::from_utf8_lossy(form))?,
+        form,
         session: Session::default(),
         namespace: DEFAULT_NAMESPACE.to_owned(),
         namespaces: Vec::new(),

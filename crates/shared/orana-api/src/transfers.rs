@@ -201,8 +201,11 @@ pub struct ExportConfigs {
     /// Answers with `archive` instead of `files`.
     #[serde(default)]
     pub zip: bool,
+    /// Answers with the names only. Viewers may ask for that.
+    #[serde(default)]
+    pub dry_run: bool,
 }
-endpoint!(ExportConfigs => ExportedConfigs, POST "/v1/transfers/export", Json);
+endpoint!(ExportConfigs => ExportedConfigs, POST "/v1/transfers/export", Json, dry_run(dry_run));
 
 /// The result of an export.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

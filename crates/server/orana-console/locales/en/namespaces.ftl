@@ -16,3 +16,145 @@ message-transfer-duplicate = Several configurations would get the name { $key } 
 message-archive-unreadable = This is no ZIP file that can be read ({ $reason }).
 message-archive-metadata = The file .metadata.yml is wrong ({ $reason }).
 message-archive-empty = No configuration was found. Each must be a text file GROUP/KEY, without a folder around the groups.
+
+## Namespaces
+
+namespaces-lead = People see the name and the colour; clients use the id. Only an empty namespace can be deleted.
+namespaces-id = Id
+namespaces-id-hint = Clients name it in their settings, and it never changes. Leave it empty for a random one.
+namespaces-description = Description
+namespaces-state = State
+namespaces-instances = Instances
+namespaces-problems = { $count ->
+    [one] 1 problem
+   *[other] { $count } problems
+  }
+namespaces-healthy = Healthy
+namespaces-empty = Empty
+namespaces-new = New namespace
+namespaces-new-hint = Its services, configurations and rules are separate from all others.
+namespaces-create = Create
+namespaces-edit = Edit { $namespace }
+namespaces-edit-hint = The id { $id } stays, so no client notices this.
+namespaces-save = Save
+namespaces-delete = Delete { $namespace }
+namespaces-delete-hint = It has no services and no configurations. If a client uses its id again, it comes back without its name.
+
+## Import, export and clone
+
+transfer-data-id = Data ID
+transfer-group = Group
+transfer-preview = Preview
+transfer-left-out = { $count ->
+    [one] 1 file is left out
+   *[other] { $count } files are left out
+  }
+transfer-left-out-name = { $path } has no name of the form GROUP/KEY.
+transfer-left-out-binary = { $path } is no UTF-8 text.
+transfer-left-out-empty = { $path } is empty.
+transfer-left-out-missing = { $path } is named in the metadata, but there is no such file.
+transfer-left-out-encrypted = { $path } is encrypted, and a file has no place for its key.
+transfer-left-out-protected = A ZooKeeper access list protects { $path }.
+transfer-left-out-generated = Dubbo applications write { $path } by themselves.
+import-title = Import into { $namespace }
+import-hint = Choose a ZIP file that Nacos or Orana has exported. You see a preview before anything changes.
+import-file = ZIP file
+import-directory = The command line also imports a directory:
+export-title = Export from { $namespace }
+export-hint = Orana and Nacos can import the ZIP file. It has passwords in plain text, and no tags, history or gray releases.
+export-button = { $count ->
+    [one] Download 1 configuration
+   *[other] Download { $count } configurations
+  }
+clone-title = Clone from { $namespace }
+clone-plan-title = Clone from { $from } to { $to }
+clone-hint = { $count ->
+    [one] 1 configuration is selected. Type, description, application and tags are copied too.
+   *[other] { $count } configurations are selected. Type, description, application and tags are copied too.
+  }
+clone-hint-all = All configurations and rules are copied, with type, description, application and tags.
+clone-to = To the namespace
+clone-keep-group = Keep each group
+
+## The plan of an import or a clone
+
+plan-summary = { $count ->
+    [one] 1 configuration from { $source }: { $new } new, { $changed } changed, { $same } the same.
+   *[other] { $count } configurations from { $source }: { $new } new, { $changed } changed, { $same } the same.
+  }
+plan-valid = No syntax error was found.
+plan-invalid = { $count ->
+    [one] 1 has a syntax error, which would be copied too.
+   *[other] { $count } have a syntax error, which would be copied too.
+  }
+plan-error-line = Error in line { $line }
+plan-gray-stays = Its gray release stays
+plan-status = Status
+plan-status-new = New
+plan-status-changed = Changed
+plan-status-same = Same
+plan-difference = Difference
+plan-lines = { $count ->
+    [one] 1 line
+   *[other] { $count } lines
+  }
+plan-lines-differ = { $count ->
+    [one] 1 line differs
+   *[other] { $count } lines differ
+  }
+plan-attributes-differ = Only attributes differ
+plan-show-difference = Show the difference of { $key }
+plan-present = Now
+plan-outcome = What happens
+plan-nothing = Nothing
+plan-create = Create
+plan-create-followed = { $count ->
+    [one] Create · 1 listener
+   *[other] Create · { $count } listeners
+  }
+plan-overwrite-followed = { $count ->
+    [one] Overwrite · 1 listener
+   *[other] Overwrite · { $count } listeners
+  }
+plan-stops = Stops everything
+plan-policy = If a data ID exists with another text
+plan-policy-abort = Abort
+plan-policy-skip = Skip
+plan-policy-overwrite = Overwrite
+plan-policy-hint-abort = Write nothing at all
+plan-policy-hint-skip = Keep the present text
+plan-policy-hint-overwrite = The old text stays in history
+plan-aborts = { $count ->
+    [one] 1 text differs, so nothing will be written. Choose Skip or Overwrite.
+   *[other] { $count } texts differ, so nothing will be written. Choose Skip or Overwrite.
+  }
+plan-changes-nothing = Nothing will change.
+plan-no-client = No running client is affected.
+plan-clients = { $count ->
+    [one] 1 listener will receive a new text.
+   *[other] { $count } listeners will receive a new text.
+  }
+plan-clients-at-least = { $count ->
+    [one] At least 1 listener will receive a new text.
+   *[other] At least { $count } listeners will receive a new text.
+  }
+plan-button-create = Create { $count }
+plan-button-overwrite = Overwrite { $count }
+plan-button-both = Create { $count }, overwrite { $changed }
+
+## Comparison
+
+compare-title = Compare namespaces
+compare-button = Compare
+compare-heading = { $first } compared with { $second }
+compare-with = Compare with
+compare-verdict = { $different } different, { $single } in one namespace only, { $same } the same.
+compare-all-same = The texts are the same in both.
+compare-nothing = Neither namespace has anything to compare.
+compare-no-other = There is no other namespace.
+compare-different = Different
+compare-only = Only in { $namespace }
+compare-secrets-differ = Only secrets differ
+compare-show = Show
+compare-clone = Clone to { $namespace }…
+compare-all = Compare all

@@ -8,7 +8,8 @@ use orana_api::cluster::{Centre, GetCentre, MemberState};
 use orana_api::monitor::{GetSeries, StatisticsSource};
 use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind, Overview};
 
-use self::problems::{ProblemRow, level_of};
+use self::problems::ProblemRow;
+pub(super) use self::problems::level_of;
 use super::{changes, cluster, monitor};
 use crate::html::Html;
 use crate::page::{Page, PageAnswer, PageResult};

@@ -33,7 +33,7 @@ pub(super) struct ProblemAction {
     pub(super) is_change: bool,
 }
 
-pub(super) fn level_of(kind: Kind) -> Level {
+pub(in crate::pages) fn level_of(kind: Kind) -> Level {
     match kind {
         Kind::NoMajority | Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::ErrorJump => Level::Down,
         Kind::Drained | Kind::GrayRelease => Level::Info,

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use orana_api::message;
-use orana_api::transfers::{ExportedConfigs, LeftOutFile, LeftOutReason, TransferFile};
+use orana_api::transfers::{ExportConfigs, ExportedConfigs, LeftOutFile, LeftOutReason, TransferFile};
 use orana_catalog::ConfigId;
 use orana_wire::nacos::archive::{self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, FileDefect};
 
@@ -86,7 +86,7 @@ pub(super) fn to_cargo(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
     Ok(cargo)
 }
 
-pub(super) fn export(selection: Selection, as_zip: bool, revision: i64) -> OperationResult<ExportedConfigs> {
+pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i64) -> OperationResult<ExportedConfigs> {
     let mut exported = ExportedConfigs {
         revision,
         left_out: selection.left_out,
@@ -112,8 +112,11 @@ pub(super) fn export(selection: Selection, as_zip: bool, revision: i64) -> Opera
             configs.push(config);
         }
     }
+    if request.dry_run {
+        return Ok(exported);
+    }
     let files = archive::to_files(configs, ArchiveForm::New);
-    if as_zip {
+    if request.zip {
         exported.archive = Some(BASE64_STANDARD.encode(archive::zip(&files)?));
         return Ok(exported);
     }

@@ -155,8 +155,10 @@ impl Operations {
             let _permit = permit;
             let group = request.group.as_deref();
             let selection = Selection::read(&snapshot, &caller, &request.namespace, group, &request.configs)?;
-            let exported = files::export(selection, request.zip, snapshot.revision)?;
-            caller.audit("export", &request.namespace);
+            let exported = files::export(selection, &request, snapshot.revision)?;
+            if !request.dry_run {
+                caller.audit("export", &request.namespace);
+            }
             Ok(exported)
         })
         .await
