@@ -19,6 +19,7 @@ mod import;
 mod instance;
 mod login;
 mod ls;
+mod namespace;
 mod operations;
 mod providers;
 mod registries;
@@ -97,8 +98,9 @@ commands! {
     "Configurations and traffic" {
         /// Find configurations by name or content
         Configs(operations::SearchArgs) => operations::configurations,
-        /// List the namespaces with their numbers
-        Namespaces(OperatorArgs) => operations::namespaces,
+        /// List, create, rename, delete and compare namespaces
+        #[command(alias = "namespaces")]
+        Namespace(namespace::NamespaceCommand),
         /// List and change time-outs, weights, routes and other rules of Dubbo applications
         Rule(rule::RuleCommand),
         /// Take a host or an instance out of all lists before it is stopped, or bring it back

@@ -8,7 +8,6 @@ use orana_api::configs::{ConfigSummary, ListConfigs, ListRules};
 use orana_api::journal::ListJournal;
 use orana_api::monitor::{Grouping, ListTop};
 use orana_api::overview::{FindingLevel, GetOverview, GetSelfCheck, Search};
-use orana_api::services::ListNamespaces;
 use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
 
 use crate::failure::{CommandError, FailureKind};
@@ -143,20 +142,6 @@ pub(super) fn search(SearchArgs { subject, scope }: SearchArgs) -> Result<(), Co
     scope
         .client
         .print_rows(&found, ["KIND", "ID", "STATE", "COUNT", "NAMESPACE"], rows, None)
-}
-
-pub(super) fn namespaces(client: OperatorArgs) -> Result<(), CommandError> {
-    let list = client.send(&ListNamespaces::default())?;
-    let rows = list
-        .namespaces
-        .iter()
-        .map(|one| row([&one.id, &one.name, &one.services, &one.instances, &one.configs]));
-    client.print_rows(
-        &list,
-        ["ID", "NAME", "SERVICES", "INSTANCES", "CONFIGURATIONS"],
-        rows,
-        None,
-    )
 }
 
 pub(super) fn applications(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {

@@ -1,0 +1,174 @@
+//! `orana namespace`: lists, creates, renames, describes, deletes and compares namespaces.
+
+use clap::{Args, Subcommand};
+use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
+use orana_api::services::ListNamespaces;
+use orana_api::transfers::{CompareNamespaces, ComparisonState};
+
+use crate::failure::CommandError;
+use crate::namespace_args::namespace_id;
+use crate::operator_args::OperatorArgs;
+use crate::print;
+use crate::table_cell::row;
+
+#[derive(Args)]
+pub(crate) struct NamespaceCommand {
+    #[command(subcommand)]
+    action: Option<NamespaceAction>,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+#[derive(Subcommand)]
+enum NamespaceAction {
+    /// List the namespaces with their numbers (the default)
+    List,
+    /// Create a namespace
+    Create {
+        /// What clients name in their settings: letters, digits, `-` and `_`
+        id: String,
+        /// The name for people [default: the id]
+        #[arg(long)]
+        name: Option<String>,
+        /// What it is for
+        #[arg(long, value_name = "TEXT")]
+        description: Option<String>,
+    },
+    /// Give a namespace another name. Its id stays, so clients notice nothing
+    Rename {
+        /// Its id or its present name
+        namespace: String,
+        /// Its new name
+        name: String,
+    },
+    /// Show a namespace, or give it another description
+    Describe {
+        /// Its id or name
+        namespace: String,
+        /// Its new description
+        text: Option<String>,
+    },
+    /// Delete a namespace that has no services and no configurations
+    Delete {
+        /// Its id or name
+        namespace: String,
+    },
+    /// Compare the configurations and rules of two namespaces
+    Compare(CompareArgs),
+}
+
+#[derive(Args)]
+struct CompareArgs {
+    /// Id or name of a namespace
+    first: String,
+    /// Id or name of the other one
+    second: String,
+    /// Only this group
+    #[arg(long)]
+    group: Option<String>,
+    /// Also print the differences of the texts
+    #[arg(long)]
+    diff: bool,
+}
+
+impl NamespaceCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let client = &self.client;
+        match self.action.unwrap_or(NamespaceAction::List) {
+            NamespaceAction::List => list(client, None),
+            NamespaceAction::Create { id, name, description } => {
+                let created = client.send(&CreateNamespace {
+                    id,
+                    name: name.unwrap_or_default(),
+                    description: description.unwrap_or_default(),
+                })?;
+                client.report(&created, &format!("created the namespace `{}`", created.id))
+            }
+            NamespaceAction::Rename { namespace, name } => {
+                let renamed = client.send(&ChangeNamespace {
+                    id: namespace_id(client, &namespace)?,
+                    name: Some(name),
+                    description: None,
+                })?;
+                client.report(&renamed, &format!("`{}` is now called `{}`", renamed.id, renamed.name))
+            }
+            NamespaceAction::Describe { namespace, text: None } => {
+                list(client, Some(namespace_id(client, &namespace)?))
+            }
+            NamespaceAction::Describe { namespace, text } => {
+                let described = client.send(&ChangeNamespace {
+                    id: namespace_id(client, &namespace)?,
+                    name: None,
+                    description: text,
+                })?;
+                client.report(&described, &format!("changed the description of `{}`", described.id))
+            }
+            NamespaceAction::Delete { namespace } => {
+                let deleted = client.send(&DeleteNamespace {
+                    id: namespace_id(client, &namespace)?,
+                    dry_run: false,
+                })?;
+                client.report(&deleted, &format!("deleted the namespace `{}`", deleted.id))
+            }
+            NamespaceAction::Compare(arguments) => compare(client, &arguments),
+        }
+    }
+}
+
+fn list(client: &OperatorArgs, only: Option<String>) -> Result<(), CommandError> {
+    let mut list = client.send(&ListNamespaces::default())?;
+    list.namespaces
+        .retain(|one| only.as_ref().is_none_or(|id| one.id == *id));
+    let rows = list.namespaces.iter().map(|one| {
+        row([
+            &one.id,
+            &one.name,
+            &one.services,
+            &one.instances,
+            &one.configs,
+            &one.description,
+        ])
+    });
+    let headings = ["ID", "NAME", "SERVICES", "INSTANCES", "CONFIGURATIONS", "DESCRIPTION"];
+    client.print_rows(&list, headings, rows, None)
+}
+
+fn compare(client: &OperatorArgs, arguments: &CompareArgs) -> Result<(), CommandError> {
+    let CompareArgs { first, second, .. } = arguments;
+    let request = CompareNamespaces {
+        namespace: namespace_id(client, first)?,
+        with: namespace_id(client, second)?,
+        group: arguments.group.clone(),
+        config: None,
+    };
+    let comparison = client.send(&request)?;
+    let rows = comparison.configs.iter().map(|config| {
+        let state = match config.state {
+            ComparisonState::OnlyFirst => format!("only in {first}"),
+            ComparisonState::OnlySecond => format!("only in {second}"),
+            state => state.to_string(),
+        };
+        row([&config.group, &config.key, &state])
+    });
+    client.print_rows(&comparison, ["GROUP", "KEY", "STATE"], rows, None)?;
+    if !arguments.diff || client.is_json() {
+        return Ok(());
+    }
+    for config in comparison.configs {
+        if config.state != ComparisonState::Different {
+            continue;
+        }
+        let name = format!("{}/{}", config.group, config.key);
+        let mut diff = config.diff;
+        if diff.is_none() {
+            let single = client.send(&CompareNamespaces {
+                config: Some(name.clone()),
+                ..request.clone()
+            })?;
+            diff = single.configs.into_iter().find_map(|config| config.diff);
+        }
+        let diff = diff.unwrap_or_default();
+        print::diff(&format!("--- {first}/{name}\n+++ {second}/{name}\n{diff}"))?;
+    }
+    Ok(())
+}
