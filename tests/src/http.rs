@@ -35,3 +35,37 @@ pub fn exchange(port: u16, request: &str) -> Result<String> {
     }
     Ok(String::from_utf8_lossy(&response).into_owned())
 }
+
+/// Like [`request`], for bodies that are no texts.
+pub fn binary_request(port: u16, method: &str, path: &str, headers: &str, body: &[u8]) -> Result<(u16, Vec<u8>)> {
+    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
+    stream.set_read_timeout(Some(Duration::from_secs(60)))?;
+    let length = body.len();
+    let head = format!("{method} {path} HTTP/1.0\r\nHost: localhost\r\n{headers}Content-Length: {length}\r\n\r\n");
+    stream.write_all(&[head.as_bytes(), body].concat())?;
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response)?;
+    let end_of_head = response.windows(4).position(|bytes| bytes == b"\r\n\r\n");
+    let body = response.split_off(end_of_head.context("a response without a header")? + 4);
+    let status = str::from_utf8(&response)?.split(' ').nth(1);
+    Ok((status.context("a response without a status")?.parse()?, body))
+}
+
+/// The header of the result of [`multipart`].
+pub const MULTIPART: &str = "Content-Type: multipart/form-data; boundary=part-of-a-form\r\n";
+
+/// A form with these fields. One with the name `file` or `archive` is a file.
+pub fn multipart(fields: &[(&str, &[u8])]) -> Vec<u8> {
+    let mut body = Vec::new();
+    for (name, content) in fields {
+        let file = if matches!(*name, "file" | "archive") {
+            "; filename=\"a.zip\""
+        } else {
+            ""
+        };
+        let head = format!("--part-of-a-form\r\nContent-Disposition: form-data; name=\"{name}\"{file}\r\n\r\n");
+        body.extend([head.as_bytes(), content, b"\r\n"].concat());
+    }
+    body.extend(b"--part-of-a-form--\r\n");
+    body
+}

@@ -3,3 +3,5 @@
 mod agreement;
 mod configs;
 mod instances;
+mod namespaces;
+mod transfers;

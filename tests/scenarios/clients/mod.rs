@@ -13,6 +13,7 @@ mod kazoo;
 mod mixed_clients;
 mod nacos_clients;
 mod nacos_grpc;
+mod nacos_maintainer;
 mod nacos_sdks;
 mod nacos_watches;
 mod rust_client;

@@ -15,6 +15,7 @@ mod leases;
 mod lifecycle;
 mod memory_limits;
 mod nacos_requests;
+mod nacos_tools;
 mod proxies;
 mod real_proxies;
 mod rig;

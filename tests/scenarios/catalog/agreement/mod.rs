@@ -49,6 +49,8 @@ fn all_views_of_three_members_agree_although_members_are_killed() {
 
 fn run(scenario: &TestScenario, members: usize, seed: usize) -> Result<()> {
     let mut driver = OperationDriver::new(FrontendCluster::start(scenario, members, &SETTINGS)?)?;
+    // Operators cannot write to a namespace that nobody has created or used.
+    driver.members[0].http("POST /v1/namespaces?id=dev", "")?;
     let mut generator = OperationGenerator {
         rng: SeededRng::new(seed as u64),
         members,

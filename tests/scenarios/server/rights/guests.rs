@@ -46,6 +46,7 @@ fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
         )?);
 
         let api = rig.root.api().with("If-None-Match: *");
+        api.expect(201, "POST /v1/namespaces?id=dev", "")?;
         api.expect(201, "PUT /v1/configs/dev/dubbo/dubbo.properties", "key=hidden")?;
         for path in [
             "configs/dev/dubbo/dubbo.properties",

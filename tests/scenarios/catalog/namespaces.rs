@@ -1,0 +1,137 @@
+//! Operators create, rename and delete namespaces, and cannot use an unknown one.
+
+use anyhow::{Result, ensure};
+use orana_tests::admin_client::{AdminClient, ensure_fields};
+use orana_tests::frontends::FrontendCluster;
+use orana_tests::{run_scenario, tier};
+use serde_json::json;
+
+fn with_api(name: &str, test: impl FnOnce(&AdminClient) -> Result<()>) {
+    run_scenario(name, 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        test(&AdminClient::new(cluster.ports[0].http).set_up(&cluster.members.server(0).data())?)
+    });
+}
+
+#[tier(basic)]
+fn a_namespace_is_created_renamed_and_deleted_once_it_is_empty() {
+    with_api("namespaces-life", |api| {
+        api.expect(201, "POST /v1/namespaces", json!({"id": "dev", "name": "开发环境"}))?;
+        api.expect(200, "PATCH /v1/namespaces/public", json!({"name": "production"}))?;
+        api.expect(200, "PATCH /v1/namespaces/dev", json!({"description": "for tries"}))?;
+        let listed = json!([
+            {"id": "public", "name": "production"},
+            {"id": "dev", "name": "开发环境", "description": "for tries"},
+        ]);
+        ensure_fields(&api.get("namespaces?brief")?["namespaces"], listed)?;
+        let of_nacos = api.expect(200, "GET /nacos/v1/console/namespaces", "")?;
+        let listed = json!([{"namespace": "", "namespaceShowName": "production"}, {"namespace": "dev"}]);
+        ensure_fields(&of_nacos["data"], listed)?;
+
+        for (status, line, body, code) in [
+            (409, "POST /v1/namespaces", json!({"id": "dev"}), "namespace-exists"),
+            (422, "POST /v1/namespaces", json!({"id": "a b"}), "namespace-id"),
+            (
+                409,
+                "POST /v1/namespaces",
+                json!({"id": "production"}),
+                "namespace-name-taken",
+            ),
+            (
+                409,
+                "PATCH /v1/namespaces/dev",
+                json!({"name": "public"}),
+                "namespace-name-taken",
+            ),
+            (
+                404,
+                "PATCH /v1/namespaces/other",
+                json!({"name": "a"}),
+                "unknown-namespace",
+            ),
+            (409, "DELETE /v1/namespaces/public", json!({}), "namespace-default"),
+        ] {
+            ensure_fields(&api.expect(status, line, body)?, json!({"cause": {"code": code}}))?;
+        }
+        api.with("If-None-Match: *")
+            .expect(201, "PUT /v1/configs/dev/G/a", "text")?;
+        api.expect(409, "DELETE /v1/namespaces/dev", "")?;
+        api.expect(200, "DELETE /v1/configs/dev/G/a", "")?;
+        api.expect(200, "DELETE /v1/namespaces/dev", "")?;
+        ensure!(api.get("namespaces")?["namespaces"][1].is_null());
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_unknown_namespace_is_an_error_for_operators_but_not_for_clients() {
+    with_api("namespaces-unknown", |api| {
+        let lines = [
+            "GET /v1/services?namespace=dve",
+            "GET /v1/now?namespace=dve",
+            "GET /v1/audit?namespace=dve",
+            "GET /v1/rules?service=shop@DEFAULT_GROUP@dve",
+            "GET /v1/services/shop@DEFAULT_GROUP@dve/instances",
+            "GET /v1/transfers/compare?namespace=public&with=dve",
+            "POST /v1/transfers/clone?namespace=public&to=dve",
+            "PUT /v1/configs/dve/G/a?dry_run",
+        ];
+        for line in lines {
+            let cause = json!({"code": "unknown-namespace", "arguments": {"namespace": "dve"}});
+            ensure_fields(&api.expect(404, line, "")?["cause"], cause)?;
+        }
+        api.expect(
+            200,
+            "POST /nacos/v1/cs/configs?tenant=dve&group=G&dataId=a&content=text",
+            "",
+        )?;
+        ensure_fields(&api.get("configs/dve/G/a")?, json!({"text": "text"}))?;
+        api.get("services?namespace=dve").map(drop)
+    });
+}
+
+#[tier(basic)]
+fn an_account_sees_the_empty_namespace_that_it_is_granted_and_changes_none() {
+    with_api("namespaces-grants", |root| {
+        for id in ["dev", "secret"] {
+            root.expect(201, "POST /v1/namespaces", json!({"id": id}))?;
+        }
+        let account = json!({"name": "team", "role": "operator", "patterns": ["namespace:dev"]});
+        let team = root.with_bearer(&root.expect(201, "POST /v1/tokens", account)?["token"]);
+        let seen = &team.get("namespaces?brief")?["namespaces"];
+        ensure!(seen[0]["id"] == "dev" && seen[1].is_null(), "{seen}");
+        for line in [
+            "POST /v1/namespaces?id=a",
+            "PATCH /v1/namespaces/dev?name=a",
+            "DELETE /v1/namespaces/dev",
+        ] {
+            team.expect(403, line, "")?;
+        }
+        // The answer does not tell which foreign namespace exists.
+        for id in ["secret", "unknown"] {
+            team.expect(403, &format!("GET /v1/configs/{id}/G/a"), "")?;
+            team.expect(403, &format!("GET /v1/transfers/compare?namespace=dev&with={id}"), "")?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn the_command_line_takes_ids_and_names() {
+    run_scenario("namespaces-commands", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        api.command("namespace create dev --name 开发")?;
+        api.command("namespace rename 开发 tries")?;
+        api.command("namespace describe tries anything")?;
+        let shown = api.command("namespace describe dev")?;
+        ensure!(
+            shown.contains("tries") && shown.contains("anything") && !shown.contains("public"),
+            "{shown}"
+        );
+        api.command("namespace delete tries")?;
+        ensure!(api.command("namespace list")?.lines().count() == 2);
+        ensure!(api.command("namespace delete tries").is_err());
+        Ok(())
+    });
+}
