@@ -61,3 +61,77 @@ message-login-needed = This needs a login.
 message-wrong-credentials = The user, the password or the token is wrong, or the token has expired.
 message-too-many-logins = Too many logins have failed from this address or for this user. Try again in a minute.
 message-plain-login = Passwords and tokens are accepted only over TLS or on a loopback port. Enable TLS, or add this protocol to the setting <code>plain-logins</code>.
+message-administrator-needed = Only an administrator changes users and tokens.
+
+## The page
+
+access-users = Users
+access-tokens = Tokens
+access-password = My password
+access-self-check = Self-check
+access-you-are = You are logged in as <b>{ $name }</b>, with the role { $role }.
+access-anonymous = You are not logged in. Visitors like you have the role { $role }.
+access-your-limits = It applies to { $patterns }.
+access-no-administrator = There is no administrator yet
+access-no-administrator-hint = Until there is one, every process on the machine of the server is an operator, and there are no users or tokens.
+access-filter = Filter by name
+access-no-match = Nothing matches “<b>{ $words }</b>”.
+access-no-tokens = There is no token. A token lets a script or an application in without the password of a person.
+access-role = Role
+access-applies = Applies to
+access-everywhere = Everything
+access-also-by = Also logs in by
+access-certificate = Certificate
+access-expires = Expires
+access-expires-in = In { $time }
+access-expired = Expired
+access-never-expires = Never expires
+access-last-use = Last use
+access-never-used = Never
+
+## Forms
+
+access-new-user = New user
+access-create-user = Create the user
+access-change-user = Change the user { $name }
+access-save-user = Change the user
+access-new-token = New token
+access-create-token = Create the token
+access-role-hint-viewer = Reads, with secrets masked.
+access-role-hint-client = Also registers and writes through the client protocols.
+access-role-hint-operator = Also drains, and changes rules and configurations.
+access-role-hint-admin = Also changes users, tokens and members.
+access-patterns = Limit to
+access-patterns-hint = Patterns with commas between them, such as <code>namespace:dev</code>, <code>service:shop*</code> or <code>read:service:bank</code>.
+access-lifetime = Lifetime
+access-by-certificate = A client certificate with this name logs in as this user
+access-by-digest = ZooKeeper clients may log in with SASL DIGEST-MD5
+access-password-stays = Empty keeps the present one
+access-token-created = Copy the token { $name } now
+access-token-once = It is shown only once, because the server keeps only its hash.
+access-all-tokens = All tokens
+access-remove-users = Remove the user
+access-remove-tokens = Revoke the token
+access-remove-title-users = Remove the user { $name }
+access-remove-title-tokens = Revoke the token { $name }
+access-remove-effect-users = Its sessions end, and its clients lose their connections. This cannot be undone.
+access-remove-effect-tokens = Programs with this token are refused from now on. This cannot be undone.
+access-present-password = Present password
+access-new-password = New password
+access-password-hint = At least 8 characters. All your other sessions end, and applications that use your password must get the new one.
+access-change-password = Change the password
+access-password-changed = Your password is changed
+access-password-effect = All your other sessions have ended.
+
+## The self-check
+
+access-check-clean = Nothing needs a decision
+access-level-danger = Needs a change now
+access-level-warning = Needs a decision
+access-level-ok = For information
+access-subject-users = Users
+access-subject-tokens = Tokens
+access-subject-certificates = Certificates
+access-subject-memory = Storage
+access-subject-cluster = Cluster
+access-subject-monitor = Monitor

@@ -55,3 +55,77 @@ message-login-needed = 此操作需要登录。
 message-wrong-credentials = 用户名、密码或令牌不正确，或令牌已过期。
 message-too-many-logins = 此地址或此用户登录失败次数过多，请一分钟后再试。
 message-plain-login = 仅在 TLS 连接或回环端口上接受密码和令牌。请启用 TLS，或将此协议加入设置 <code>plain-logins</code>。
+message-administrator-needed = 只有管理员可以修改用户和令牌。
+
+## The page
+
+access-users = 用户
+access-tokens = 令牌
+access-password = 我的密码
+access-self-check = 自检
+access-you-are = 你以 <b>{ $name }</b> 的身份登录，角色为{ $role }。
+access-anonymous = 你尚未登录，访客的角色为{ $role }。
+access-your-limits = 授权范围为 { $patterns }。
+access-no-administrator = 尚未创建管理员
+access-no-administrator-hint = 创建之前，服务器本机的任何进程都拥有运维权限，也没有用户和令牌。
+access-filter = 按名称筛选
+access-no-match = 没有与“<b>{ $words }</b>”匹配的结果。
+access-no-tokens = 暂无令牌。脚本和应用可以使用令牌访问，无需个人密码。
+access-role = 角色
+access-applies = 授权范围
+access-everywhere = 全部
+access-also-by = 其他登录方式
+access-certificate = 证书
+access-expires = 过期时间
+access-expires-in = { $time }后
+access-expired = 已过期
+access-never-expires = 永不过期
+access-last-use = 最近使用
+access-never-used = 从未使用
+
+## Forms
+
+access-new-user = 新建用户
+access-create-user = 创建用户
+access-change-user = 修改用户 { $name }
+access-save-user = 保存用户
+access-new-token = 新建令牌
+access-create-token = 创建令牌
+access-role-hint-viewer = 只读，敏感信息会被隐藏。
+access-role-hint-client = 还可以通过客户端协议注册和写入。
+access-role-hint-operator = 还可以摘流、修改规则和配置。
+access-role-hint-admin = 还可以管理用户、令牌和集群成员。
+access-patterns = 限定范围
+access-patterns-hint = 多个模式用逗号分隔，例如 <code>namespace:dev</code>、<code>service:shop*</code> 或 <code>read:service:bank</code>。
+access-lifetime = 有效期
+access-by-certificate = 允许同名的客户端证书以此用户登录
+access-by-digest = 允许 ZooKeeper 客户端使用 SASL DIGEST-MD5 登录
+access-password-stays = 留空则保持不变
+access-token-created = 请立即复制令牌 { $name }
+access-token-once = 服务器只保存其哈希值，因此它只显示这一次。
+access-all-tokens = 全部令牌
+access-remove-users = 删除用户
+access-remove-tokens = 吊销令牌
+access-remove-title-users = 删除用户 { $name }
+access-remove-title-tokens = 吊销令牌 { $name }
+access-remove-effect-users = 其会话将结束，其客户端将断开连接。此操作无法撤销。
+access-remove-effect-tokens = 使用此令牌的程序将立即被拒绝。此操作无法撤销。
+access-present-password = 当前密码
+access-new-password = 新密码
+access-password-hint = 至少 8 个字符。你的其他会话都会结束，使用此密码的应用需要改用新密码。
+access-change-password = 修改密码
+access-password-changed = 密码已修改
+access-password-effect = 你的其他会话均已结束。
+
+## The self-check
+
+access-check-clean = 没有需要处理的事项
+access-level-danger = 需要立即处理
+access-level-warning = 需要关注
+access-level-ok = 仅供参考
+access-subject-users = 用户
+access-subject-tokens = 令牌
+access-subject-certificates = 证书
+access-subject-memory = 存储
+access-subject-cluster = 集群
+access-subject-monitor = 监控

@@ -64,7 +64,7 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         ["counts"] => Box::pin(overview::counts(request)).await,
         ["search", rest @ ..] => Box::pin(search::open(request, rest)).await,
         ["login" | "setup"] => Box::pin(login::show(request)).await,
-        ["centre"] => PageAnswer::redirect("/cluster"),
+        ["centre"] => cluster::former_tab(request),
         ["change"] => Box::pin(rules::intent(request)).await,
         ["access", rest @ ..] => Box::pin(access::open(request, rest)).await,
         ["addresses", rest @ ..] => Box::pin(addresses::open(request, rest)).await,

@@ -1,8 +1,236 @@
-//! To be written.
+//! Users, tokens, the own password, and the self-check.
 
-use crate::page::{PageAnswer, PageResult};
+mod forms;
+
+use askama::Template;
+use orana_api::Problem;
+use orana_api::accounts::{ChangePassword, ListTokens, ListUsers, Role, Token, TokenList, UserList};
+use orana_api::overview::{Finding, FindingLevel, GetSelfCheck};
+
+use crate::html::Html;
+use crate::link::Link;
+use crate::page::{Page, PageAnswer, PageResult};
 use crate::request::PageRequest;
+use crate::ui::{self, Level};
 
-pub(super) async fn open(_request: &PageRequest, _path: &[&str]) -> PageResult {
-    PageAnswer::not_found()
+#[derive(Clone, Copy, PartialEq)]
+enum AccessTab {
+    Users,
+    Tokens,
+    Password,
+    SelfCheck,
+}
+
+/// The title and the tabs.
+#[derive(Template)]
+#[template(path = "access/head.html")]
+struct HeadTemplate<'a> {
+    request: &'a PageRequest,
+    tab: AccessTab,
+}
+
+#[derive(Template)]
+#[template(path = "access/users.html")]
+struct UsersTemplate<'a> {
+    request: &'a PageRequest,
+    list: UserList,
+}
+
+#[derive(Template)]
+#[template(path = "access/tokens.html")]
+struct TokensTemplate<'a> {
+    request: &'a PageRequest,
+    list: TokenList,
+}
+
+#[derive(Template)]
+#[template(path = "access/password.html")]
+struct PasswordTemplate<'a> {
+    request: &'a PageRequest,
+    problem: Option<&'a Problem>,
+}
+
+#[derive(Template)]
+#[template(path = "access/self_check.html")]
+struct SelfCheckTemplate<'a> {
+    request: &'a PageRequest,
+    findings: Vec<Finding>,
+}
+
+pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
+    match path {
+        [] if is_administrator(request) => users(request).await,
+        [] if request.session.name.is_some() => password(request).await,
+        [] | ["self-check"] => self_check(request).await,
+        ["users"] => users(request).await,
+        ["tokens"] => tokens(request).await,
+        ["password"] => password(request).await,
+        ["new-user"] => forms::add_user(request).await,
+        ["new-token"] => forms::add_token(request).await,
+        ["users", name] => forms::change_user(request, name).await,
+        ["users", name, "remove"] => forms::remove(request, AccessTab::Users, name).await,
+        ["tokens", name, "remove"] => forms::remove(request, AccessTab::Tokens, name).await,
+        _ => PageAnswer::not_found(),
+    }
+}
+
+fn is_administrator(request: &PageRequest) -> bool {
+    request.session.role == Some(Role::Admin)
+}
+
+fn head(request: &PageRequest, tab: AccessTab) -> Html {
+    Html::of(&HeadTemplate { request, tab })
+}
+
+/// The places where the role of an account applies.
+fn scope(request: &PageRequest, patterns: &[String]) -> Html {
+    if patterns.is_empty() {
+        return request.say("access-everywhere").html();
+    }
+    Html::join(patterns.iter().map(ui::code), " ")
+}
+
+/// The subject of a finding is a word of the API, an address, or a front-end with its address.
+pub(super) fn finding_subject(request: &PageRequest, finding: &Finding) -> Html {
+    let (word, address) = finding.subject.split_once(' ').unwrap_or((&finding.subject, ""));
+    let label = match word {
+        "zookeeper" | "nacos" | "eureka" | "dubbo" | "http" => request.label("protocol", word).html(),
+        "users" | "tokens" | "certificates" | "memory" | "cluster" | "monitor" => {
+            request.label("access-subject", word).html()
+        }
+        _ => Html::text(word),
+    };
+    Html::join(
+        [label, Html::text(address)].into_iter().filter(|part| !part.is_empty()),
+        " ",
+    )
+}
+
+async fn users(request: &PageRequest) -> PageResult {
+    let query = ListUsers {
+        q: request.text("q"),
+        page: request.parsed("page")?,
+        ..ListUsers::default()
+    };
+    let list = request.call(&query).await?;
+    Page::new(request.say("access-users"), &UsersTemplate { request, list }).show()
+}
+
+async fn tokens(request: &PageRequest) -> PageResult {
+    let query = ListTokens {
+        q: request.text("q"),
+        page: request.parsed("page")?,
+        ..ListTokens::default()
+    };
+    let list = request.call(&query).await?;
+    Page::new(request.say("access-tokens"), &TokensTemplate { request, list }).show()
+}
+
+async fn password(request: &PageRequest) -> PageResult {
+    let mut problem = None;
+    if request.is_confirmed() {
+        let change = ChangePassword {
+            current: request.value("current").to_owned(),
+            password: request.value("password").to_owned(),
+        };
+        match request.call_quietly(&change).await {
+            // The new session is valid only from the next request on.
+            Ok(_) => return PageAnswer::redirect(AccessTab::Password.link(request).with("changed", true)),
+            Err(refusal) => problem = Some(refusal),
+        }
+    }
+    let template = PasswordTemplate {
+        request,
+        problem: problem.as_deref(),
+    };
+    Page::new(request.say("access-password"), &template)
+        .failed(template.problem)
+        .show()
+}
+
+async fn self_check(request: &PageRequest) -> PageResult {
+    let findings = request.call(&GetSelfCheck {}).await?.findings;
+    Page::new(
+        request.say("access-self-check"),
+        &SelfCheckTemplate { request, findings },
+    )
+    .show()
+}
+
+impl AccessTab {
+    fn name(self) -> &'static str {
+        match self {
+            AccessTab::Users => "users",
+            AccessTab::Tokens => "tokens",
+            AccessTab::Password => "password",
+            AccessTab::SelfCheck => "self-check",
+        }
+    }
+
+    fn link(self, request: &PageRequest) -> Link {
+        request.link("/access").segment(self.name())
+    }
+}
+
+impl HeadTemplate<'_> {
+    /// Those that the user may open.
+    fn tabs(&self) -> Vec<AccessTab> {
+        let mut tabs = Vec::new();
+        if is_administrator(self.request) {
+            tabs.extend([AccessTab::Users, AccessTab::Tokens]);
+        }
+        if self.request.session.name.is_some() {
+            tabs.push(AccessTab::Password);
+        }
+        tabs.push(AccessTab::SelfCheck);
+        tabs
+    }
+
+    fn own_rights(&self) -> Html {
+        let request = self.request;
+        let session = &request.session;
+        let sentence = match &session.name {
+            Some(name) => request.say("access-you-are").with("name", name),
+            None => request.say("access-anonymous"),
+        };
+        let sentence = sentence.markup("role", request.label("role", session.role.unwrap_or_default()));
+        if session.patterns.is_empty() {
+            return sentence.html();
+        }
+        let limits = request
+            .say("access-your-limits")
+            .markup("patterns", scope(request, &session.patterns));
+        Html::join([sentence, limits], " ")
+    }
+}
+
+impl TokensTemplate<'_> {
+    fn expiry(&self, token: &Token) -> Html {
+        match token.expires_at {
+            None => ui::state(Level::Warn, self.request.say("access-never-expires")),
+            Some(at) if at <= self.request.now => ui::state(Level::Idle, self.request.say("access-expired")),
+            Some(at) => self
+                .request
+                .say("access-expires-in")
+                .markup("time", self.request.duration(at - self.request.now))
+                .html(),
+        }
+    }
+}
+
+impl SelfCheckTemplate<'_> {
+    fn warnings(&self) -> usize {
+        self.findings
+            .iter()
+            .filter(|finding| finding.level != FindingLevel::Ok)
+            .count()
+    }
+
+    fn level(&self, finding: &Finding) -> Level {
+        match finding.level {
+            FindingLevel::Danger => Level::Down,
+            FindingLevel::Warning => Level::Warn,
+            FindingLevel::Ok => Level::Ok,
+        }
+    }
 }

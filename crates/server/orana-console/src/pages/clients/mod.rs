@@ -1,8 +1,247 @@
-//! To be written.
+//! The clients of all members, and what one of them registers and follows.
 
-use crate::page::{PageAnswer, PageResult};
+use std::net::IpAddr;
+
+use askama::Template;
+use orana_api::Protocol;
+use orana_api::clients::{
+    Client, ClientDetails, ClientKind, ClientList, ClientUse, GetClient, ListClients, UseKind, UseState,
+};
+use orana_api::configs::ConfigName;
+
+use crate::html::Html;
+use crate::link::Link;
+use crate::page::{Page, PageAnswer, PageResult};
 use crate::request::PageRequest;
+use crate::ui::{self, Level};
 
-pub(super) async fn open(_request: &PageRequest, _path: &[&str]) -> PageResult {
-    PageAnswer::not_found()
+const PROTOCOLS: [Protocol; 5] = [
+    Protocol::Nacos,
+    Protocol::ZooKeeper,
+    Protocol::Eureka,
+    Protocol::Dubbo,
+    Protocol::Http,
+];
+const USES_PER_PAGE: u32 = 200;
+
+#[derive(Template)]
+#[template(path = "clients/list.html")]
+struct ListTemplate<'a> {
+    request: &'a PageRequest,
+    list: ClientList,
+    is_everywhere: bool,
+}
+
+#[derive(Template)]
+#[template(path = "clients/client.html")]
+struct ClientTemplate<'a> {
+    request: &'a PageRequest,
+    details: &'a ClientDetails,
+    client: &'a Client,
+}
+
+/// One choice of the filter.
+struct ProtocolChoice {
+    protocol: Protocol,
+    count: usize,
+    is_chosen: bool,
+}
+
+pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
+    match path {
+        [] => list(request).await,
+        [id] => show(request, id).await,
+        _ => PageAnswer::not_found(),
+    }
+}
+
+async fn list(request: &PageRequest) -> PageResult {
+    let is_everywhere = request.flag("everywhere");
+    let query = ListClients {
+        namespace: (!is_everywhere).then(|| request.namespace.clone()),
+        protocol: request.term("protocol")?,
+        q: request.text("q"),
+        sort: request.text("sort"),
+        page: request.parsed("page")?,
+        ..ListClients::default()
+    };
+    let template = ListTemplate {
+        request,
+        list: request.call(&query).await?,
+        is_everywhere,
+    };
+    Page::new(request.say("section-clients"), &template).show()
+}
+
+async fn show(request: &PageRequest, id: &str) -> PageResult {
+    let query = GetClient {
+        id: id.to_owned(),
+        q: request.text("q"),
+        page: request.parsed("page")?,
+        size: Some(USES_PER_PAGE),
+        ..GetClient::default()
+    };
+    let details = request.call(&query).await?;
+    let template = ClientTemplate {
+        request,
+        details: &details,
+        client: &details.client,
+    };
+    Page::new(Html::text(address(&details.client)), &template).show()
+}
+
+/// Host and port of a client.
+pub(super) fn address(client: &Client) -> String {
+    match (client.port, client.host.parse::<IpAddr>()) {
+        (Some(port), Ok(IpAddr::V6(host))) => format!("[{host}]:{port}"),
+        (Some(port), _) => format!("{}:{port}", client.host),
+        (None, _) => client.host.clone(),
+    }
+}
+
+pub(super) fn link(request: &PageRequest, client: &Client) -> Link {
+    request.link("/clients").segment(&client.id)
+}
+
+/// `Nacos-Java-Client:v3.0.2` becomes `Java 3.0.2`, because the protocol stands beside it.
+fn short_sdk(sdk: &str) -> String {
+    let named = sdk.strip_prefix("Nacos-").and_then(|rest| rest.split_once("-Client:"));
+    match named {
+        Some((language, version)) => format!("{language} {}", version.trim_start_matches('v')),
+        None => sdk.to_owned(),
+    }
+}
+
+fn connection(request: &PageRequest, client: &Client) -> Html {
+    let label = request.label("clients-kind", client.kind);
+    if client.kind == ClientKind::Disconnected {
+        return ui::state(Level::Warn, label);
+    }
+    label.html()
+}
+
+impl ListTemplate<'_> {
+    fn total(&self) -> usize {
+        self.list.protocols.values().sum()
+    }
+
+    fn summary(&self) -> Html {
+        let sentence = match (self.total(), self.list.behind) {
+            (0, _) => self.request.say("clients-none"),
+            (_, 0) => self.request.say("clients-all-current"),
+            _ => self.request.say("clients-some-behind"),
+        };
+        sentence.count(self.total()).number("behind", self.list.behind).html()
+    }
+
+    fn choices(&self) -> Vec<ProtocolChoice> {
+        let choices = PROTOCOLS.into_iter().map(|protocol| ProtocolChoice {
+            protocol,
+            count: self
+                .list
+                .protocols
+                .get(&protocol.to_string())
+                .copied()
+                .unwrap_or_default(),
+            is_chosen: self.request.value("protocol") == protocol.to_string(),
+        });
+        choices.filter(|choice| choice.count > 0 || choice.is_chosen).collect()
+    }
+
+    fn sdk(&self, client: &Client) -> String {
+        client.sdk.as_deref().map(short_sdk).unwrap_or_default()
+    }
+
+    /// The message for the label on a phone, and the value, of each count.
+    fn counts(&self, client: &Client) -> Vec<(Html, usize)> {
+        let counts = [
+            (UseKind::Registers, client.registrations),
+            (UseKind::Subscribes, client.subscriptions),
+            (UseKind::Listens, client.configs),
+        ];
+        counts
+            .map(|(kind, count)| (self.request.label("clients-use", kind).html(), count))
+            .into()
+    }
+
+    fn nothing_found(&self) -> Html {
+        let request = self.request;
+        let sentence = match (request.text("q"), self.is_everywhere) {
+            (Some(words), true) => request.say("clients-no-match-anywhere").with("words", words),
+            (Some(words), false) => request.say("clients-no-match").with("words", words),
+            (None, _) => request.say("clients-empty"),
+        };
+        sentence
+            .markup("namespace", request.namespace_badge(&request.namespace))
+            .html()
+    }
+
+    fn silent_members(&self) -> String {
+        self.list.silent_members.join(", ")
+    }
+}
+
+impl ClientTemplate<'_> {
+    fn summary(&self) -> Html {
+        let client = self.client;
+        let sentence = match (client.kind, client.behind) {
+            (ClientKind::Disconnected, _) => self.request.say("clients-is-disconnected"),
+            (_, 1..) => self.request.say("clients-is-behind").count(client.behind),
+            _ if client.subscriptions + client.configs == 0 => self.request.say("clients-follows-nothing"),
+            _ => self.request.say("clients-is-current"),
+        };
+        sentence.html()
+    }
+
+    /// The name, as a link if it has a page.
+    fn name(&self, row: &ClientUse) -> Html {
+        // The id of a Dubbo service without version and group ends with their separators.
+        let name = if matches!(row.kind, UseKind::Registers | UseKind::Calls | UseKind::Subscribes) {
+            row.name.trim_end_matches(':')
+        } else {
+            &row.name
+        };
+        let is_missing = row.state == Some(UseState::Missing);
+        let target = match (row.kind, &row.service, &row.address) {
+            (UseKind::SubscribesToAll, ..) => return self.request.say("clients-all-applications").html(),
+            _ if is_missing => return Html::text(name),
+            (_, Some(service), Some(address)) => Link::new("/instances").segment(service).segment(address),
+            (_, Some(service), None) => Link::service(service),
+            (UseKind::Listens, ..) => Link::config(&ConfigName {
+                namespace: row.namespace.clone(),
+                group: row.group.clone().unwrap_or_default(),
+                key: row.name.clone(),
+            }),
+            _ => Link::new("/tree").with("path", &row.name),
+        };
+        ui::link(target, name)
+    }
+
+    fn state(&self, row: &ClientUse) -> Html {
+        let Some(state) = row.state else {
+            return Html::default();
+        };
+        let level = match state {
+            UseState::Current if row.instances == Some(0) => Level::Warn,
+            UseState::TakesCalls | UseState::Current => Level::Ok,
+            UseState::Behind | UseState::TakesNoCalls => Level::Warn,
+            // Dubbo listens to many rules that nobody has written.
+            UseState::Missing => Level::Idle,
+        };
+        match (state, row.instances) {
+            (UseState::Current, Some(count)) => ui::state(level, self.request.say("clients-instances").count(count)),
+            _ => ui::state(level, self.request.label("clients-state", state)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_nacos_library_is_shortened() {
+        assert_eq!(short_sdk("Nacos-Java-Client:v3.0.2"), "Java 3.0.2");
+        assert_eq!(short_sdk("curl/8.5"), "curl/8.5");
+    }
 }

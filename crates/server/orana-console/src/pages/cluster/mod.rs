@@ -1,8 +1,371 @@
-//! To be written.
+//! The registry itself: whether writes work, its members, their last hour, storage and backups.
 
-use crate::page::{PageAnswer, PageResult};
+mod charts;
+mod verdict;
+
+use std::collections::BTreeSet;
+
+use askama::Template;
+use orana_api::accounts::Role;
+use orana_api::cluster::{Centre, CentreMember, GetCentre, GetMetricHistory, MemberRole, MemberState};
+use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, OpenProblem, OpenProblemKind};
+
+use self::verdict::VoterCount;
+use crate::html::Html;
+use crate::link::Link;
+use crate::page::{Page, PageAnswer, PageResult};
 use crate::request::PageRequest;
+use crate::ui::{self, ChartMark, Level};
 
-pub(super) async fn open(_request: &PageRequest, _path: &[&str]) -> PageResult {
-    PageAnswer::not_found()
+const MAX_FINDINGS: usize = 4;
+
+#[derive(Template)]
+#[template(path = "cluster/cluster.html")]
+struct ClusterTemplate<'a> {
+    request: &'a PageRequest,
+    centre: &'a Centre,
+    voters: VoterCount,
+    notices: Vec<MemberNotice>,
+    /// The member whose charts are shown.
+    charted: Option<&'a CentreMember>,
+    /// Empty if that member has no samples.
+    charts: Vec<Html>,
+    storage: Option<StorageUse>,
+    /// Those that need a decision; `None` if the user may not see the self-check.
+    findings: Option<Vec<Finding>>,
+}
+
+#[derive(Template)]
+#[template(path = "cluster/card.html")]
+struct CardTemplate<'a> {
+    request: &'a PageRequest,
+    centre: &'a Centre,
+}
+
+struct MemberNotice {
+    level: Level,
+    title: Html,
+    text: Html,
+}
+
+/// The state of the member that is nearest to its limit.
+struct StorageUse {
+    bytes: u64,
+    limit: Option<u64>,
+}
+
+pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
+    if !path.is_empty() {
+        return PageAnswer::not_found();
+    }
+    let centre = request.call(&GetCentre {}).await?;
+    let chosen = centre
+        .members
+        .iter()
+        .find(|member| member.name == request.value("member"));
+    let charted = chosen.or_else(|| centre.members.iter().find(|member| member.id == centre.member));
+    let mut charts = Vec::new();
+    if let Some(member) = charted.filter(|member| member.state != MemberState::Unreachable) {
+        let query = GetMetricHistory {
+            member: (member.id != centre.member).then(|| member.id.clone()),
+        };
+        // A member that has just stopped must not take the page with it.
+        if let Ok(history) = request.call(&query).await
+            && !history.samples.is_empty()
+        {
+            charts = charts::draw(request, &history, marks(request, &centre));
+        }
+    }
+    // It asks all members again, so it would double the wait for one that is silent.
+    let has_silent_member = centre
+        .members
+        .iter()
+        .any(|member| member.state == MemberState::Unreachable);
+    let mut findings = None;
+    if !has_silent_member && let Ok(mut check) = request.call_quietly(&GetSelfCheck {}).await {
+        check.findings.retain(|finding| finding.level != FindingLevel::Ok);
+        findings = Some(check.findings);
+    }
+    let template = ClusterTemplate {
+        request,
+        centre: &centre,
+        voters: VoterCount::of(&centre),
+        notices: centre
+            .problems
+            .iter()
+            .filter_map(|problem| notice(request, problem))
+            .collect(),
+        charted,
+        charts,
+        storage: StorageUse::of(&centre),
+        findings,
+    };
+    Page::new(request.say("section-cluster"), &template).show()
+}
+
+/// Leads from the tabs of the former page `/centre` to their new places.
+pub(super) fn former_tab(request: &PageRequest) -> PageResult {
+    PageAnswer::redirect(match request.value("tab") {
+        "changes" => Link::new("/changes").with("q", request.value("q")),
+        tab @ ("users" | "tokens" | "password") => Link::new("/access").segment(tab),
+        "self_check" => Link::new("/access/self-check"),
+        _ => Link::new("/cluster"),
+    })
+}
+
+/// The card "Cluster" of the overview.
+pub(super) fn summary_card(request: &PageRequest, centre: &Centre) -> Html {
+    Html::of(&CardTemplate { request, centre })
+}
+
+fn notice(request: &PageRequest, problem: &OpenProblem) -> Option<MemberNotice> {
+    let (level, name) = match problem.kind {
+        OpenProblemKind::NoMajority => (Level::Down, "no-majority"),
+        OpenProblemKind::Unreachable => (Level::Warn, "unreachable"),
+        OpenProblemKind::ReadOnly => (Level::Down, "read-only"),
+        OpenProblemKind::SlowDisk => (Level::Warn, "slow-disk"),
+        OpenProblemKind::StorageNearLimit => (Level::Warn, "storage"),
+        OpenProblemKind::CertificateExpiry if problem.until < Some(request.now) => (Level::Down, "expired"),
+        OpenProblemKind::CertificateExpiry => (Level::Warn, "certificate"),
+        _ => return None,
+    };
+    let count = problem.count.unwrap_or_default();
+    let say = |kind: &str| {
+        let sentence = request.label(kind, name).with("member", &problem.subject);
+        let sentence = sentence.count(count).with("flush", ui::millis(count));
+        let sentence = sentence.markup("since", ui::time(problem.at.unwrap_or(request.now)));
+        sentence
+            .markup("until", ui::time(problem.until.unwrap_or(request.now)))
+            .html()
+    };
+    Some(MemberNotice {
+        level,
+        title: say("cluster-notice"),
+        text: say("cluster-advice"),
+    })
+}
+
+fn marks(request: &PageRequest, centre: &Centre) -> Vec<ChartMark> {
+    let mark = |problem: &OpenProblem| {
+        let label = match problem.kind {
+            OpenProblemKind::Unreachable => request.say("cluster-mark-lost"),
+            OpenProblemKind::SlowDisk => request.say("cluster-mark-slow"),
+            _ => return None,
+        };
+        Some(ChartMark {
+            at: problem.at?,
+            label: label.with("member", &problem.subject).html(),
+        })
+    };
+    centre.problems.iter().filter_map(mark).collect()
+}
+
+fn member_level(member: &CentreMember) -> Level {
+    match member.state {
+        MemberState::Unreachable | MemberState::ReadOnly => Level::Down,
+        MemberState::Ok if member.load.slow_flush_ms.is_some() => Level::Warn,
+        MemberState::Ok if member.role == MemberRole::Learner => Level::Info,
+        MemberState::Ok => Level::Ok,
+    }
+}
+
+fn member_label(request: &PageRequest, member: &CentreMember) -> Html {
+    match member.state {
+        MemberState::Ok => request.label("cluster-role", member.role).html(),
+        state => request.label("cluster-state", state).html(),
+    }
+}
+
+/// The members in the order of their addresses.
+fn sorted_members(centre: &Centre) -> Vec<&CentreMember> {
+    let mut members = Vec::from_iter(&centre.members);
+    members.sort_by_key(|member| (member.name.len(), &member.name));
+    members
+}
+
+fn or_dash(value: Option<String>) -> String {
+    value.unwrap_or_else(|| "–".to_owned())
+}
+
+impl StorageUse {
+    fn of(centre: &Centre) -> Option<StorageUse> {
+        let uses = centre.members.iter().filter_map(|member| {
+            Some(StorageUse {
+                bytes: member.load.state_bytes?,
+                limit: member.load.state_limit_bytes,
+            })
+        });
+        uses.max_by(|one, other| one.share().total_cmp(&other.share()))
+    }
+
+    /// From 0 to 1.
+    fn share(&self) -> f64 {
+        self.limit
+            .map_or(0.0, |limit| (self.bytes as f64 / limit.max(1) as f64).min(1.0))
+    }
+
+    /// For the bar, which stays visible for a small state.
+    fn width_percent(&self) -> String {
+        format!("{:.1}", (self.share() * 100.0).max(0.6))
+    }
+
+    fn sentence(&self, request: &PageRequest) -> Html {
+        let sentence = match self.limit {
+            Some(limit) => request.say("cluster-storage-of").with("limit", ui::bytes(limit)),
+            None => request.say("cluster-storage-unlimited"),
+        };
+        sentence.with("used", ui::bytes(self.bytes)).html()
+    }
+}
+
+impl ClusterTemplate<'_> {
+    fn members(&self) -> Vec<&CentreMember> {
+        sorted_members(self.centre)
+    }
+
+    fn subtitle(&self) -> Html {
+        let versions = self
+            .centre
+            .members
+            .iter()
+            .filter_map(|member| member.version.as_deref());
+        let versions = Vec::from_iter(BTreeSet::from_iter(versions));
+        let sentence = match (self.voters.total, versions.len()) {
+            (1, _) => self.request.say("cluster-subtitle-alone"),
+            (_, 0 | 1) => self.request.say("cluster-subtitle"),
+            _ => self.request.say("cluster-subtitle-versions"),
+        };
+        sentence
+            .count(self.voters.needed())
+            .with("versions", versions.join(", "))
+            .html()
+    }
+
+    /// Before the set-up, the user of the server takes the part of the administrator.
+    fn may_back_up(&self) -> bool {
+        let session = &self.request.session;
+        session.role == Some(Role::Admin) || (session.needs_setup && self.request.may_operate())
+    }
+
+    fn level(&self, member: &CentreMember) -> Level {
+        member_level(member)
+    }
+
+    fn state(&self, member: &CentreMember) -> Html {
+        ui::state(member_level(member), member_label(self.request, member))
+    }
+
+    fn is_charted(&self, member: &CentreMember) -> bool {
+        self.charted.is_some_and(|charted| charted.id == member.id)
+    }
+
+    /// Label and value of the facts on the card of a member.
+    fn facts(&self, member: &CentreMember) -> Vec<(Html, Html)> {
+        let request = self.request;
+        let load = &member.load;
+        let is_lost =
+            |problem: &&OpenProblem| problem.kind == OpenProblemKind::Unreachable && problem.subject == member.name;
+        let lost_at = self.centre.problems.iter().find(is_lost).and_then(|problem| problem.at);
+        let lag = member.lag.filter(|_| member.role != MemberRole::Leader);
+        let facts = [
+            ("missing", lost_at.map(ui::time)),
+            ("uptime", load.uptime_ms.map(|time| request.duration(time).html())),
+            ("leading", load.leading_ms.map(|time| request.duration(time).html())),
+            ("lag", lag.map(|lag| request.say("cluster-entries").count(lag).html())),
+            ("clients", load.clients.map(ui::number).map(Html::text)),
+            ("memory", load.memory_bytes.map(ui::bytes).map(Html::text)),
+            ("free", member.disk_free_bytes.map(ui::bytes).map(Html::text)),
+            ("slow-flush", load.slow_flush_ms.map(ui::millis).map(Html::text)),
+        ];
+        let known = facts
+            .into_iter()
+            .filter_map(|(name, value)| Some((request.label("cluster-fact", name).html(), value?)));
+        known.collect()
+    }
+
+    /// The cells of a member in the table of the load, each with the heading of its column.
+    fn load(&self, member: &CentreMember) -> Vec<(Html, String)> {
+        let load = &member.load;
+        let cells = [
+            ("version", member.version.clone()),
+            ("zookeeper", load.zookeeper_connections.map(ui::number)),
+            ("nacos", load.nacos_connections.map(ui::number)),
+            ("dubbo", load.dubbo_connections.map(ui::number)),
+            ("leases", load.leases.map(ui::number)),
+            ("watches", load.watches.map(ui::number)),
+            ("requests", load.requests.map(ui::number)),
+            ("pushes", load.pushes.map(ui::number)),
+            ("average", load.average_ms.map(ui::millis)),
+            ("slowest", load.slowest_ms.map(ui::millis)),
+            ("disk", load.disk_used_bytes.map(ui::bytes)),
+        ];
+        let cells = cells.map(|(name, value)| (self.request.label("cluster-load", name).html(), or_dash(value)));
+        cells.into()
+    }
+
+    fn load_headings(&self) -> Vec<Html> {
+        let cells = self.centre.members.iter().take(1).flat_map(|member| self.load(member));
+        cells.map(|(heading, _)| heading).collect()
+    }
+
+    fn first_findings(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().flatten().take(MAX_FINDINGS)
+    }
+
+    fn backup(&self) -> Html {
+        match self.centre.last_backup_at {
+            Some(at) => self
+                .request
+                .say("cluster-last-backup")
+                .markup("age", self.request.age(at))
+                .markup("time", ui::time(at))
+                .html(),
+            None => self.request.say("cluster-no-backup").html(),
+        }
+    }
+}
+
+impl CardTemplate<'_> {
+    fn members(&self) -> Vec<&CentreMember> {
+        sorted_members(self.centre)
+    }
+
+    fn level(&self, member: &CentreMember) -> Level {
+        member_level(member)
+    }
+
+    fn icon(&self, member: &CentreMember) -> Html {
+        ui::icon(match member_level(member) {
+            Level::Down => "x",
+            Level::Warn => "alert",
+            _ => "check",
+        })
+    }
+
+    fn label(&self, member: &CentreMember) -> Html {
+        member_label(self.request, member)
+    }
+
+    fn summary(&self) -> Html {
+        let voters = VoterCount::of(self.centre);
+        let clients: usize = self
+            .centre
+            .members
+            .iter()
+            .filter_map(|member| member.load.clients)
+            .sum();
+        let members = self.request.say("cluster-card-members").number("up", voters.up);
+        let mut parts = vec![
+            members.count(voters.total),
+            self.request.say("cluster-card-clients").count(clients),
+        ];
+        if let Some(storage) = StorageUse::of(self.centre).filter(|storage| storage.limit.is_some()) {
+            parts.push(
+                self.request
+                    .say("cluster-card-storage")
+                    .with("share", ui::percent(storage.share())),
+            );
+        }
+        Html::join(parts, " · ")
+    }
 }
