@@ -12,8 +12,8 @@ url, token = sys.argv[1:]
 directory = tempfile.mkdtemp(dir=os.environ["HOME"])
 settings = os.path.join(directory, "settings.yaml")
 with open(settings, "w") as output:
-    # The generator sends a body that is no JSON only as bytes.
-    output.write("content_type_overrides: {text/plain: application/octet-stream}")
+    # The generator sends a body that is no JSON only as bytes, and reads one only if its type is a known text.
+    output.write("content_type_overrides: {text/plain: application/octet-stream, application/x-ndjson: text/html}")
 # The generator formats its output with a program beside the interpreter.
 os.environ["PATH"] += os.pathsep + os.path.dirname(sys.executable)
 subprocess.run(
