@@ -329,11 +329,6 @@ applications-intent-share = Share the calls
 applications-intent-route = Route calls
 applications-intent-disable = Disable by a rule
 applications-intent-tag = Set a tag
-applications-service-ok = Healthy
-applications-service-degraded = Degraded
-applications-service-blocked = Blocked by a rule
-applications-service-no-provider = No provider
-applications-service-unused = Unused
-applications-service-unknown = Unknown
 instances-weight-and-share = { $weight } <span class="muted">· { $share } of calls</span>
 instances-weight-by-rule = { $weight } <span class="muted">by a rule · { $share }</span>
+instances-compare = Compare with other instances

@@ -311,11 +311,6 @@ applications-intent-share = 分配流量
 applications-intent-route = 路由调用
 applications-intent-disable = 用规则禁用
 applications-intent-tag = 设置标签
-applications-service-ok = 正常
-applications-service-degraded = 部分可用
-applications-service-blocked = 被规则阻断
-applications-service-no-provider = 无提供者
-applications-service-unused = 未使用
-applications-service-unknown = 未知
 instances-weight-and-share = { $weight } <span class="muted">· 流量占比 { $share }</span>
 instances-weight-by-rule = { $weight } <span class="muted">由规则设置 · { $share }</span>
+instances-compare = 与其他实例对比

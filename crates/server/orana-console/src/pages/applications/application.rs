@@ -7,14 +7,14 @@ use orana_api::applications::{
 };
 use orana_api::journal::{Journal, ListJournal};
 use orana_api::monitor::CallStatistics;
-use orana_api::services::{ListServices, Service, ServiceKind, ServiceList, ServiceState};
+use orana_api::services::{ListServices, Service, ServiceKind, ServiceList};
 
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
-use crate::pages::{instances, journal, monitor};
+use crate::pages::{instances, journal, monitor, services};
 use crate::request::PageRequest;
-use crate::ui::{self, Level};
+use crate::ui;
 use crate::words::Sentence;
 
 const JOURNAL_ENTRIES: u32 = 10;
@@ -158,13 +158,7 @@ impl ApplicationTemplate<'_> {
     }
 
     fn service_state(&self, service: &Service) -> Html {
-        let level = match service.state {
-            ServiceState::Ok => Level::Ok,
-            ServiceState::Degraded => Level::Warn,
-            ServiceState::Blocked | ServiceState::NoProvider => Level::Down,
-            ServiceState::Unused | ServiceState::Unknown => Level::Idle,
-        };
-        ui::state(level, self.request.label("applications-service", service.state))
+        services::state_label(self.request, service.state)
     }
 
     fn timeline(&self) -> Html {

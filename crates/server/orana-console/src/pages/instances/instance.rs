@@ -6,7 +6,7 @@ use orana_api::instance_details::{InstanceDetails, MetadataEntry, StateCause};
 use orana_api::journal::{JournalEntry, ListJournal};
 use orana_api::processes::ListState;
 use orana_api::services::{GetService, ListConsumers, Service, ServiceKind};
-use orana_api::traffic::GetTraffic;
+use orana_api::traffic::{GetTraffic, InstanceShare};
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Side};
 
 use super::facts::{self, Figure};
@@ -22,6 +22,8 @@ use crate::words::Sentence;
 /// The journal of an address also has the entries of its other services.
 const SEARCHED_ENTRIES: u32 = 200;
 const SHOWN_ENTRIES: usize = 8;
+/// The number of other instances in a comparison.
+const COMPARED_INSTANCES: usize = 3;
 
 #[derive(Template)]
 #[template(path = "instances/instance.html")]
@@ -29,6 +31,8 @@ struct InstanceTemplate<'a> {
     request: &'a PageRequest,
     details: &'a InstanceDetails,
     service: &'a Service,
+    /// Of all instances of the service.
+    shares: &'a [InstanceShare],
     figures: [Figure; 5],
     /// Set after a change.
     delivery: Option<ListDelivery>,
@@ -89,6 +93,7 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
         request,
         details: &details,
         service: &service,
+        shares: &shares,
         figures: facts::figures(request, &details, share),
         delivery,
         timeline: journal::timeline(request, &entries),
@@ -238,6 +243,17 @@ impl InstanceTemplate<'_> {
 
     fn service_page(&self) -> Link {
         Link::service(&self.details.service)
+    }
+
+    /// `None` if it is the only instance.
+    fn comparison(&self) -> Option<Link> {
+        let own = &self.details.process.address;
+        let others = self.shares.iter().filter(|share| share.address != *own);
+        let start = self.service_page().segment("compare").with("address", own);
+        let link = others
+            .take(COMPARED_INSTANCES)
+            .fold(start, |link, other| link.and("address", &other.address));
+        (self.shares.len() > 1).then_some(link)
     }
 
     fn address_page(&self) -> Link {
