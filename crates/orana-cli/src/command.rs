@@ -9,6 +9,7 @@ mod certificates;
 mod change;
 mod clean;
 mod cluster;
+mod config;
 mod consumers;
 mod context;
 mod demo;
@@ -96,8 +97,9 @@ commands! {
         Call(call::CallCommand),
     }
     "Configurations and traffic" {
-        /// Find configurations by name or content
-        Configs(operations::SearchArgs) => operations::configurations,
+        /// List, read, publish, compare and roll back configurations
+        #[command(alias = "configs")]
+        Config(config::ConfigCommand),
         /// List, create, rename, delete and compare namespaces
         #[command(alias = "namespaces")]
         Namespace(namespace::NamespaceCommand),

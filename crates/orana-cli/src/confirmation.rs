@@ -37,8 +37,8 @@ impl ConfirmationArgs {
         }
     }
 
-    /// Asks if the change cuts off consumers, or names a method that no provider has. `dry_run` plans the change;
-    /// with `--yes` it is not called.
+    /// Asks if the change cuts off consumers, names a method that no provider has, or has a text with an error.
+    /// `dry_run` plans the change; with `--yes` it is not called.
     pub(crate) fn ask_if_risky(
         &self,
         dry_run: impl FnOnce() -> Result<ChangeResult, CommandError>,
@@ -65,7 +65,8 @@ fn risks(plan: &ChangeResult) -> Vec<String> {
             count => format!("this leaves {count} consumers without a provider: {names}"),
         });
     }
-    let unknown = plan.findings.iter().filter(|finding| finding.code == "unknown-method");
-    risks.extend(unknown.map(|finding| finding.text.clone()));
+    let is_risk = |code: &str| matches!(code, "unknown-method" | "invalid-syntax" | "invalid-text");
+    let findings = plan.findings.iter().filter(|finding| is_risk(&finding.code));
+    risks.extend(findings.map(|finding| finding.text.clone()));
     risks
 }

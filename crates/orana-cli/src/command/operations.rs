@@ -4,7 +4,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use orana_api::applications::{GetAddress, ListApplications};
 use orana_api::changes::ListAudit;
-use orana_api::configs::{ConfigSummary, ListConfigs, ListRules};
+use orana_api::configs::{ConfigSummary, ListRules};
 use orana_api::journal::ListJournal;
 use orana_api::monitor::{Grouping, ListTop};
 use orana_api::overview::{FindingLevel, GetOverview, GetSelfCheck, Search};
@@ -229,28 +229,6 @@ pub(super) fn rules(
         "NAMESPACE",
     ];
     client.print_rows(&list, headings, rows, Some(list.page.total))
-}
-
-pub(super) fn configurations(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
-    let list = scope.client.send(&ListConfigs {
-        q: subject,
-        namespace: scope.namespace()?,
-        size: Some(MAX_PAGE_SIZE),
-        ..ListConfigs::default()
-    })?;
-    let rows = list.configs.iter().map(|ConfigSummary { name, current, .. }| {
-        row([
-            &name.namespace,
-            &name.group,
-            &name.key,
-            &current.version,
-            &current.at.map(Time),
-            &current.user,
-            &current.client,
-        ])
-    });
-    let headings = ["NAMESPACE", "GROUP", "KEY", "VERSION", "AT", "USER", "CLIENT"];
-    scope.client.print_rows(&list, headings, rows, Some(list.page.total))
 }
 
 pub(super) fn journal(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {

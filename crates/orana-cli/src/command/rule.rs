@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 
 use super::change::IntentCommand;
+use super::config::{TextAction, TextScope};
 use super::operations::rules;
 use crate::failure::CommandError;
 use crate::namespace_args::NamespaceArgs;
@@ -27,6 +28,8 @@ enum RuleAction {
     },
     /// Change a time-out, weight, route or other setting, without writing the text of a rule
     Set(Box<IntentCommand>),
+    #[command(flatten)]
+    Text(Box<TextAction>),
 }
 
 impl RuleCommand {
@@ -36,6 +39,11 @@ impl RuleCommand {
         match self.action.unwrap_or(RuleAction::List { words: None }) {
             RuleAction::List { words } => rules(client, namespace, words),
             RuleAction::Set(command) => command.run(client, namespace),
+            RuleAction::Text(action) => action.run(&TextScope {
+                client,
+                namespace,
+                is_rule: true,
+            }),
         }
     }
 }

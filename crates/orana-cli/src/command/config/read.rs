@@ -1,0 +1,153 @@
+//! The commands that show a text, its versions and its listeners.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use orana_api::MAX_PAGE_SIZE;
+use orana_api::configs::{DiffVersions, GetConfig, GetVersion, ListListeners, ListVersions};
+
+use super::name::{NameArgs, TextScope};
+use super::write::read_text;
+use crate::failure::{CommandError, FailureKind};
+use crate::print;
+use crate::table_cell::{Time, row};
+
+#[derive(Args)]
+pub(in crate::command) struct GetArgs {
+    #[command(flatten)]
+    name: NameArgs,
+    /// An earlier version
+    #[arg(id = "number", value_name = "VERSION")]
+    version: Option<u64>,
+    /// The text of the open gray release
+    #[arg(long, conflicts_with = "number")]
+    gray: bool,
+}
+
+#[derive(Args)]
+pub(in crate::command) struct DiffArgs {
+    #[command(flatten)]
+    name: NameArgs,
+    /// One version, for what it has changed; or an old and a new one [default: the latest]
+    #[arg(value_name = "VERSION", num_args = 1..=2)]
+    versions: Vec<u64>,
+    /// Compare the present text with this file; - is standard input
+    #[arg(short, long, conflicts_with = "versions")]
+    file: Option<PathBuf>,
+}
+
+/// A terminal gets no control characters. Anything else gets the exact bytes.
+fn print_text(text: &str) -> Result<(), CommandError> {
+    if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
+        print::text(&text.replace("\r\n", "\n"))
+    } else {
+        print::bytes(text.as_bytes())
+    }
+}
+
+impl GetArgs {
+    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+        let client = scope.client;
+        let config = scope.find(&self.name)?;
+        if let Some(number) = self.version {
+            let version = client.send(&GetVersion { config, number })?;
+            if client.is_json() {
+                return print::json(&version);
+            }
+            return print_text(&version.text);
+        }
+        let stored = client.send(&GetConfig { config })?;
+        match &stored.gray_text {
+            _ if client.is_json() => print::json(&stored),
+            Some(text) if self.gray => print_text(text),
+            None if self.gray => {
+                let message = format!("`{}` has no gray release", self.name.key());
+                Err(CommandError::new(FailureKind::NotFound, message))
+            }
+            _ => print_text(&stored.text),
+        }
+    }
+}
+
+impl DiffArgs {
+    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+        let client = scope.client;
+        let config = scope.find(&self.name)?;
+        if let Some(file) = &self.file {
+            // Unlike a dry run, this also works for a file with errors.
+            let text = read_text(file)?;
+            let stored = client.send(&GetConfig { config })?;
+            let diff = similar::TextDiff::from_lines(&stored.text, &text)
+                .unified_diff()
+                .to_string();
+            if client.is_json() {
+                return print::json(&serde_json::json!({"diff": diff}));
+            }
+            return print::diff(&diff);
+        }
+        let (with, number) = match self.versions[..] {
+            [old, new] => (Some(old), new),
+            [only] => (None, only),
+            _ => {
+                let stored = client.send(&GetConfig { config: config.clone() })?;
+                (None, stored.summary.current.version.unwrap_or_default())
+            }
+        };
+        let difference = client.send(&DiffVersions { config, number, with })?;
+        if client.is_json() {
+            return print::json(&difference);
+        }
+        print::diff(&format!(
+            "--- version {}\n+++ version {}\n{}",
+            difference.with, difference.version, difference.diff
+        ))
+    }
+}
+
+pub(super) fn history(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
+    let list = scope.client.send(&ListVersions {
+        config: scope.find(name)?,
+        size: Some(MAX_PAGE_SIZE),
+        ..ListVersions::default()
+    })?;
+    if list.versions.is_empty() {
+        let message = format!("the history has no version of `{}`", name.key());
+        return Err(CommandError::new(FailureKind::NotFound, message));
+    }
+    let rows = list.versions.iter().map(|version| {
+        row([
+            &version.version,
+            &version.at.map(Time),
+            &version.action,
+            &version.user,
+            &version.client,
+            &version.id,
+            &version.reason,
+            &version.change,
+        ])
+    });
+    let headings = ["VERSION", "AT", "ACTION", "USER", "CLIENT", "ID", "REASON", "CHANGE"];
+    scope.client.print_rows(&list, headings, rows, Some(list.page.total))
+}
+
+pub(super) fn listeners(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
+    let config = scope.find(name)?;
+    let list = scope.client.send(&ListListeners { config })?;
+    let rows = list.listeners.iter().map(|listener| {
+        let state = match (listener.current, listener.gray) {
+            (false, _) => "behind",
+            (true, true) => "gray",
+            (true, false) => "current",
+        };
+        let host = listener.address.ip().to_canonical().to_string();
+        row([
+            listener.reported_address.as_ref().unwrap_or(&host),
+            &state.to_owned(),
+            &listener.frontend.to_string(),
+            &listener.application,
+            &listener.labels,
+        ])
+    });
+    let headings = ["ADDRESS", "STATE", "FRONTEND", "APPLICATION", "LABELS"];
+    scope.client.print_rows(&list, headings, rows, None)
+}

@@ -1,0 +1,233 @@
+//! The commands that change a text. Each makes a dry run first, and asks if that finds a risk.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use orana_api::TimeSpan;
+use orana_api::changes::ChangeResult;
+use orana_api::configs::{DeleteConfig, GetConfig, PutConfig, RestoreVersion};
+
+use super::name::{NameArgs, TextScope};
+use crate::command::change::report;
+use crate::confirmation::ConfirmationArgs;
+use crate::failure::{CommandError, FailureKind};
+use crate::print;
+
+/// The options of each change.
+#[derive(Args)]
+struct ChangeArgs {
+    /// Only show the difference and the findings
+    #[arg(long)]
+    dry_run: bool,
+    /// Reason for the audit log
+    #[arg(long)]
+    reason: Option<String>,
+    #[command(flatten)]
+    confirmation: ConfirmationArgs,
+}
+
+#[derive(Args)]
+pub(in crate::command) struct PutArgs {
+    #[command(flatten)]
+    name: NameArgs,
+    /// The file with the text; - is standard input
+    #[arg(short, long)]
+    file: PathBuf,
+    /// Such as yaml, json or properties [default: as before, or by the end of the key]
+    #[arg(long = "type", value_name = "TYPE")]
+    config_type: Option<String>,
+    /// What it is for
+    #[arg(long)]
+    description: Option<String>,
+    /// Its tags, with commas between them
+    #[arg(long)]
+    tags: Option<String>,
+    /// The application that it belongs to
+    #[arg(long)]
+    application: Option<String>,
+    /// Undo the change automatically after this time, such as 30m
+    #[arg(long, value_name = "TIME")]
+    revert_after: Option<TimeSpan>,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+#[derive(Args)]
+pub(in crate::command) struct EditArgs {
+    #[command(flatten)]
+    name: NameArgs,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+#[derive(Args)]
+pub(in crate::command) struct RollbackArgs {
+    #[command(flatten)]
+    name: NameArgs,
+    /// A number that `history` shows
+    #[arg(id = "number", value_name = "VERSION")]
+    version: u64,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+#[derive(Args)]
+pub(in crate::command) struct DeleteArgs {
+    #[command(flatten)]
+    name: NameArgs,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+pub(super) fn read_text(file: &Path) -> Result<String, CommandError> {
+    let text = if file == Path::new("-") {
+        io::read_to_string(io::stdin())
+    } else {
+        std::fs::read_to_string(file)
+    };
+    text.map_err(|error| {
+        CommandError::new(
+            FailureKind::Failed,
+            format!("cannot read `{}`: {error}", file.display()),
+        )
+    })
+}
+
+impl ChangeArgs {
+    /// `send` makes the change, or a dry run if its argument is true.
+    fn apply(
+        &self,
+        scope: &TextScope<'_>,
+        send: impl Fn(bool) -> Result<ChangeResult, CommandError>,
+    ) -> Result<(), CommandError> {
+        if !self.dry_run {
+            self.confirmation.ask_if_risky(|| send(true))?;
+        }
+        report(scope.client, &send(self.dry_run)?)
+    }
+
+    fn publish(&self, scope: &TextScope<'_>, write: &PutConfig) -> Result<(), CommandError> {
+        self.apply(scope, |dry_run| {
+            let request = PutConfig {
+                dry_run,
+                reason: self.reason.clone(),
+                ..write.clone()
+            };
+            Ok(scope.client.send(&request)?.change)
+        })
+    }
+}
+
+/// The type that Nacos clients should be told for a new configuration.
+fn type_of_key(key: &str) -> Option<String> {
+    match key.rsplit_once('.')?.1 {
+        "yml" => Some("yaml".to_owned()),
+        ending @ ("yaml" | "json" | "xml" | "html" | "toml" | "properties") => Some(ending.to_owned()),
+        _ => None,
+    }
+}
+
+impl PutArgs {
+    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+        let text = read_text(&self.file)?;
+        let config = scope.find_or_new(&self.name)?;
+        let etag = match scope.client.send(&GetConfig { config: config.clone() }) {
+            Ok(stored) => Some(stored.etag),
+            Err(CommandError::Message(FailureKind::NotFound, _)) => None,
+            Err(error) => return Err(error),
+        };
+        let is_new = etag.is_none();
+        let write = PutConfig {
+            config,
+            text,
+            format: self.config_type.or(type_of_key(self.name.key()).filter(|_| is_new)),
+            description: self.description,
+            tags: self.tags,
+            application: self.application,
+            if_match: etag,
+            if_none_match: is_new.then(|| "*".to_owned()),
+            revert_after: self.revert_after,
+            ..PutConfig::default()
+        };
+        self.change.publish(scope, &write)
+    }
+}
+
+/// Keeps a text that was not published in a file that only this user can read.
+fn rescue(text: &str) -> io::Result<PathBuf> {
+    let file = tempfile::Builder::new().prefix("orana-edit-").tempfile()?;
+    std::fs::write(file.path(), text)?;
+    Ok(file.into_temp_path().keep()?)
+}
+
+impl EditArgs {
+    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+        let config = scope.find(&self.name)?;
+        let stored = scope.client.send(&GetConfig { config: config.clone() })?;
+        // The name of the file must not come from the server unchecked.
+        let ending: String = stored.syntax.chars().filter(char::is_ascii_alphanumeric).collect();
+        let edited = dialoguer::Editor::default()
+            .extension(&format!(".{ending}"))
+            .trim_newlines(false)
+            .require_save(false)
+            .edit(&stored.text)
+            .map_err(|error| CommandError::new(FailureKind::Failed, format!("cannot run the editor: {error}")))?;
+        let Some(text) = edited.filter(|text| *text != stored.text) else {
+            print::note("the text is the same; nothing was changed");
+            return Ok(());
+        };
+        let write = PutConfig {
+            config,
+            text,
+            if_match: Some(stored.etag),
+            ..PutConfig::default()
+        };
+        let published = self.change.publish(scope, &write);
+        if matches!(published, Err(CommandError::Message(..))) {
+            match rescue(&write.text) {
+                Ok(file) => print::note(format_args!("your text is in {}", file.display())),
+                Err(error) => print::note(format_args!("warning: cannot keep your text: {error}")),
+            }
+        }
+        published
+    }
+}
+
+impl RollbackArgs {
+    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+        let config = scope.find(&self.name)?;
+        self.change.apply(scope, |dry_run| {
+            scope.client.send(&RestoreVersion {
+                config: config.clone(),
+                number: self.version,
+                if_match: None,
+                dry_run,
+                reason: self.change.reason.clone(),
+            })
+        })
+    }
+}
+
+impl DeleteArgs {
+    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+        let config = scope.find(&self.name)?;
+        let stored = scope.client.send(&GetConfig { config: config.clone() })?;
+        if !self.change.dry_run && !stored.listeners.is_empty() {
+            let risk = match stored.listeners.len() {
+                1 => format!("1 client listens to `{}`", self.name.key()),
+                count => format!("{count} clients listen to `{}`", self.name.key()),
+            };
+            self.change.confirmation.ask(&risk)?;
+        }
+        self.change.apply(scope, |dry_run| {
+            scope.client.send(&DeleteConfig {
+                config: config.clone(),
+                if_match: Some(stored.etag.clone()),
+                dry_run,
+                revert_after: None,
+                reason: self.change.reason.clone(),
+            })
+        })
+    }
+}
