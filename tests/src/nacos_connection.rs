@@ -35,8 +35,17 @@ impl NacosConnection {
 
     /// Like [`open`](Self::open), with the port for gRPC itself.
     pub fn open_at(port: u16) -> Result<NacosConnection> {
+        NacosConnection::connect(port, "", &[])
+    }
+
+    /// Like [`open`](Self::open), for a client that reports this address and has these labels in its settings.
+    pub fn open_as(http_port: u16, address: &str, labels: &[(&str, &str)]) -> Result<NacosConnection> {
+        NacosConnection::connect(http_port + GRPC_PORT_OFFSET, address, labels)
+    }
+
+    fn connect(port: u16, address: &str, labels: &[(&str, &str)]) -> Result<NacosConnection> {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let requests = runtime.block_on(set_up(port))?;
+        let requests = runtime.block_on(set_up(port, address, labels))?;
         let connection = NacosConnection {
             requests,
             runtime,
@@ -88,18 +97,24 @@ impl NacosConnection {
     }
 }
 
-async fn set_up(port: u16) -> Result<SendRequest<Bytes>> {
+async fn set_up(port: u16, address: &str, labels: &[(&str, &str)]) -> Result<SendRequest<Bytes>> {
     let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
     socket.set_nodelay(true)?;
     let (requests, connection) = h2::client::handshake(socket).await?;
     tokio::spawn(connection);
     let mut requests = requests.ready().await?;
     let (response, mut stream) = requests.send_request(head("/BiRequestStream/requestBiStream")?, false)?;
-    let setup = serde_json::to_vec(&ConnectionSetupRequest::new(ConnectionPurpose::Naming, ""))?;
-    stream.send_data(
-        frame(&Payload::new(ConnectionSetupRequest::KIND, setup, HashMap::new())),
-        false,
-    )?;
+    let mut setup = ConnectionSetupRequest::new(ConnectionPurpose::Naming, "");
+    for (key, value) in labels {
+        setup.labels.insert(format!("app_{key}"), (*value).to_owned());
+    }
+    let mut payload = Payload::new(
+        ConnectionSetupRequest::KIND,
+        serde_json::to_vec(&setup)?,
+        HashMap::new(),
+    );
+    payload.metadata.get_or_insert_default().client_ip = address.to_owned();
+    stream.send_data(frame(&payload), false)?;
     let acknowledge_pushes = async move {
         let mut pushes = response.await?.into_body();
         let mut buffer = BytesMut::new();

@@ -1,6 +1,8 @@
 //! The forms of the console, sent as a browser without JavaScript sends them, and the numbers that pages and
 //! commands show for one state.
 
+mod configs;
+
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields, keep_alive, register_all, registration_path};
@@ -48,7 +50,6 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
         browser.open(STOCK_PAGE)?.shows(&["2 of 2 take calls"])?;
 
         check_intents(&mut browser)?;
-        check_editor(&mut browser)?;
 
         browser.submit(
             "/centre?tab=tokens",
@@ -99,30 +100,6 @@ fn check_intents(browser: &mut Browser) -> Result<()> {
         .open("/rules")?
         .shows(&["Leaves 1 consumer without a provider"])?;
     browser.open("/services?state=failing")?.shows(&[STOCK_PAGE])
-}
-
-fn check_editor(browser: &mut Browser) -> Result<()> {
-    let page = "/configs/dev/DEFAULT_GROUP/pool.properties";
-    browser
-        .submit(page, "publish", &[("text", "size=10")])?
-        .shows(&["+size=10"])?;
-    // The form has no tag, as if it was opened before the first version was published.
-    browser
-        .submit(page, "publish", &[("text", "size=20")])?
-        .shows(&["Your text is kept", "-size=10", "+size=20"])?;
-    let etag = browser.hidden_field("etag")?;
-    browser.submit(page, "publish", &[("text", "size=20"), ("etag", &etag)])?;
-    browser
-        .open(&format!("{page}?restore=1"))?
-        .shows(&["-size=20", "+size=10"])?;
-    browser
-        .open(&format!("{page}?tab=history&version=2"))?
-        .shows(&["+size=20", "Go back to this"])?;
-    browser
-        .submit(page, "save_draft", &[("text", "size=30")])?
-        .shows(&["unpublished draft", "size=30"])?;
-    browser.submit(page, "discard_draft", &[])?.shows(&["size=20"])?;
-    browser.submit(page, "remove", &[])?.shows(&["-size=20"])
 }
 
 #[tier(basic)]
@@ -254,11 +231,5 @@ impl Browser {
             );
         }
         Ok(())
-    }
-
-    fn hidden_field(&self, name: &str) -> Result<String> {
-        let field = self.html.split_once(&format!("name=\"{name}\" value=\""));
-        let value = field.and_then(|(_, rest)| rest.split('"').next());
-        Ok(value.context("no such field")?.replace("&#34;", "\""))
     }
 }

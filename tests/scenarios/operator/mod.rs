@@ -3,6 +3,7 @@
 mod admin_api;
 mod cli;
 mod cli_registry;
+mod configs;
 mod console;
 mod console_forms;
 mod console_pages;

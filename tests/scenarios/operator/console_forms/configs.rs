@@ -1,0 +1,186 @@
+//! The pages of configurations and changes without JavaScript, compared with what Nacos clients get.
+
+use anyhow::{Context, Result, ensure};
+use orana_tests::admin_client::{AdminClient, ensure_fields};
+use orana_tests::frontends::FrontendCluster;
+use orana_tests::{run_scenario, tier};
+use serde_json::json;
+
+use super::Browser;
+use crate::operator::configs::{Listener, ensure_texts};
+
+const PAGE: &str = "/configs/public/G/pay.yaml";
+
+fn unescape(html: &str) -> String {
+    let entities = [
+        ("&#34;", "\""),
+        ("&#39;", "'"),
+        ("&#60;", "<"),
+        ("&#62;", ">"),
+        ("&#38;", "&"),
+    ];
+    entities
+        .iter()
+        .fold(html.to_owned(), |text, (entity, letter)| text.replace(entity, letter))
+}
+
+impl Browser {
+    /// Presses the main button of the open review, which sends its hidden fields and these.
+    fn confirm_review(&mut self, entered: &[(&str, &str)]) -> Result<&Browser> {
+        let (_, review) = self.html.split_once("data-review").context("no review is open")?;
+        let review = review.split("</dialog>").next().unwrap_or_default();
+        let mut hidden = Vec::new();
+        for field in review.split(r#"<input type="hidden" name=""#).skip(1) {
+            let parts: Vec<&str> = field.splitn(4, '"').collect();
+            // Browsers send each line end as CR LF.
+            let value = unescape(parts[2]).replace("\r\n", "\n").replace('\n', "\r\n");
+            hidden.push((parts[0].to_owned(), value));
+        }
+        let mut fields: Vec<(&str, &str)> = hidden.iter().map(|(name, value)| (&**name, &**value)).collect();
+        fields.extend(entered);
+        self.submit(&self.path.clone(), "confirm", &fields)
+    }
+
+    fn review_text(&mut self, text: &str, etag: &str) -> Result<&Browser> {
+        self.submit(&format!("{PAGE}/publish"), "", &[("text", text), ("etag", etag)])
+    }
+}
+
+/// Returns the entity tag.
+fn write(api: &AdminClient, text: &str) -> Result<String> {
+    let (status, _) = api.request(&format!("GET /v1{PAGE}"), "")?;
+    let condition = if status == 200 { "if_match" } else { "if_none_match" };
+    let (_, written) = api.request(&format!("PUT /v1{PAGE}?{condition}=*"), text)?;
+    Ok(written["etag"].as_str().context("nothing was written")?.to_owned())
+}
+
+#[tier(basic)]
+fn nothing_is_published_or_deleted_without_its_review() {
+    run_scenario("console-config-review", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let mut browser = Browser::new(api.port);
+        browser.submit("/configs/new", "confirm", &[("key", "pay.yaml"), ("group", "G")])?;
+        browser.shows(&["A new configuration in the group G"])?;
+        browser.review_text("size: 1\r\npassword: sesame\r\n", "")?;
+        browser.confirm_review(&[])?.shows(&["Version 1 is live"])?;
+        ensure!(!browser.html.contains("sesame"), "{}", browser.html);
+        browser.open(&format!("{PAGE}?secrets=true"))?.shows(&["sesame"])?;
+        let listeners = [Listener::start(cluster.ports[0].nacos, "10.1.0.1", "east")?];
+        ensure_texts(&listeners, &["size: 1\npassword: sesame\n"])?;
+
+        let etag = write(&api, "size: 1")?;
+        browser.review_text("size: [", &etag)?;
+        browser.shows(&["Line 1 is not valid YAML", "1 client will receive this", "<ins>[</ins>"])?;
+        browser.confirm_review(&[])?;
+        ensure_texts(&listeners, &["size: 1"])?;
+        browser.open("/configs")?.shows(&["Your draft"])?;
+        browser.open(&format!("{PAGE}/edit"))?.shows(&["size: [</textarea>"])?;
+        browser.review_text("size: [", &etag)?;
+        browser.confirm_review(&[("despite_warning", "true")])?;
+        browser.shows(&["0 of 1 client has version 3"])?;
+        ensure_texts(&listeners, &["size: ["])?;
+        let published = browser.path.clone();
+        browser.open(&published)?.shows(&["1 of 1 client has version 3"])?;
+
+        let (_, id) = published.split_once("change=").context("no change")?;
+        browser.open(&format!("/changes/{id}/undo"))?.shows(&["<del>[</del>"])?;
+        browser.confirm_review(&[("reason", "a typing error")])?;
+        ensure_texts(&listeners, &["size: 1"])?;
+        browser
+            .open("/changes?q=typing")?
+            .shows(&["undid a change of", "a typing error"])?;
+
+        browser.open(&format!("{PAGE}/delete"))?.shows(&["1 client listens"])?;
+        browser
+            .confirm_review(&[("key", "other")])?
+            .shows(&["Nothing is deleted"])?;
+        write(&api, "size: 2")?;
+        browser
+            .confirm_review(&[("key", "pay.yaml")])?
+            .shows(&["in the meantime"])?;
+        browser.confirm_review(&[("key", "pay.yaml")])?;
+        ensure!(listeners[0].read().is_err());
+        browser.open("/configs/deleted")?.shows(&["restore?version=5"])?;
+        browser.open(&format!("{PAGE}/restore?version=5"))?;
+        browser.confirm_review(&[])?;
+        ensure_texts(&listeners, &["size: 2"])
+    });
+}
+
+#[tier(basic)]
+fn an_edit_is_merged_with_a_later_version_and_keeps_its_line_ends() {
+    run_scenario("console-config-merge", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let mut browser = Browser::new(api.port);
+        let stored = |text: &str| ensure_fields(&api.get(&PAGE[1..])?, json!({"text": text}));
+        let base = write(&api, "a: 1\r\nb: 1\r\nc: 1\r\n")?;
+        browser
+            .review_text("a: 1\nb: 1\nc: 1\n", &base)?
+            .shows(&["This changes nothing"])?;
+
+        browser.review_text("a: 2\nb: 1\nc: 1\n", &base)?;
+        write(&api, "a: 1\r\nb: 1\r\nc: 3\r\n")?;
+        browser
+            .confirm_review(&[])?
+            .shows(&["has published version 2 in the meantime"])?;
+        stored("a: 1\r\nb: 1\r\nc: 3\r\n")?;
+        browser.confirm_review(&[])?;
+        stored("a: 2\r\nb: 1\r\nc: 3\r\n")?;
+
+        browser
+            .review_text("a: 1\nb: 1\nc: 4\n", &base)?
+            .shows(&["What stays at line 3?"])?;
+        browser
+            .confirm_review(&[("conflict-0", "edited")])?
+            .shows(&["<ins>4</ins>"])?;
+        browser.confirm_review(&[])?;
+        stored("a: 2\r\nb: 1\r\nc: 4\r\n")?;
+        let comparison = format!("{PAGE}/history?with=1&version=4");
+        browser.open(&comparison)?.shows(&["<ins>2</ins>", "<ins>4</ins>"])?;
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_gray_release_is_started_stopped_and_published_with_forms() {
+    run_scenario("console-config-gray", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let mut browser = Browser::new(api.port);
+        let etag = write(&api, "a: 1")?;
+        let listeners = [
+            Listener::start(cluster.ports[0].nacos, "10.1.0.1", "east")?,
+            Listener::start(cluster.ports[0].nacos, "10.1.0.2", "canary")?,
+        ];
+        let start = |browser: &mut Browser, by: &str, value: &str| {
+            let fields = [("text", "a: 2"), ("etag", &etag), ("by", by), (by, value)];
+            browser.submit(&format!("{PAGE}/gray/start"), "", &fields)?;
+            browser.confirm_review(&[]).map(drop)
+        };
+        let gray = format!("{PAGE}/gray");
+        browser.submit(&gray, "", &[("text", "a: 2"), ("etag", &etag)])?;
+        browser.shows(&[r#"name="address" value="10.1.0.2""#, "zone=canary"])?;
+        start(&mut browser, "address", "10.9.9.9")?;
+        browser.shows(&["No Nacos client that listens now has"])?;
+        ensure!(api.get(&PAGE[1..])?["gray"].is_null());
+
+        start(&mut browser, "address", "10.1.0.1")?;
+        ensure_texts(&listeners, &["a: 2", "a: 1"])?;
+        browser.open(&gray)?.shows(&["1 of 2 clients has the gray text"])?;
+        browser.open(&format!("{gray}/stop"))?;
+        browser.confirm_review(&[])?.shows(&["stopped the gray release"])?;
+        ensure_texts(&listeners, &["a: 1", "a: 1"])?;
+
+        start(&mut browser, "label", "zone=canary")?;
+        ensure_texts(&listeners, &["a: 1", "a: 2"])?;
+        browser
+            .open(&format!("{gray}/publish"))?
+            .shows(&["Publish to 1 client"])?;
+        browser.confirm_review(&[])?;
+        ensure_texts(&listeners, &["a: 2", "a: 2"])?;
+        ensure!(api.get(&PAGE[1..])?["gray"].is_null());
+        Ok(())
+    });
+}
