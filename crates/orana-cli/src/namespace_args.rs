@@ -32,7 +32,7 @@ impl NamespaceArgs {
 
 /// The id of the namespace with this id or name. An unknown one is an error that lists the known ones.
 pub(crate) fn namespace_id(server: &impl AsRef<ServerArgs>, name: &str) -> Result<String, CommandError> {
-    let list = server.as_ref().send(&ListNamespaces::default())?;
+    let list = server.as_ref().send(&ListNamespaces { brief: true })?;
     find(&list.namespaces, name).map(str::to_owned)
 }
 

@@ -1,7 +1,9 @@
 //! `orana config`: lists configurations, and reads and changes one. `orana rule` has the same actions for a rule.
 
+mod export;
 mod name;
 mod read;
+mod transfer;
 mod write;
 
 use clap::{Args, Subcommand};
@@ -10,7 +12,7 @@ use orana_api::configs::{ConfigSummary, ListConfigs};
 
 pub(super) use self::name::TextScope;
 use crate::failure::CommandError;
-use crate::namespace_args::NamespaceArgs;
+use crate::namespace_args::{NamespaceArgs, PUBLIC};
 use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::table_cell::{Time, row};
@@ -31,6 +33,12 @@ enum ConfigAction {
     List(ListArgs),
     #[command(flatten)]
     Text(Box<TextAction>),
+    /// Write the configurations of a ZIP file or a directory as one change
+    Import(transfer::ImportArgs),
+    /// Save configurations in a ZIP file, or in a directory for Git
+    Export(export::ExportArgs),
+    /// Copy configurations to another namespace or group as one change
+    Clone(transfer::CloneArgs),
 }
 
 /// What can be done with one configuration or rule.
@@ -79,8 +87,12 @@ impl ConfigCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
         let namespace = self.namespace.resolve(client)?;
+        let or_public = |namespace: Option<String>| namespace.unwrap_or_else(|| PUBLIC.to_owned());
         match self.action.unwrap_or(ConfigAction::List(ListArgs::default())) {
             ConfigAction::List(arguments) => arguments.run(client, namespace),
+            ConfigAction::Import(arguments) => arguments.run(client, or_public(namespace)),
+            ConfigAction::Export(arguments) => arguments.run(client, or_public(namespace)),
+            ConfigAction::Clone(arguments) => arguments.run(client, or_public(namespace)),
             ConfigAction::Text(action) => action.run(&TextScope {
                 client,
                 namespace,

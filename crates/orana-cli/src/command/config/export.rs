@@ -1,0 +1,171 @@
+//! `orana config export`: writes configurations into a ZIP file, or into a directory that Git can keep.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use clap::Args;
+use orana_api::transfers::{ExportConfigs, TransferStatus};
+use orana_server::read_config_directory;
+use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
+use tempfile::NamedTempFile;
+
+use super::transfer::{PolicyArg, SelectionArgs, abort_error, action_of, failure, file_error, print_left_out};
+use crate::failure::CommandError;
+use crate::operator_args::OperatorArgs;
+use crate::table_cell::row;
+use crate::{print, progress};
+
+#[derive(Args)]
+pub(super) struct ExportArgs {
+    /// A file that ends with .zip, or a directory. Its other files stay
+    #[arg(value_name = "FILE.zip|DIR")]
+    target: PathBuf,
+    #[command(flatten)]
+    selection: SelectionArgs,
+    /// What happens if a file of the directory has other content
+    #[arg(long, value_enum, ignore_case = true, default_value_t = PolicyArg::Overwrite)]
+    policy: PolicyArg,
+    /// Only show the plan
+    #[arg(long)]
+    dry_run: bool,
+}
+
+/// What an export does to a directory.
+struct DirectoryPlan {
+    /// The exported configurations by their paths.
+    statuses: BTreeMap<String, TransferStatus>,
+    /// The written files, and the metadata of these and of the files that stay.
+    files: Vec<ArchiveFile>,
+}
+
+fn is_written(status: TransferStatus, policy: PolicyArg) -> bool {
+    status == TransferStatus::New || (status == TransferStatus::Changed && policy == PolicyArg::Overwrite)
+}
+
+fn plan_directory(present: Vec<ArchivedConfig>, exported: Vec<ArchivedConfig>, policy: PolicyArg) -> DirectoryPlan {
+    let mut configs: BTreeMap<_, _> = present.into_iter().map(|config| (config.path(), config)).collect();
+    let mut statuses = BTreeMap::new();
+    for config in exported {
+        let status = match configs.get(&config.path()) {
+            None => TransferStatus::New,
+            Some(present) if *present == config => TransferStatus::Same,
+            Some(_) => TransferStatus::Changed,
+        };
+        statuses.insert(config.path(), status);
+        if is_written(status, policy) {
+            configs.insert(config.path(), config);
+        }
+    }
+    // A file that was added by hand gets no metadata, because those would clear its attributes in the next import.
+    let described = configs.into_values().filter(|config| config.format.is_some());
+    let mut files = archive::to_files(described.collect(), ArchiveForm::New);
+    files.retain(|file| {
+        let is_metadata = !file.path.contains('/');
+        is_metadata
+            || statuses
+                .get(&file.path)
+                .is_some_and(|status| is_written(*status, policy))
+    });
+    DirectoryPlan { statuses, files }
+}
+
+/// A link could lead out of the directory, and a repository can bring links with it.
+fn write_inside(directory: &Path, file: &ArchiveFile) -> Result<(), CommandError> {
+    let path = directory.join(&file.path);
+    let parent = path.parent().unwrap_or(directory);
+    if !archive::is_portable_path(&file.path) || path.is_symlink() || (parent != directory && parent.is_symlink()) {
+        return Err(file_error(&path, "an export does not write through a link"));
+    }
+    fs::create_dir_all(parent).map_err(|error| file_error(parent, error))?;
+    fs::write(&path, &file.data).map_err(|error| file_error(&path, error))
+}
+
+/// Only the user can read the file, because it has passwords.
+fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let mut file = NamedTempFile::new_in(directory.unwrap_or(Path::new(".")))?;
+    file.write_all(bytes)?;
+    file.persist(path)?;
+    Ok(())
+}
+
+impl ExportArgs {
+    pub(super) fn run(self, client: &OperatorArgs, namespace: String) -> Result<(), CommandError> {
+        let target = &self.target;
+        let mut exported = {
+            let _reading = progress::count("reading the configurations", None);
+            client.send(&ExportConfigs {
+                namespace,
+                group: self.selection.whole_group(),
+                configs: self.selection.names(),
+                zip: true,
+                dry_run: false,
+            })?
+        };
+        print_left_out(&exported.left_out);
+        let bytes = BASE64_STANDARD.decode(exported.archive.take().unwrap_or_default());
+        let bytes = bytes.map_err(failure)?;
+        let is_zip = target.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip"));
+        let written = if is_zip {
+            if !client.is_json() {
+                print::text(&exported.configs.join("\n"))?;
+            }
+            if !self.dry_run {
+                write_private(target, &bytes).map_err(|error| file_error(target, error))?;
+            }
+            exported.configs.len()
+        } else {
+            self.write_directory(client, &bytes)?
+        };
+        if self.dry_run {
+            return client.report(&exported, "nothing was written");
+        }
+        let total = exported.configs.len();
+        client.report(
+            &exported,
+            &format!("wrote {written} of {total} to `{}`", target.display()),
+        )
+    }
+
+    /// Returns the number of written configurations.
+    fn write_directory(&self, client: &OperatorArgs, zipped: &[u8]) -> Result<usize, CommandError> {
+        let directory = &self.target;
+        // This leaves out each path that is not GROUP/KEY, whatever the server has sent.
+        let exported = archive::unzip(zipped).and_then(archive::to_configs).map_err(failure)?;
+        let mut present = Vec::new();
+        if directory.exists() {
+            let files = read_config_directory(directory).map_err(failure)?;
+            present = archive::to_configs(files)
+                .map_err(|error| file_error(directory, error))?
+                .configs;
+        }
+        let plan = plan_directory(present, exported.configs, self.policy);
+        let count =
+            |wanted: &dyn Fn(TransferStatus) -> bool| plan.statuses.values().filter(|one| wanted(**one)).count();
+        let conflicts = count(&|status| status == TransferStatus::Changed);
+        let aborts = self.policy == PolicyArg::Abort && conflicts > 0;
+        if !client.is_json() {
+            let rows = plan.statuses.iter().map(|(path, &status)| {
+                let action = action_of(status, !aborts && is_written(status, self.policy), self.policy);
+                row([path, &status.to_string(), &action.to_owned()])
+            });
+            print::table(&["FILE", "STATUS", "ACTION"], &rows.collect::<Vec<_>>())?;
+        }
+        if self.dry_run {
+            return Ok(0);
+        }
+        if aborts {
+            return Err(abort_error(conflicts));
+        }
+        let writing = progress::count("writing", Some(plan.files.len() as u64));
+        for file in &plan.files {
+            write_inside(directory, file)?;
+            writing.inc(1);
+        }
+        Ok(count(&|status| is_written(status, self.policy)))
+    }
+}

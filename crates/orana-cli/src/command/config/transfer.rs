@@ -1,0 +1,288 @@
+//! `orana config import` and `clone`. Each shows its plan, and then writes it as one change.
+
+use std::fs;
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use clap::{Args, ValueEnum};
+use orana_api::Endpoint;
+use orana_api::transfers::{
+    CloneConfigs, ConflictPolicy, ImportConfigs, LeftOutFile, LeftOutReason, PlannedConfig, TransferPlan,
+    TransferStatus,
+};
+use orana_server::read_config_directory;
+use orana_wire::nacos::archive;
+
+use crate::confirmation::ConfirmationArgs;
+use crate::failure::{CommandError, FailureKind};
+use crate::namespace_args::namespace_id;
+use crate::operator_args::OperatorArgs;
+use crate::table_cell::row;
+use crate::{print, progress};
+
+#[derive(Args)]
+pub(super) struct ImportArgs {
+    /// A ZIP file of Nacos or Orana, or a directory with files GROUP/KEY
+    #[arg(value_name = "FILE.zip|DIR")]
+    source: PathBuf,
+    #[command(flatten)]
+    plan: PlanArgs,
+}
+
+#[derive(Args)]
+pub(super) struct CloneArgs {
+    #[command(flatten)]
+    selection: SelectionArgs,
+    /// Id or name of the namespace that gets the copies [default: that of the originals]
+    #[arg(long, value_name = "NAMESPACE", required_unless_present = "to_group")]
+    to: Option<String>,
+    /// The group of all copies [default: each keeps its group]
+    #[arg(long, value_name = "GROUP")]
+    to_group: Option<String>,
+    #[command(flatten)]
+    plan: PlanArgs,
+}
+
+/// Selects configurations of a namespace. Without any of them, all are selected.
+#[derive(Args)]
+pub(super) struct SelectionArgs {
+    /// Only these configurations, as GROUP/KEY, or as KEY with --group [default: all, with the rules]
+    #[arg(value_name = "CONFIG")]
+    configs: Vec<String>,
+    /// Only this group
+    #[arg(long, short = 'g')]
+    group: Option<String>,
+}
+
+#[derive(Args)]
+struct PlanArgs {
+    /// What happens if a configuration exists with other content
+    #[arg(long, value_enum, ignore_case = true, default_value_t = PolicyArg::Abort)]
+    policy: PolicyArg,
+    /// Only show the plan
+    #[arg(long)]
+    dry_run: bool,
+    /// Also print the differences of the changed texts
+    #[arg(long)]
+    diff: bool,
+    /// For the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    #[command(flatten)]
+    confirmation: ConfirmationArgs,
+}
+
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
+pub(super) enum PolicyArg {
+    /// Write nothing at all
+    Abort,
+    /// Keep it, and create the new ones
+    Skip,
+    /// Replace it
+    Overwrite,
+}
+
+impl From<PolicyArg> for ConflictPolicy {
+    fn from(policy: PolicyArg) -> ConflictPolicy {
+        match policy {
+            PolicyArg::Abort => ConflictPolicy::Abort,
+            PolicyArg::Skip => ConflictPolicy::Skip,
+            PolicyArg::Overwrite => ConflictPolicy::Overwrite,
+        }
+    }
+}
+
+impl SelectionArgs {
+    /// The field `group` of a request.
+    pub(super) fn whole_group(&self) -> Option<String> {
+        self.group.clone().filter(|_| self.configs.is_empty())
+    }
+
+    /// The field `configs` of a request.
+    pub(super) fn names(&self) -> Vec<String> {
+        let group = self.group.as_deref().unwrap_or("DEFAULT_GROUP");
+        let full_name = |name: &String| {
+            if name.contains('/') {
+                name.clone()
+            } else {
+                format!("{group}/{name}")
+            }
+        };
+        self.configs.iter().map(full_name).collect()
+    }
+}
+
+pub(super) fn failure(error: impl std::fmt::Display) -> CommandError {
+    CommandError::new(FailureKind::Failed, error)
+}
+
+pub(super) fn file_error(path: &Path, error: impl std::fmt::Display) -> CommandError {
+    failure(format_args!("`{}`: {error}", path.display()))
+}
+
+impl ImportArgs {
+    pub(super) fn run(self, client: &OperatorArgs, namespace: String) -> Result<(), CommandError> {
+        let source = &self.source;
+        let bytes = if source.is_dir() {
+            let _reading = progress::count("reading the files", None);
+            archive::zip(&read_config_directory(source).map_err(failure)?).map_err(failure)?
+        } else {
+            fs::read(source).map_err(|error| file_error(source, error))?
+        };
+        let import = ImportConfigs {
+            namespace,
+            archive: Some(BASE64_STANDARD.encode(bytes)),
+            policy: self.plan.policy.into(),
+            reason: self.plan.reason.clone(),
+            ..ImportConfigs::default()
+        };
+        self.plan.carry_out(client, |planned_at| ImportConfigs {
+            planned_at,
+            dry_run: planned_at.is_none(),
+            ..import.clone()
+        })
+    }
+}
+
+impl CloneArgs {
+    pub(super) fn run(self, client: &OperatorArgs, namespace: String) -> Result<(), CommandError> {
+        let clone = CloneConfigs {
+            to: match &self.to {
+                Some(name) => namespace_id(client, name)?,
+                None => namespace.clone(),
+            },
+            namespace,
+            group: self.selection.whole_group(),
+            configs: self.selection.names(),
+            to_group: self.to_group,
+            policy: self.plan.policy.into(),
+            reason: self.plan.reason.clone(),
+            ..CloneConfigs::default()
+        };
+        self.plan.carry_out(client, |planned_at| CloneConfigs {
+            planned_at,
+            dry_run: planned_at.is_none(),
+            ..clone.clone()
+        })
+    }
+}
+
+impl PlanArgs {
+    /// `request` makes the dry run for `None`, and the change for the revision of its plan.
+    fn carry_out<E: Endpoint<Response = TransferPlan>>(
+        &self,
+        client: &OperatorArgs,
+        request: impl Fn(Option<i64>) -> E,
+    ) -> Result<(), CommandError> {
+        let plan = {
+            let _planning = progress::count("planning", None);
+            client.send(&request(None))?
+        };
+        if !client.is_json() {
+            self.print_plan(&plan)?;
+        }
+        let count = plan.configs.iter().filter(|config| config.written).count();
+        let conflicts = plan.count(TransferStatus::Changed);
+        if self.policy == PolicyArg::Abort && conflicts > 0 && !self.dry_run {
+            return Err(abort_error(conflicts));
+        }
+        if self.dry_run || count == 0 {
+            return client.report(&plan, "nothing was written");
+        }
+        self.confirmation.ask_if_risky(|| Ok(plan.change.clone()))?;
+        // A script has chosen its policy; a person has only now seen the plan.
+        if io::stdin().is_terminal() && io::stderr().is_terminal() {
+            let question = format!("this writes {count} of {} configurations", plan.configs.len());
+            self.confirmation.ask(&question)?;
+        }
+        let done = {
+            let writing = progress::count("writing", Some(count as u64));
+            let done = client.send(&request(Some(plan.change.revision)))?;
+            writing.inc(count as u64);
+            done
+        };
+        let written = done.change.writes.len();
+        match &done.change.id {
+            Some(id) => client.report(&done, &format!("wrote {written}; undo it with `orana undo {id}`")),
+            None => client.report(&done, "nothing was written"),
+        }
+    }
+
+    fn print_plan(&self, plan: &TransferPlan) -> Result<(), CommandError> {
+        let rows = plan.configs.iter().map(|config| {
+            let status = config.status.to_string();
+            let action = action_of(config.status, config.written, self.policy).to_owned();
+            row([
+                &config.name.group,
+                &config.name.key,
+                &status,
+                &action,
+                &config.listeners,
+            ])
+        });
+        let rows: Vec<_> = rows.collect();
+        print::table(&["GROUP", "KEY", "STATUS", "ACTION", "LISTENERS"], &rows)?;
+        for config in &plan.configs {
+            print_warnings(config);
+            if self.diff && !config.diff.is_empty() {
+                print::diff(&format!(
+                    "--- {}/{}\n{}",
+                    config.name.group, config.name.key, config.diff
+                ))?;
+            }
+        }
+        print_left_out(&plan.left_out);
+        print::text(&format!(
+            "{} new, {} changed, {} the same",
+            plan.count(TransferStatus::New),
+            plan.count(TransferStatus::Changed),
+            plan.count(TransferStatus::Same)
+        ))
+    }
+}
+
+pub(super) fn abort_error(conflicts: usize) -> CommandError {
+    failure(format_args!(
+        "nothing was written, because some exist with other content ({conflicts}); add `--policy skip` or \
+         `--policy overwrite`"
+    ))
+}
+
+pub(super) fn action_of(status: TransferStatus, is_written: bool, policy: PolicyArg) -> &'static str {
+    match status {
+        TransferStatus::New if is_written => "create",
+        TransferStatus::Changed if is_written => "overwrite",
+        TransferStatus::Changed if policy == PolicyArg::Abort => "abort",
+        TransferStatus::Changed => "skip",
+        TransferStatus::New | TransferStatus::Same => "",
+    }
+}
+
+fn print_warnings(config: &PlannedConfig) {
+    let key = &config.name.key;
+    if let Some(line) = config.error_line {
+        print::note(format_args!("warning: `{key}` has a syntax error in line {line}"));
+    }
+    if config.has_gray_release && config.written {
+        print::note(format_args!(
+            "warning: the clients of the gray release of `{key}` keep its text"
+        ));
+    }
+}
+
+pub(super) fn print_left_out(files: &[LeftOutFile]) {
+    for LeftOutFile { path, reason } in files {
+        let reason = match reason {
+            LeftOutReason::Name => "it has no name of the form GROUP/KEY",
+            LeftOutReason::Binary => "it is no UTF-8 text",
+            LeftOutReason::Empty => "it is empty",
+            LeftOutReason::Missing => "only the metadata name it",
+            LeftOutReason::Encrypted => "it is encrypted, and a file has no place for its key",
+            LeftOutReason::Protected => "a ZooKeeper access list protects it",
+            LeftOutReason::Generated => "Dubbo applications write it by themselves",
+        };
+        print::note(format_args!("warning: `{path}` is left out: {reason}"));
+    }
+}
