@@ -8,6 +8,7 @@ mod capacity;
 mod certificates;
 mod change;
 mod clean;
+mod clients;
 mod cluster;
 mod config;
 mod consumers;
@@ -15,11 +16,9 @@ mod context;
 mod demo;
 mod drain;
 mod explain;
-mod get;
 mod import;
 mod instance;
 mod login;
-mod ls;
 mod namespace;
 mod operations;
 mod providers;
@@ -29,9 +28,9 @@ mod rule;
 mod server;
 mod services;
 mod shell;
-mod stat;
 mod status;
 mod suspects;
+mod tree;
 mod watch;
 
 use clap::Subcommand;
@@ -127,12 +126,10 @@ commands! {
         Audit(operations::AuditArgs),
         /// List the instances whose clients may have ended, or take them out of the lists
         Suspects(suspects::SuspectsCommand),
-        /// List the child nodes of a path (Orana or ZooKeeper)
-        Ls(ls::LsCommand),
-        /// Print the data of a node (Orana or ZooKeeper)
-        Get(get::GetCommand),
-        /// Show the metadata of a node: times, versions and sizes (Orana or ZooKeeper)
-        Stat(stat::StatCommand),
+        /// List the sessions, connections and pollers, or show what one of them registers and follows
+        Clients(clients::ClientsCommand),
+        /// Show the children, the data or the owner of a node, on the server or in another ZooKeeper
+        Tree(tree::TreeCommand),
     }
     "Run a cluster" {
         /// Show the status of a running server

@@ -11,7 +11,7 @@ use crate::server_target::{Credentials, ServerTarget};
 use crate::service_name::ServiceName;
 
 /// Names another product, unless the command line names a server or a namespace.
-const REGISTRY_VARIABLE: &str = "ORANA_REGISTRY";
+pub(crate) const REGISTRY_VARIABLE: &str = "ORANA_REGISTRY";
 
 /// Arguments that select the server with a namespace, or other registries.
 #[derive(Args)]

@@ -19,6 +19,15 @@ pub(crate) fn row<const N: usize>(cells: [&dyn TableCell; N]) -> [String; N] {
     })
 }
 
+/// Formats milliseconds since 1970 as date and time in UTC.
+pub(crate) fn utc(millis: i64) -> String {
+    match DateTime::from_timestamp_millis(millis) {
+        Some(time) => time.format("%Y-%m-%d %H:%M:%S%.3f UTC").to_string(),
+        // A client of another product may have written any number.
+        None => format!("{millis} ms since 1970"),
+    }
+}
+
 impl TableCell for Time {
     fn text(&self) -> String {
         match DateTime::from_timestamp_millis(self.0) {
@@ -67,5 +76,15 @@ mod tests {
             &Some(Time(1_000)),
         ]);
         assert_eq!(cells, ["-", "-", "-", "a,b", "2.5", "1970-01-01T00:00:01Z"]);
+    }
+
+    #[test]
+    fn times_are_formatted_as_date_and_time() {
+        assert_eq!(utc(0), "1970-01-01 00:00:00.000 UTC");
+        assert_eq!(utc(951_782_400_000), "2000-02-29 00:00:00.000 UTC");
+        assert_eq!(utc(1_764_547_199_999), "2025-11-30 23:59:59.999 UTC");
+        assert_eq!(utc(-1), "1969-12-31 23:59:59.999 UTC");
+        assert_eq!(utc(4_107_542_400_000), "2100-03-01 00:00:00.000 UTC");
+        assert_eq!(utc(i64::MAX), "9223372036854775807 ms since 1970");
     }
 }

@@ -3,73 +3,46 @@
 
 use std::io::{self, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
-use std::time::Duration;
 
 use bytes::BytesMut;
-use clap::Args;
 use orana_wire::zookeeper::record::{RecordReader, WireError};
 use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ConnectResponse, ErrorCode, ReplyHeader, ServerReply};
 
 use crate::failure::{CommandError, FailureKind};
+use crate::server_args::SILENCE_TIMEOUT;
 use crate::tls_args::TlsArgs;
 
-/// Time-out for a reply, and session time-out.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Time-out for connecting to one address.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The session of a command that was killed ends after this time.
+const SESSION_TIMEOUT_MS: i32 = 10_000;
 
 /// Maximum length of a frame. It is far above any real reply, but below each length that starts with an
 /// ASCII letter, so text of another protocol is detected immediately.
 const MAX_FRAME_BYTES: u64 = 1 << 30;
 
-/// Arguments of the commands that read a node.
-#[derive(Args)]
-pub(crate) struct NodeArgs {
-    /// Path of the node, for example /dubbo
-    path: String,
-    /// Address of the server for ZooKeeper clients
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        env = "ORANA_ZOOKEEPER",
-        default_value = "127.0.0.1:2181"
-    )]
-    zookeeper: String,
-    #[command(flatten)]
-    tls: TlsArgs,
-    /// Print JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+/// A ZooKeeper server.
+pub(crate) struct ZooKeeperClient<'a> {
+    /// `HOST:PORT`.
+    pub(crate) address: String,
+    pub(crate) tls: &'a TlsArgs,
 }
 
-impl NodeArgs {
-    /// The path. Checks only the leading slash; the server checks the rest.
-    pub(crate) fn path(&self) -> Result<&str, CommandError> {
-        match self.path.as_str() {
-            path if path.starts_with('/') => Ok(path),
-            path => Err(CommandError::new(
-                FailureKind::Usage,
-                format_args!("invalid path `{path}`: it must start with `/`"),
-            )),
-        }
-    }
-
-    /// Opens a session, sends the request and closes the session. `read` extracts the result from the
+impl ZooKeeperClient<'_> {
+    /// Opens a session, sends the request about `path` and closes the session. `read` extracts the result from the
     /// reply.
     pub(crate) fn send_request<T>(
         &self,
+        path: &str,
         request: &ClientRequest<'_>,
         read: impl FnOnce(ServerReply<'_>) -> Option<T>,
     ) -> Result<T, CommandError> {
-        let mut session = ZooKeeperSession::open(&self.zookeeper, &self.tls)?;
+        let mut session = ZooKeeperSession::open(&self.address, self.tls)?;
         let mut frame = BytesMut::new();
         request.encode(1, &mut frame);
         let reply = session.exchange(&frame)?;
         let mut reader = RecordReader::new(&reply);
         let header: ReplyHeader = reader.read().map_err(|error| session.protocol_error(&error))?;
         if header.err != 0 {
-            return Err(server_error(header.err, &self.path));
+            return Err(server_error(header.err, path));
         }
         let reply = ServerReply::decode(request.op(), reader.rest());
         let result = read(reply.map_err(|error| session.protocol_error(&error))?);
@@ -108,15 +81,15 @@ impl ZooKeeperSession<'_> {
         })?;
         let mut connection = Err(io::Error::other("the host name has no address"));
         for candidate in candidates {
-            connection = TcpStream::connect_timeout(&candidate, CONNECT_TIMEOUT);
+            connection = TcpStream::connect_timeout(&candidate, SILENCE_TIMEOUT);
             if connection.is_ok() {
                 break;
             }
         }
         let stream = connection.map_err(unreachable)?;
-        let timeouts = stream.set_read_timeout(Some(REQUEST_TIMEOUT));
+        let timeouts = stream.set_read_timeout(Some(SILENCE_TIMEOUT));
         timeouts
-            .and_then(|()| stream.set_write_timeout(Some(REQUEST_TIMEOUT)))
+            .and_then(|()| stream.set_write_timeout(Some(SILENCE_TIMEOUT)))
             .map_err(unreachable)?;
         let stream: Box<dyn BlockingStream> = if let Some(tls) = tls.client_for(address)? {
             let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
@@ -134,7 +107,7 @@ impl ZooKeeperSession<'_> {
         ConnectRequest {
             protocol_version: 0,
             last_zxid_seen: 0,
-            timeout_ms: i32::try_from(REQUEST_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
+            timeout_ms: SESSION_TIMEOUT_MS,
             session_id: 0,
             password: Some(&[0; 16]),
             read_only: Some(false),
@@ -166,7 +139,7 @@ impl ZooKeeperSession<'_> {
                     (FailureKind::Unreachable, message)
                 }
                 io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => {
-                    let message = format!("no reply from `{address}` within {REQUEST_TIMEOUT:?}");
+                    let message = format!("no reply from `{address}` within {SILENCE_TIMEOUT:?}");
                     (FailureKind::Unreachable, message)
                 }
                 _ => (

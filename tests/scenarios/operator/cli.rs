@@ -23,7 +23,8 @@ fn check_nodes(scenario: &TestScenario) -> Result<()> {
     tree.put("/shop/b", "second")?;
     tree.put("/shop/a", "first")?;
     let ask = |command: &str, path: &str, more: &[&str]| {
-        orana(&[&[command, path, "--zookeeper", &server.address()], more].concat())
+        let registry = format!("zookeeper://{}", server.address());
+        orana(&[&["tree", command, path, "--registry", &registry], more].concat())
     };
 
     ensure!(ask("ls", "/shop", &[])? == (Some(0), "a\nb\n".into()));

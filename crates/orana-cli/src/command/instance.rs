@@ -13,7 +13,6 @@ use orana_core::escape_control;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::command::stat::utc;
 use crate::failure::{CommandError, FailureKind};
 use crate::grammar::{parse_address, parse_duration};
 use crate::instance::or_dash;
@@ -22,6 +21,7 @@ use crate::registry::block_on;
 use crate::server_args::{CHANGE_TIMEOUT, SILENCE_TIMEOUT, ServerArgs, unless_silent};
 use crate::server_service::ServerServices;
 use crate::service_name::ServiceName;
+use crate::table_cell::utc;
 
 /// Time to wait after a failed request.
 const RETRY_DELAY: Duration = Duration::from_secs(1);

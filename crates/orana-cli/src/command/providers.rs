@@ -5,11 +5,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::Args;
 use orana_core::Category;
 
-use crate::command::stat::utc;
 use crate::failure::CommandError;
 use crate::instance::{ServiceInstance, or_dash};
 use crate::registry::ServiceArgs;
 use crate::server_service::{ListSource, SOURCE_HELP};
+use crate::table_cell::utc;
 
 /// The arguments of `orana providers`.
 #[derive(Args)]

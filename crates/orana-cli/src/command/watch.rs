@@ -14,7 +14,6 @@ use orana_core::{Category, ServiceKey, escape_control};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
-use crate::command::stat::utc;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::{ServiceInstance, empty_parameter_note};
 use crate::namespace_args::PUBLIC;
@@ -22,6 +21,7 @@ use crate::print;
 use crate::registry::{Registries, block_on, query_url};
 use crate::service_name::ServiceName;
 use crate::source_args::{ServiceSource, SourceArgs};
+use crate::table_cell::utc;
 
 /// The arguments of `orana watch`.
 #[derive(Args)]

@@ -29,10 +29,10 @@ fn ls_prints_sorted_children() {
         ])))
     };
     assert_eq!(
-        orana(&["ls", "/x", "--zookeeper", &script()]),
+        orana(&["tree", "ls", "/x", "--registry", &script()]),
         (0, "a\nb\né\n".into(), String::new())
     );
-    let (code, out, _) = orana(&["ls", "/x", "--json", "--zookeeper", &script()]);
+    let (code, out, _) = orana(&["tree", "ls", "/x", "--json", "--registry", &script()]);
     assert_eq!(
         (code, json(&out)),
         (0, json!({"path": "/x", "children": ["a", "b", "é"]}))
@@ -43,7 +43,7 @@ fn ls_prints_sorted_children() {
 fn ls_prints_nothing_for_a_node_without_children() {
     let empty = zookeeper(ScriptedReply::Reply(ServerReply::Children(vec![])));
     assert_eq!(
-        orana(&["ls", "/x", "--zookeeper", &empty]),
+        orana(&["tree", "ls", "/x", "--registry", &empty]),
         (0, String::new(), String::new())
     );
 }
@@ -51,12 +51,12 @@ fn ls_prints_nothing_for_a_node_without_children() {
 #[test]
 fn get_prints_text_unchanged_and_adds_a_missing_line_end() {
     let script = |data: &'static [u8]| zookeeper(ScriptedReply::Reply(ServerReply::Data(Some(data), STAT)));
-    assert_eq!(orana(&["get", "/x", "--zookeeper", &script(b"a: 1")]).1, "a: 1\n");
-    assert_eq!(orana(&["get", "/x", "--zookeeper", &script(b"a: 1\n")]).1, "a: 1\n");
-    let (_, out, _) = orana(&["get", "/x", "--json", "--zookeeper", &script(b"a: 1")]);
+    assert_eq!(orana(&["tree", "get", "/x", "--registry", &script(b"a: 1")]).1, "a: 1\n");
+    assert_eq!(orana(&["tree", "get", "/x", "--registry", &script(b"a: 1\n")]).1, "a: 1\n");
+    let (_, out, _) = orana(&["tree", "get", "/x", "--json", "--registry", &script(b"a: 1")]);
     assert_eq!(json(&out)["data"], "a: 1");
     assert_eq!(json(&out)["stat"]["version"], 3);
-    let (_, out, _) = orana(&["get", "/x", "--json", "--zookeeper", &script(b"\xff\0")]);
+    let (_, out, _) = orana(&["tree", "get", "/x", "--json", "--registry", &script(b"\xff\0")]);
     assert_eq!((&json(&out)["base64"], json(&out).get("data")), (&"/wA=".into(), None));
 }
 
@@ -64,7 +64,7 @@ fn get_prints_text_unchanged_and_adds_a_missing_line_end() {
 fn missing_data_differs_from_empty_data_in_json() {
     let get = |data| {
         let address = zookeeper(ScriptedReply::Reply(ServerReply::Data(data, STAT)));
-        json(&orana(&["get", "/x", "--json", "--zookeeper", &address]).1)
+        json(&orana(&["tree", "get", "/x", "--json", "--registry", &address]).1)
     };
     assert_eq!(get(None).get("data"), None);
     assert_eq!(get(Some(b""))["data"], "");
@@ -73,7 +73,7 @@ fn missing_data_differs_from_empty_data_in_json() {
 #[test]
 fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
     let script = || zookeeper(ScriptedReply::Reply(ServerReply::Stat(STAT)));
-    let (code, out, _) = orana(&["stat", "/x", "--zookeeper", &script()]);
+    let (code, out, _) = orana(&["tree", "stat", "/x", "--registry", &script()]);
     assert_eq!(code, 0);
     for line in [
         "created           2025-11-30 23:59:59.999 UTC",
@@ -82,7 +82,7 @@ fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
     ] {
         assert!(out.lines().any(|printed| printed == line), "{out}");
     }
-    let (_, out, _) = orana(&["stat", "/x", "--json", "--zookeeper", &script()]);
+    let (_, out, _) = orana(&["tree", "stat", "/x", "--json", "--registry", &script()]);
     assert_eq!(json(&out)["stat"]["czxid"], "0x10000000000001");
     assert_eq!(json(&out)["stat"]["numChildren"], 2);
 }
@@ -90,7 +90,7 @@ fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
 #[test]
 fn each_kind_of_error_has_its_exit_code() {
     let code = |answer| {
-        let (code, out, error) = orana(&["get", "/x", "--zookeeper", &zookeeper(answer)]);
+        let (code, out, error) = orana(&["tree", "get", "/x", "--registry", &zookeeper(answer)]);
         assert!(out.is_empty() && error.starts_with("error: "), "{out}{error}");
         code
     };
@@ -101,9 +101,9 @@ fn each_kind_of_error_has_its_exit_code() {
     assert_eq!(code(ScriptedReply::Close), 4);
     assert_eq!(code(ScriptedReply::Bytes(b"HTTP/1.1 400 Bad Request\r\n")), 1);
     assert_eq!(code(ScriptedReply::Refuse), 4);
-    assert_eq!(orana(&["get", "/x", "--zookeeper", "127.0.0.1:1"]).0, 4);
-    assert_eq!(orana(&["get", "x"]).0, 2);
-    assert_eq!(orana(&["get"]).0, 2);
+    assert_eq!(orana(&["tree", "get", "/x", "--registry", "127.0.0.1:1"]).0, 4);
+    assert_eq!(orana(&["tree", "get", "x"]).0, 2);
+    assert_eq!(orana(&["tree", "get"]).0, 2);
     assert_eq!(orana(&["nonsense"]).0, 2);
 }
 

@@ -3,6 +3,7 @@
 mod access;
 mod addresses;
 mod applications;
+mod bookmarks;
 pub(crate) mod changes;
 mod clients;
 mod cluster;
@@ -58,13 +59,15 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         );
         return Err(Problem::new(ProblemCode::NotFound, cause).into());
     }
+    if let Some(target) = bookmarks::present_place(request, &segments) {
+        return PageAnswer::redirect(target);
+    }
     // The futures are boxed, because the largest one would set the size of all.
     match segments.as_slice() {
         [] => Box::pin(overview::show(request)).await,
         ["counts"] => Box::pin(overview::counts(request)).await,
         ["search", rest @ ..] => Box::pin(search::open(request, rest)).await,
         ["login" | "setup"] => Box::pin(login::show(request)).await,
-        ["centre"] => cluster::former_tab(request),
         ["change"] => Box::pin(rules::intent(request)).await,
         ["access", rest @ ..] => Box::pin(access::open(request, rest)).await,
         ["addresses", rest @ ..] => Box::pin(addresses::open(request, rest)).await,

@@ -12,7 +12,6 @@ use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, OpenProblem, Open
 
 use self::verdict::VoterCount;
 use crate::html::Html;
-use crate::link::Link;
 use crate::page::{Page, PageAnswer, PageResult};
 use crate::request::PageRequest;
 use crate::ui::{self, ChartMark, Level};
@@ -101,16 +100,6 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         findings,
     };
     Page::new(request.say("section-cluster"), &template).show()
-}
-
-/// Leads from the tabs of the former page `/centre` to their new places.
-pub(super) fn former_tab(request: &PageRequest) -> PageResult {
-    PageAnswer::redirect(match request.value("tab") {
-        "changes" => Link::new("/changes").with("q", request.value("q")),
-        tab @ ("users" | "tokens" | "password") => Link::new("/access").segment(tab),
-        "self_check" => Link::new("/access/self-check"),
-        _ => Link::new("/cluster"),
-    })
 }
 
 /// The card "Cluster" of the overview.

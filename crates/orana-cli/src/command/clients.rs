@@ -1,0 +1,105 @@
+//! `orana clients`: the clients of all members, or what one of them registers and follows.
+
+use clap::Args;
+use orana_api::clients::{Client, ClientUse, GetClient, ListClients};
+use orana_api::{MAX_PAGE_SIZE, Protocol, parse_term};
+
+use crate::failure::CommandError;
+use crate::namespace_args::NamespaceArgs;
+use crate::operator_args::OperatorArgs;
+use crate::print;
+use crate::table_cell::{Time, row};
+
+const PROTOCOLS: [&str; 5] = ["zookeeper", "nacos", "eureka", "dubbo", "http"];
+
+/// The arguments of `orana clients`.
+#[derive(Args)]
+pub(crate) struct ClientsCommand {
+    /// The id of a client, to show what it registers and follows. Or words from addresses, applications and SDKs
+    #[arg(value_name = "ID|WORD")]
+    words: Vec<String>,
+    /// Only clients of this protocol
+    #[arg(long, value_parser = PROTOCOLS)]
+    protocol: Option<String>,
+    #[command(flatten)]
+    namespace: NamespaceArgs,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+impl ClientsCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let list = self.client.send(&ListClients {
+            namespace: self.namespace.resolve(&self.client)?,
+            protocol: self
+                .protocol
+                .as_deref()
+                .and_then(|name| parse_term::<Protocol>(name).ok()),
+            q: Some(self.words.join(" ")).filter(|words| !words.is_empty()),
+            size: Some(MAX_PAGE_SIZE),
+            ..ListClients::default()
+        })?;
+        if let [id] = &self.words[..]
+            && list.clients.iter().any(|client| client.id == *id)
+        {
+            return self.show(id);
+        }
+        for member in &list.silent_members {
+            print::note(format_args!("{member} does not answer, so its clients are missing"));
+        }
+        let headings = [
+            "ID",
+            "KIND",
+            "APPLICATION",
+            "SDK",
+            "MEMBER",
+            "NAMESPACES",
+            "REGISTERS",
+            "SUBSCRIBES",
+            "LISTENS",
+            "BEHIND",
+        ];
+        let rows = list.clients.iter().map(client_row);
+        self.client.print_rows(&list, headings, rows, Some(list.page.total))
+    }
+
+    fn show(&self, id: &str) -> Result<(), CommandError> {
+        let details = self.client.send(&GetClient {
+            id: id.to_owned(),
+            size: Some(MAX_PAGE_SIZE),
+            ..GetClient::default()
+        })?;
+        let headings = ["USE", "NAME", "GROUP", "NAMESPACE", "ADDRESS", "STATE", "SINCE"];
+        let rows = details.uses.iter().map(use_row);
+        self.client
+            .print_rows(&details, headings, rows, Some(details.page.total))
+    }
+}
+
+fn client_row(client: &Client) -> [String; 10] {
+    row([
+        &client.id,
+        &client.kind.to_string(),
+        &client.application,
+        &client.sdk,
+        &client.member,
+        &client.namespaces,
+        &client.registrations,
+        &client.subscriptions,
+        &client.configs,
+        &client.behind,
+    ])
+}
+
+/// The id of a service is what the other commands accept.
+fn use_row(used: &ClientUse) -> [String; 7] {
+    row([
+        &used.kind.to_string(),
+        used.service.as_ref().unwrap_or(&used.name),
+        &used.group,
+        &used.namespace,
+        &used.address,
+        &used.state.map(|state| state.to_string()),
+        &used.since.map(Time),
+    ])
+}

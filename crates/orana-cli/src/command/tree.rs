@@ -1,0 +1,187 @@
+//! `orana tree`: the children, the data and the metadata of a node, on the server or in another ZooKeeper.
+
+mod source;
+mod stat;
+
+use std::io::{self, IsTerminal};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use clap::{Args, Subcommand};
+use orana_api::clients::Client;
+use orana_api::tree::{AccessEntry, Node, NodeWatchers};
+use orana_core::escape_control;
+use serde::Serialize;
+
+use self::source::TreeSource;
+use self::stat::StatDocument;
+use crate::failure::{CommandError, FailureKind};
+use crate::operator_args::OperatorArgs;
+use crate::print;
+use crate::table_cell::row;
+
+/// The arguments of `orana tree`.
+#[derive(Args)]
+pub(crate) struct TreeCommand {
+    /// The same as `ls PATH` [default: /]
+    path: Option<String>,
+    #[command(subcommand)]
+    action: Option<TreeAction>,
+    /// Read another ZooKeeper instead of the server, such as zookeeper://10.0.0.1:2181 [default: ORANA_REGISTRY]
+    #[arg(long, global = true, value_name = "URL", conflicts_with_all = ["server", "context"])]
+    registry: Option<String>,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+#[derive(Subcommand)]
+enum TreeAction {
+    /// List the names of the children of a node (the default)
+    Ls {
+        /// Path of the node, for example /dubbo
+        #[arg(default_value = "/")]
+        path: String,
+    },
+    /// Print the data of a node. Binary data are written unchanged, and as Base64 in JSON
+    Get {
+        /// Path of the node
+        path: String,
+    },
+    /// Show times, versions and sizes of a node; on the server also its access list, its owner and its watchers
+    Stat {
+        /// Path of the node
+        path: String,
+    },
+}
+
+#[derive(Serialize)]
+struct ChildrenDocument<'a> {
+    path: &'a str,
+    children: Vec<String>,
+}
+
+/// A node without data has neither `data` nor `base64`.
+#[derive(Serialize)]
+struct DataDocument<'a> {
+    path: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    base64: Option<String>,
+    stat: StatDocument,
+}
+
+#[derive(Serialize)]
+struct NodeDocument<'a> {
+    path: &'a str,
+    stat: StatDocument,
+    #[serde(flatten)]
+    users: Option<NodeUsers<'a>>,
+}
+
+/// What only the server knows of a node.
+#[derive(Serialize)]
+struct NodeUsers<'a> {
+    acl: &'a [AccessEntry],
+    owner: Option<&'a Client>,
+    watchers: &'a NodeWatchers,
+    parent_watchers: &'a NodeWatchers,
+}
+
+impl TreeCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let action = match (self.path, self.action) {
+            (Some(path), Some(_)) => {
+                let message = format!("the path `{path}` belongs behind `ls`, `get` or `stat`");
+                return Err(CommandError::new(FailureKind::Usage, message));
+            }
+            (None, Some(action)) => action,
+            (path, None) => TreeAction::Ls {
+                path: path.unwrap_or_else(|| "/".to_owned()),
+            },
+        };
+        let (TreeAction::Ls { path } | TreeAction::Get { path } | TreeAction::Stat { path }) = &action;
+        if !path.starts_with('/') {
+            let message = format!("invalid path `{path}`: it must start with `/`");
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
+        let source = TreeSource::choose(self.registry, &self.client)?;
+        let is_json = self.client.is_json();
+        match &action {
+            TreeAction::Ls { .. } => list(&source, path, is_json),
+            TreeAction::Get { .. } => get(&source, path, is_json),
+            TreeAction::Stat { .. } => describe(&source, path, is_json),
+        }
+    }
+}
+
+fn list(source: &TreeSource<'_>, path: &str, is_json: bool) -> Result<(), CommandError> {
+    let mut children = source.children(path)?;
+    children.sort();
+    if is_json {
+        return print::json(&ChildrenDocument { path, children });
+    }
+    let names: Vec<_> = children.iter().map(|name| escape_control(name)).collect();
+    print::text(&names.join("\n"))
+}
+
+fn get(source: &TreeSource<'_>, path: &str, is_json: bool) -> Result<(), CommandError> {
+    let (data, stat) = source.data(path)?;
+    let bytes = data.as_deref();
+    let text = bytes.and_then(|bytes| std::str::from_utf8(bytes).ok());
+    if is_json {
+        return print::json(&DataDocument {
+            path,
+            data: text,
+            base64: bytes.filter(|_| text.is_none()).map(|bytes| STANDARD.encode(bytes)),
+            stat,
+        });
+    }
+    match text {
+        // Programs get the data unchanged. A terminal would interpret control characters.
+        Some(text) if io::stdout().is_terminal() => print::text(text),
+        Some(text) if !text.is_empty() && !text.ends_with('\n') => print::bytes(format!("{text}\n").as_bytes()),
+        _ => print::bytes(bytes.unwrap_or_default()),
+    }
+}
+
+fn describe(source: &TreeSource<'_>, path: &str, is_json: bool) -> Result<(), CommandError> {
+    let (stat, node) = source.stat(path)?;
+    let users = node.as_ref().map(NodeUsers::of);
+    if is_json {
+        return print::json(&NodeDocument { path, stat, users });
+    }
+    let mut rows = stat.rows().to_vec();
+    rows.extend(users.iter().flat_map(NodeUsers::rows));
+    print::rows(&rows)
+}
+
+impl NodeUsers<'_> {
+    fn of(node: &Node) -> NodeUsers<'_> {
+        NodeUsers {
+            acl: &node.acl,
+            owner: node.owner.as_ref(),
+            watchers: &node.watchers,
+            parent_watchers: &node.parent_watchers,
+        }
+    }
+
+    /// `orana clients` accepts the ids.
+    fn rows(&self) -> [[String; 2]; 4] {
+        let entry = |entry: &AccessEntry| format!("{}:{}:{}", entry.scheme, entry.id, entry.permissions);
+        let acl: Vec<String> = self.acl.iter().map(entry).collect();
+        let ids = |watchers: &NodeWatchers| {
+            let mut ids: Vec<String> = watchers.clients.iter().map(|client| client.id.clone()).collect();
+            if watchers.total > ids.len() {
+                ids.push(format!("{} more", watchers.total - ids.len()));
+            }
+            ids
+        };
+        [
+            row([&"access list".to_owned(), &acl]),
+            row([&"owner".to_owned(), &self.owner.map(|owner| owner.id.clone())]),
+            row([&"watchers".to_owned(), &ids(self.watchers)]),
+            row([&"parent watchers".to_owned(), &ids(self.parent_watchers)]),
+        ]
+    }
+}
