@@ -55,11 +55,27 @@ pub struct SyscallRecord {
 impl SyscallTracer {
     /// Traces all threads of `process` and writes the trace to `file`.
     pub fn attach(process: u32, file: &Path) -> Result<SyscallTracer> {
+        SyscallTracer::start(process, file, &[format!("trace={TRACED_CALLS}")])
+    }
+
+    /// Makes each flush of `process` take `delay` longer, until the tracer is detached.
+    pub fn delay_flushes(process: u32, file: &Path, delay: Duration) -> Result<SyscallTracer> {
+        let injection = format!("inject=fsync,fdatasync:delay_exit={}", delay.as_micros());
+        SyscallTracer::start(process, file, &["trace=fsync,fdatasync".to_owned(), injection])
+    }
+
+    /// Ends the tracing without reading the trace.
+    pub fn stop(mut self) -> Result<()> {
+        self.process.signal(Signal::INT)?;
+        self.process.wait(Duration::from_secs(30)).map(drop)
+    }
+
+    fn start(process: u32, file: &Path, expressions: &[String]) -> Result<SyscallTracer> {
         let output = file.with_extension("said");
         let mut command = Command::new("strace");
         command
-            .args(["-f", "-yy", "-xx", "-s", "4194304", "-e"])
-            .arg(format!("trace={TRACED_CALLS}"))
+            .args(["-f", "-yy", "-xx", "-s", "4194304"])
+            .args(expressions.iter().flat_map(|expression| ["-e", expression.as_str()]))
             .arg("-o")
             .arg(file)
             .args(["-p", &process.to_string()])

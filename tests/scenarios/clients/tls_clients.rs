@@ -224,7 +224,13 @@ fn required_certificates_keep_out_all_other_clients() {
         ensure!(curl("https", &server, &identity)? == ready());
 
         let identity = ["--ca", &ca, "--certificate", &certificate, "--key", &key];
-        let (code, text) = orana(&[&["tree", "get", "/known", "--registry", &server.address()], &identity[..]].concat())?;
+        let (code, text) = orana(
+            &[
+                &["tree", "get", "/known", "--registry", &server.address()],
+                &identity[..],
+            ]
+            .concat(),
+        )?;
         ensure!((code, &*text) == (Some(0), "yes\n"), "{text}");
         let http = format!("https://{}", server.admin());
         let (code, text) = orana(&[&["status", "--server", &http], &identity[..]].concat())?;

@@ -34,7 +34,7 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
         let account = [("secret", secret.trim()), ("name", "ada"), ("password", PASSWORD)];
         browser
             .submit("/setup", "set_up", &account)?
-            .shows(&["Log out · ada"])?;
+            .shows(&["Log out", ">ada</a>"])?;
         ensure!(!browser.html.contains(PASSWORD));
 
         browser.submit(
@@ -51,18 +51,48 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
 
         check_intents(&mut browser)?;
 
-        browser.submit(
-            "/centre?tab=tokens",
-            "add_token",
-            &[("name", "ci"), ("role", "viewer"), ("for", "90d")],
-        )?;
-        browser.shows(&["Copy this token now"])?;
+        check_accounts(&mut browser)?;
         browser.submit("/login", "log_out", &[])?;
         ensure!(!browser.html.contains("Log out"));
         browser
             .submit("/login", "log_in", &account[1..])?
-            .shows(&["Log out · ada"])
+            .shows(&["Log out", ">ada</a>"])
     });
+}
+
+fn check_accounts(browser: &mut Browser) -> Result<()> {
+    let token = [("name", "ci"), ("role", "viewer"), ("for", "90d")];
+    browser
+        .submit("/access/new-token", "confirm", &token)?
+        .shows(&["Copy the token ci now"])?;
+    browser
+        .submit("/access/tokens/ci/remove", "", &[])?
+        .shows(&["This cannot be undone"])?;
+    browser.open("/access/tokens")?.shows(&["In 89 days"])?;
+    browser
+        .submit("/access/tokens/ci/remove", "confirm", &[])?
+        .shows(&["There is no token"])?;
+
+    let user = [("name", "bob"), ("password", "short")];
+    browser
+        .submit("/access/new-user", "confirm", &user)?
+        .shows(&["A password has 8 to 1,024 bytes"])?;
+    browser.submit("/access/new-user", "confirm", &[user[0], ("password", PASSWORD)])?;
+    let rights = [("role", "operator"), ("patterns", "namespace:dev")];
+    browser
+        .submit("/access/users/bob", "confirm", &rights)?
+        .shows(&["bob", "Operator", "namespace:dev"])?;
+    browser
+        .submit("/access/users/ada/remove", "confirm", &[])?
+        .shows(&["is the last administrator"])?;
+
+    let wrong = [("current", "not-the-password"), ("password", PASSWORD)];
+    browser
+        .submit("/access/password", "confirm", &wrong)?
+        .shows(&["This is not the present password"])?;
+    browser
+        .submit("/access/password", "confirm", &[("current", PASSWORD), wrong[1]])?
+        .shows(&["Your password is changed"])
 }
 
 fn check_intents(browser: &mut Browser) -> Result<()> {

@@ -3,6 +3,7 @@
 mod admin_api;
 mod cli;
 mod cli_registry;
+mod clients_and_tree;
 mod configs;
 mod console;
 mod console_forms;

@@ -82,8 +82,7 @@ fn every_http_route_needs_its_role() {
             .iter()
             .map(|role| token(&root, role, &[]))
             .collect::<Result<_>>()?;
-        let pages =
-            "/ /search /services /services/a /applications /addresses/a /rules /configs /change /monitor /centre";
+        let pages = "/ /search /services /services/a /applications /addresses/a /rules /configs /change /monitor /cluster /clients /tree /access";
         let mut closed: BTreeSet<_> = pages.split(' ').chain(["/metrics"]).map(str::to_owned).collect();
         collect_paths(&paths::repository().join("crates/server/orana-server/src"), &mut closed)?;
         // Nacos clients get their token here.

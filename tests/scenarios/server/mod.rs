@@ -14,6 +14,7 @@ mod io_errors;
 mod leases;
 mod lifecycle;
 mod memory_limits;
+mod metrics;
 mod nacos_requests;
 mod nacos_tools;
 mod proxies;

@@ -247,7 +247,10 @@ fn console_and_api_work_below_a_prefix() {
             "/applications",
             "/configs",
             "/monitor",
-            "/centre",
+            "/cluster",
+            "/clients",
+            "/tree",
+            "/access",
         ] {
             let html = send(&format!("GET /tools/orana{page}"), &cookie, "")?;
             ensure!(html.starts_with("HTTP/1.0 200"), "{page}: {html}");

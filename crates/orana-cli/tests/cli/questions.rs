@@ -51,8 +51,14 @@ fn ls_prints_nothing_for_a_node_without_children() {
 #[test]
 fn get_prints_text_unchanged_and_adds_a_missing_line_end() {
     let script = |data: &'static [u8]| zookeeper(ScriptedReply::Reply(ServerReply::Data(Some(data), STAT)));
-    assert_eq!(orana(&["tree", "get", "/x", "--registry", &script(b"a: 1")]).1, "a: 1\n");
-    assert_eq!(orana(&["tree", "get", "/x", "--registry", &script(b"a: 1\n")]).1, "a: 1\n");
+    assert_eq!(
+        orana(&["tree", "get", "/x", "--registry", &script(b"a: 1")]).1,
+        "a: 1\n"
+    );
+    assert_eq!(
+        orana(&["tree", "get", "/x", "--registry", &script(b"a: 1\n")]).1,
+        "a: 1\n"
+    );
     let (_, out, _) = orana(&["tree", "get", "/x", "--json", "--registry", &script(b"a: 1")]);
     assert_eq!(json(&out)["data"], "a: 1");
     assert_eq!(json(&out)["stat"]["version"], 3);

@@ -59,7 +59,7 @@ pub fn describe_member_role(role: MemberRole) -> api::MemberRole {
     }
 }
 
-pub(crate) fn state_of(member: &MemberSummary) -> MemberState {
+fn state_of(member: &MemberSummary) -> MemberState {
     match member.load {
         None => MemberState::Unreachable,
         Some(load) if load.refuses_writes || load.has_disk_failed => MemberState::ReadOnly,
@@ -149,13 +149,6 @@ impl Operations {
             }
         }
         rows
-    }
-
-    /// The members of a cluster that do not answer or cannot write.
-    pub(crate) async fn failing_members(&self) -> Vec<MemberSummary> {
-        let mut members = self.member.cluster_report().await.members;
-        members.retain(|member| state_of(member) != MemberState::Ok && !member.addresses.peer.is_empty());
-        members
     }
 
     fn load(&self) -> LoadReport {

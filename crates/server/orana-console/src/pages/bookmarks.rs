@@ -22,7 +22,12 @@ pub(super) fn present_place(request: &PageRequest, segments: &[&str]) -> Option<
         (["services", id], "test") => Link::new("/instances").segment(id).segment("test"),
         (["rules", key], _) => Link::config(&ConfigName {
             namespace: request.namespace.clone(),
-            group: if key.ends_with(".migration") { MIGRATION_GROUP } else { "dubbo" }.to_owned(),
+            group: if key.ends_with(".migration") {
+                MIGRATION_GROUP
+            } else {
+                "dubbo"
+            }
+            .to_owned(),
             key: (*key).to_owned(),
         }),
         _ => return None,

@@ -1,0 +1,311 @@
+//! `/metrics` and the page Cluster: each front-end is counted, and the troubles of a member raise a signal.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::net::{Ipv4Addr, TcpStream};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use orana_api::cluster::{GetCentre, GetMetricHistory};
+use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind};
+use orana_tests::admin_client::AdminClient;
+use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::nacos_connection::NacosConnection;
+use orana_tests::protocol_clients::{ProtocolClients, eureka_instance};
+use orana_tests::raw_client::RawClient;
+use orana_tests::registry_client::DubboRegistryClient;
+use orana_tests::requests::{self, NodeMode};
+use orana_tests::scenario::eventually;
+use orana_tests::syscall_trace::SyscallTracer;
+use orana_tests::{http, run_scenario, tier};
+use orana_tls::{CertificateRequest, create_certificates};
+use orana_wire::dubbo::JavaPackage;
+use orana_wire::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, NacosConfigKey};
+use orana_wire::nacos::naming::{NacosServiceKey, SubscribeServiceRequest};
+use orana_wire::zookeeper::ClientRequest;
+
+const TIMEOUT: Duration = Duration::from_secs(40);
+const FRONTENDS: [&str; 5] = ["zookeeper", "nacos", "eureka", "dubbo", "http"];
+
+/// The samples of one scrape, by name with labels.
+struct Scrape(BTreeMap<String, f64>);
+
+impl Scrape {
+    fn of(ports: FrontendPorts) -> Result<Scrape> {
+        let (status, text) = http::request(ports.http, "GET", "/metrics", "", "")?;
+        ensure!(status == 200 && text.ends_with("# EOF\n"), "{status} {text}");
+        let mut samples = BTreeMap::new();
+        for line in text.lines().filter(|line| !line.starts_with('#')) {
+            let (name, value) = line.rsplit_once(' ').context("a sample")?;
+            ensure!(
+                samples.insert(name.to_owned(), value.parse()?).is_none(),
+                "twice: {name}"
+            );
+        }
+        Ok(Scrape(samples))
+    }
+
+    fn get(&self, name: &str) -> Result<f64> {
+        self.0.get(name).copied().with_context(|| format!("no sample {name}"))
+    }
+
+    fn of_frontend(&self, name: &str, frontend: &str) -> Result<f64> {
+        self.get(&format!("orana_{name}{{frontend=\"{frontend}\"}}"))
+    }
+}
+
+fn problem(clients: &ProtocolClients, kind: OpenProblemKind) -> Result<OpenProblem> {
+    let problems = clients.operate(&GetOverview::default())?.problems;
+    let found = problems.iter().find(|problem| problem.kind == kind);
+    found.cloned().with_context(|| format!("no {kind} in {problems:?}"))
+}
+
+fn page_shows(ports: FrontendPorts, path: &str, text: &str) -> Result<()> {
+    let (_, html) = http::request(ports.http, "GET", path, "", "")?;
+    ensure!(html.contains(text), "{path} lacks `{text}`: {html}");
+    Ok(())
+}
+
+fn config_key(data_id: &str) -> NacosConfigKey {
+    NacosConfigKey {
+        data_id: data_id.to_owned(),
+        group: "SHOP".to_owned(),
+        tenant: String::new(),
+    }
+}
+
+#[tier(basic)]
+fn each_front_end_counts_its_connections_requests_errors_and_pushes() {
+    run_scenario("metrics-frontends", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[("max-session-timeout", "10m")])?;
+        let ports = cluster.ports[0];
+        let clients = ProtocolClients::new(ports)?;
+        // Its first health check can come too early, which is an error.
+        let grpc = NacosConnection::open(ports.nacos)?;
+        let before = Scrape::of(ports)?;
+        let errors_in = |scrape: &Scrape, frontend: &str| {
+            let total = |scrape: &Scrape| scrape.of_frontend("frontend_errors_total", frontend);
+            anyhow::Ok(total(scrape)? - total(&before)?)
+        };
+
+        // One subscriber for each front-end. What does not exist is no error.
+        let mut session = RawClient::connect(ports.zookeeper, 600_000)?;
+        session.call(&ClientRequest::Exists(requests::with_watch("/flag")))?;
+        let service = NacosServiceKey {
+            namespace: "public".to_owned(),
+            service_name: "shop".to_owned(),
+            group_name: "DEFAULT_GROUP".to_owned(),
+        };
+        grpc.call(&SubscribeServiceRequest::new(service, true, String::new()))?;
+        let _missing = grpc.call(&ConfigQueryRequest::new(config_key("absent")));
+        let mut dubbo = DubboRegistryClient::connect(ports.dubbo, JavaPackage::Apache)?;
+        dubbo.subscribe("consumer://10.0.0.9/org.example.Stock?category=providers", 1)?;
+        dubbo.next_notification(TIMEOUT)?;
+        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, ports.http))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        stream.write_all(b"GET /v1/events?topics=service:shop HTTP/1.0\r\nHost: localhost\r\n\r\n")?;
+        let mut events = BufReader::new(stream).lines().map_while(Result::ok);
+        events.find(|line| line.contains('{')).context("the first list")?;
+        clients.eureka("GET apps", "")?;
+        let _idle = TcpStream::connect((Ipv4Addr::LOCALHOST, ports.eureka))?;
+        let quiet = Scrape::of(ports)?;
+        for frontend in FRONTENDS {
+            ensure!(errors_in(&quiet, frontend)? == 0.0, "{frontend}");
+            for name in ["frontend_clients", "subscribers", "subscriptions"] {
+                ensure!(quiet.of_frontend(name, frontend)? == 1.0, "{name} of {frontend}");
+            }
+        }
+
+        // One error and one change for each.
+        session.call(&requests::create("no-slash", b"", NodeMode::Persistent))?;
+        ensure!(grpc.call(&ConfigPublishRequest::new(config_key(""), "text")).is_err());
+        ensure!(clients.try_nacos("POST ns/instance", "", &[])?.0 == 400);
+        ensure!(clients.try_eureka("POST apps/SHOP", "{")?.0 == 400);
+        ensure!(dubbo.register("no url").is_err());
+        let stranger = AdminClient::new(ports.http).with("Authorization: Bearer wrong");
+        stranger.expect(401, "GET /v1/status", "")?;
+        session.call(&requests::create("/flag", b"", NodeMode::Persistent))?;
+        clients.register_in_eureka(&eureka_instance("shop", 8080))?;
+        let disabled = [
+            ("serviceName", "cart"),
+            ("ip", "10.0.0.2"),
+            ("port", "80"),
+            ("enabled", "false"),
+        ];
+        clients.nacos("POST ns/instance", &disabled)?;
+        grpc.call(&ConfigPublishRequest::new(config_key("shop.yaml"), "a: 1"))?;
+
+        eventually(TIMEOUT, || {
+            let after = Scrape::of(ports)?;
+            for frontend in FRONTENDS {
+                let errors = errors_in(&after, frontend)?;
+                ensure!(
+                    errors == if frontend == "nacos" { 2.0 } else { 1.0 },
+                    "{errors} errors of {frontend}"
+                );
+                ensure!(
+                    after.of_frontend("frontend_requests_total", frontend)? > errors,
+                    "{frontend}"
+                );
+                ensure!(
+                    after.of_frontend("frontend_connections", frontend)? >= 1.0,
+                    "{frontend}"
+                );
+                for name in ["frontend_pushes_total", "frontend_push_delay_seconds_count"] {
+                    let has_pushed = after.of_frontend(name, frontend)? > 0.0;
+                    ensure!(has_pushed == (frontend != "eureka"), "{name} of {frontend}");
+                }
+            }
+            ensure!(after.of_frontend("logins_failed_total", "http")? == 1.0);
+            ensure!(after.get("orana_instances{health=\"up\"}")? == 1.0);
+            ensure!(after.get("orana_instances{health=\"switched_off\"}")? == 1.0);
+            let services = clients.operate(&GetOverview::default())?.services;
+            ensure!(after.get("orana_services")? == services as f64 && after.get("orana_configs")? == 1.0);
+            for name in [
+                "orana_disk_flush_duration_seconds_count",
+                "orana_commit_duration_seconds_count",
+            ] {
+                ensure!(after.get(name)? > before.get(name)?, "{name}");
+            }
+            ensure!(after.get("process_open_fds")? > before.get("process_open_fds")?);
+            ensure!(after.0.keys().eq(before.0.keys()), "clients have added series");
+            Ok(())
+        })
+    });
+}
+
+#[tier(basic)]
+fn certificates_backups_and_a_nearly_full_state_are_reported() {
+    run_scenario("metrics-upkeep", 0, |scenario| {
+        let directory = scenario.dir().join("certificates");
+        let request = CertificateRequest {
+            members: vec!["localhost".to_owned()],
+            aliases: Vec::new(),
+            clients: Vec::new(),
+        };
+        create_certificates(&directory, &request)?;
+        let of_server = directory.join("localhost").display().to_string();
+        let settings = [
+            ("certificates", &*of_server),
+            ("http-tls", "optional"),
+            ("zookeeper-tls", "optional"),
+            ("max-state-bytes", "16MiB"),
+        ];
+        let cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let ports = cluster.ports[0];
+        let clients = ProtocolClients::new(ports)?;
+        let scrape = Scrape::of(ports)?;
+        let expiry = scrape.get("orana_certificate_expiry_timestamp_seconds{certificate=\"member\"}")?;
+        let member = clients.operate(&GetCentre {})?.members.remove(0);
+        ensure!(expiry > 2e9 && member.load.certificate_expires_at <= Some(expiry as i64 * 1_000));
+        ensure!(
+            scrape.get("orana_last_backup_age_seconds").is_err(),
+            "there was no backup"
+        );
+        page_shows(ports, "/cluster", "There is no backup yet")?;
+
+        ensure!(http::request(ports.http, "GET", "/v1/backup", "", "")?.0 == 200);
+        eventually(TIMEOUT, || Scrape::of(ports)?.get("orana_last_backup_age_seconds"))?;
+        page_shows(ports, "/cluster", "The last backup began")?;
+
+        ensure!(problem(&clients, OpenProblemKind::StorageNearLimit).is_err());
+        let mut session = RawClient::connect(ports.zookeeper, 20_000)?;
+        for number in 0..28 {
+            session.call(&requests::create(
+                &format!("/{number}"),
+                &vec![1; 500_000],
+                NodeMode::Persistent,
+            ))?;
+        }
+        let full = problem(&clients, OpenProblemKind::StorageNearLimit)?;
+        ensure!(full.count >= Some(80), "{full:?}");
+        page_shows(ports, "/cluster", "% of their limit")
+    });
+}
+
+#[tier(quick)]
+fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_member() {
+    run_scenario("metrics-cluster", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let ports = cluster.ports[0];
+        let clients = ProtocolClients::new(ports)?;
+        eventually(TIMEOUT, || {
+            page_shows(
+                ports,
+                "/cluster",
+                "3 of 3 members are up. Writes would survive one failure.",
+            )
+        })?;
+
+        // Only the second member gets these requests, and the first one shows them.
+        let second = ProtocolClients::new(cluster.ports[1])?;
+        let centre = second.operate(&GetCentre {})?;
+        let query = GetMetricHistory {
+            member: Some(centre.member.clone()),
+        };
+        eventually(TIMEOUT, || {
+            second.eureka("GET apps", "")?;
+            let history = clients.operate(&query)?;
+            let latest = history.samples.last().context("no sample")?;
+            ensure!(history.member == centre.member && latest.requests > 0.0 && latest.clients["eureka"] == 1);
+            Ok(())
+        })?;
+        let lost = centre.members.iter().find(|member| member.id == centre.member);
+        let lost = &lost.context("the second member")?.name;
+        page_shows(ports, &format!("/cluster?member={lost}"), "Push delay, p99")?;
+
+        cluster.members.kill(&[1])?;
+        eventually(TIMEOUT, || {
+            page_shows(
+                ports,
+                "/cluster",
+                "2 of 3 members are up; the next failure stops writes.",
+            )
+        })?;
+        page_shows(ports, "/cluster", &format!("{lost} does not answer"))?;
+        let first_seen = problem(&clients, OpenProblemKind::Unreachable)?;
+        ensure!(first_seen.subject == *lost && first_seen.at.is_some(), "{first_seen:?}");
+
+        cluster.members.kill(&[2])?;
+        eventually(TIMEOUT, || problem(&clients, OpenProblemKind::NoMajority))?;
+        page_shows(ports, "/cluster", "1 of 3 members can work; writes have stopped.")
+    });
+}
+
+/// `strace` delays the flushes of the real server.
+#[tier(peers)]
+fn a_slow_disk_is_a_problem_until_it_is_fast_again() {
+    run_scenario("metrics-slow-disk", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let clients = ProtocolClients::new(ports)?;
+        let mut session = RawClient::connect(ports.zookeeper, 20_000)?;
+        session.call(&requests::create("/counter", b"", NodeMode::Persistent))?;
+        ensure!(Scrape::of(ports)?.get("orana_disk_slow")? == 0.0);
+
+        let process = cluster.members.server(0).process()?.id();
+        let tracer = SyscallTracer::delay_flushes(process, &scenario.dir().join("trace"), Duration::from_secs(2))?;
+        let slow = eventually(TIMEOUT, || {
+            session.call(&requests::set_data("/counter", b"slow"))?;
+            problem(&clients, OpenProblemKind::SlowDisk)
+        })?;
+        ensure!(slow.count >= Some(2_000) && slow.at.is_some(), "{slow:?}");
+        let scrape = Scrape::of(ports)?;
+        ensure!(scrape.get("orana_disk_slow")? == 1.0);
+        for name in ["orana_disk_flush_duration_seconds", "orana_commit_duration_seconds"] {
+            let fast = scrape.get(&format!("{name}_bucket{{le=\"1.0\"}}"))?;
+            ensure!(scrape.get(&format!("{name}_count"))? >= fast + 2.0, "{name}");
+        }
+        page_shows(ports, "/cluster", "for a flush")?;
+
+        tracer.stop()?;
+        eventually(TIMEOUT, || {
+            session.call(&requests::set_data("/counter", b"fast"))?;
+            ensure!(
+                problem(&clients, OpenProblemKind::SlowDisk).is_err(),
+                "the disk is still slow"
+            );
+            Ok(())
+        })
+    });
+}
