@@ -25,7 +25,7 @@ const PAGES = {
   changes: '/changes', clients: '/clients', tree: '/tree?path=/dubbo', cluster: '/cluster', namespaces: '/namespaces',
   access: '/access', search: '/search?q=stock', login: '/login',
 };
-const SCREENSHOTS = ['overview', 'services', 'service', 'configuration', 'cluster'];
+const SCREENSHOTS = ['overview', 'services', 'service', 'configuration', 'cluster', 'monitor'];
 const VARIANTS = [1440, 390].flatMap(width =>
   ['light', 'dark'].flatMap(theme => ['en', 'zh'].map(lang => ({ width, theme, lang }))));
 const failures = [];
@@ -99,7 +99,7 @@ async function main() {
   page.on('pageerror', error => step('scripts of the page', () => Promise.reject(error)));
   page.on('dialog', dialog => dialog.accept());
   for (const name of options.screenshots ? SCREENSHOTS : []) {
-    await show(page, PAGES[name], VARIANTS[0]);
+    await show(page, PAGES[name], VARIANTS[name === 'monitor' ? 3 : 0]);
     await page.screenshot({ path: `${options.screenshots}/${name}.png` });
   }
   if (!options.only || options.only === 'pages') await inspectPages(page);

@@ -43,7 +43,6 @@ pub(crate) enum ChartUnit {
     /// From 0 to 1.
     Share,
     Millis,
-    Bytes,
 }
 
 pub(crate) struct ChartLine {
@@ -169,7 +168,6 @@ impl ChartUnit {
             ChartUnit::Count => ui::number(value),
             ChartUnit::Share => ui::percent(value),
             ChartUnit::Millis => ui::millis(value),
-            ChartUnit::Bytes => ui::bytes(value),
         }
     }
 }

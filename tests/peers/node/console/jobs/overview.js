@@ -1,6 +1,7 @@
 // The first page, the search, and the namespace switch.
 
 const assert = require('node:assert/strict');
+const { Operator } = require('../operator.js');
 
 module.exports = {
   async 'the first page is small'({ page }) {
@@ -18,6 +19,20 @@ module.exports = {
     await operator.open('Undo the rule');
     await operator.sees('production', 'cart-service');
     await operator.inspect(operator.page);
+  },
+  async 'undo the rule and bring it back, without JavaScript'({ page }, shop) {
+    const context = await page.context().browser().newContext({ baseURL: shop.console, javaScriptEnabled: false });
+    const operator = new Operator(await context.newPage(), false);
+    const stock = async () => (await shop.api('GET', '/v1/services/com.shop.StockService::')).state;
+    await operator.page.goto('/');
+    await operator.open('Undo the rule');
+    await operator.confirm();
+    assert.equal(await stock(), 'ok');
+    await operator.open('Undo');
+    await operator.main.locator('[type=checkbox][required]').check();
+    await operator.confirm();
+    assert.equal(await stock(), 'blocked');
+    await context.close();
   },
   async 'switch the namespace'(operator) {
     await operator.go('Services');
