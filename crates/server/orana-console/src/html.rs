@@ -30,6 +30,16 @@ impl Html {
         Html(items.join(separator))
     }
 
+    /// The text alone. Each `<` begins a tag, because those of texts are escaped.
+    pub(crate) fn without_tags(&self) -> Html {
+        let parts = self.0.split('<');
+        Html(
+            parts
+                .map(|part| part.split_once('>').map_or(part, |(_, text)| text))
+                .collect(),
+        )
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

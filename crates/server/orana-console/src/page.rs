@@ -130,7 +130,9 @@ impl Page {
 impl Review {
     pub(crate) fn show(self, request: &PageRequest) -> PageResult {
         let template = ReviewTemplate { request, review: &self };
-        Page::new(&self.title, &template).failed(self.problem.as_deref()).show()
+        Page::new(self.title.without_tags(), &template)
+            .failed(self.problem.as_deref())
+            .show()
     }
 }
 

@@ -36,6 +36,13 @@ struct Decision {
     planned_at: i64,
 }
 
+impl UploadTemplate<'_> {
+    fn command(&self) -> Html {
+        let request = self.request;
+        request.snippet(format_args!("orana config import DIR -n {}", request.namespace))
+    }
+}
+
 impl TargetTemplate<'_> {
     fn selection(&self) -> Html {
         self.request.posted_fields(&["config"])
