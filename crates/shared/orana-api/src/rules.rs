@@ -39,7 +39,10 @@ pub enum RuleAction {
         force: bool,
     },
     /// Overrides parameters.
-    Set(RuleOverride),
+    Set {
+        /// The parameters, and for whom.
+        set: RuleOverride,
+    },
     /// Gives instances their weights. It stands for all such items of a document.
     Weights {
         /// One for each weight, the lowest first.

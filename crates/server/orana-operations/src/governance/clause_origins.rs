@@ -132,7 +132,7 @@ impl<'a> ServiceClauses<'a> {
 }
 
 fn disables(clause: &RuleClause) -> bool {
-    let RuleAction::Set(set) = &clause.action else {
+    let RuleAction::Set { set } = &clause.action else {
         return false;
     };
     clause.enabled && set.settings.iter().any(|setting| setting.name == "disabled")

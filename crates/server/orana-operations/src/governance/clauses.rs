@@ -78,7 +78,9 @@ pub(super) fn of_document(key: &str, text: &str) -> Vec<PlacedClause> {
         // As in `ConfigParser.parseEnabled`, only an item with a special type has a switch of its own.
         let is_off = item.is_disabled() && item.has("type") && !item.says("type", "general");
         let action = match list {
-            "configs" => RuleAction::Set(read_override(&item)),
+            "configs" => RuleAction::Set {
+                set: read_override(&item),
+            },
             "tags" => {
                 marks.push(format!("(rule {key} and"));
                 RuleAction::Tag {
@@ -88,7 +90,7 @@ pub(super) fn of_document(key: &str, text: &str) -> Vec<PlacedClause> {
             }
             _ => read_route(item.text().unwrap_or_default(), root.says("force", "true")),
         };
-        if let RuleAction::Set(set) = &action
+        if let RuleAction::Set { set } = &action
             && let Some(weight) = plain_weight(set)
             && !is_off
         {
@@ -137,7 +139,7 @@ fn of_url(url: &ServiceUrl) -> PlacedClause {
         } else if address != ANY_HOST {
             set.limited_to.push(address);
         }
-        RuleAction::Set(set)
+        RuleAction::Set { set }
     };
     let start: String = url.full_text().chars().take(MAX_MARK_CHARS).collect();
     PlacedClause::new("", url.flag_or("enabled", true), action, vec![format!("(rule {start}")])
@@ -147,7 +149,7 @@ fn of_url(url: &ServiceUrl) -> PlacedClause {
 pub(super) fn named_methods(action: &RuleAction) -> Vec<String> {
     let mut methods = Vec::new();
     match action {
-        RuleAction::Set(set) => methods.extend(set.settings.iter().filter_map(|setting| setting.method.clone())),
+        RuleAction::Set { set } => methods.extend(set.settings.iter().filter_map(|setting| setting.method.clone())),
         RuleAction::Route { when, .. } => {
             let of_methods = when.iter().filter(|part| matches!(&*part.key, "method" | "methods"));
             methods.extend(of_methods.flat_map(|part| &part.values).cloned());

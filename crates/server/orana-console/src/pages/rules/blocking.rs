@@ -31,7 +31,7 @@ pub(super) fn cause(request: &PageRequest, rule: &BlockingRule) -> Html {
             };
             sentence.with("target", condition_text(then))
         }
-        Some(RuleAction::Set(_)) => request.label("rules-blocks-disabled", author),
+        Some(RuleAction::Set { .. }) => request.label("rules-blocks-disabled", author),
         Some(RuleAction::Tag { .. }) => request.label("rules-blocks-tag", author),
         _ => request.label("rules-blocks-other", author),
     };

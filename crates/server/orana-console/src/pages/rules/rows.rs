@@ -115,7 +115,7 @@ fn form_link(request: &PageRequest, clause: &RuleClause, shared: Option<&SharedC
     }
     match &clause.action {
         RuleAction::Route { when, then, force } if is_of_service => route_form(form, when, then, *force),
-        RuleAction::Set(set) if is_of_service => override_form(form, set),
+        RuleAction::Set { set } if is_of_service => override_form(form, set),
         RuleAction::Weights { groups } => {
             let group = groups.iter().min_by_key(|group| group.addresses.len())?;
             let form = form.with("intent", "weight").with("weight", group.weight);

@@ -155,7 +155,7 @@ pub(super) fn share_sentence(request: &PageRequest, shared: &SharedCalls<'_>) ->
 pub(in crate::pages) fn clause_sentence(request: &PageRequest, action: &RuleAction) -> Html {
     match action {
         RuleAction::Route { when, then, force } => route(request, when, then, *force),
-        RuleAction::Set(set) if !set.settings.is_empty() => overrides(request, set),
+        RuleAction::Set { set } if !set.settings.is_empty() => overrides(request, set),
         RuleAction::Weights { groups } => weights(request, groups),
         RuleAction::Tag { name, addresses } if addresses.is_empty() => {
             request.say("rules-tag-by-parameters").with("tag", name).html()
@@ -164,7 +164,7 @@ pub(in crate::pages) fn clause_sentence(request: &PageRequest, action: &RuleActi
             let sentence = request.say("rules-tag").with("tag", name);
             sentence.markup("instances", code_list(request, addresses)).html()
         }
-        RuleAction::Set(_) | RuleAction::Other => request.say("rules-other").html(),
+        RuleAction::Set { .. } | RuleAction::Other => request.say("rules-other").html(),
     }
 }
 

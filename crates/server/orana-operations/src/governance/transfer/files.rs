@@ -7,7 +7,7 @@ use orana_api::transfers::{ExportConfigs, ExportedConfigs, LeftOutFile, LeftOutR
 use orana_catalog::ConfigId;
 use orana_wire::nacos::archive::{self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, FileDefect};
 
-use super::plan::{Arrival, ArrivingContent, Cargo};
+use super::plan::{IncomingConfig, IncomingContent, TransferInput};
 use super::selection::{Selection, left_out};
 use super::too_large;
 use crate::{OperationError, OperationResult, shorten};
@@ -52,20 +52,20 @@ pub(super) fn unpack(zipped: Option<String>, files: Vec<TransferFile>) -> Operat
 }
 
 /// The configurations that these files bring to a namespace.
-pub(super) fn to_cargo(namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<Cargo> {
+pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<TransferInput> {
     let content = archive::to_configs(files)?;
-    let mut cargo = Cargo::default();
+    let mut input = TransferInput::default();
     let mut defects = content.defects;
     for config in content.configs {
         match ConfigId::new(namespace, &config.group, &config.key) {
-            Ok(id) => cargo.arrivals.push(Arrival {
+            Ok(id) => input.configs.push(IncomingConfig {
                 id,
-                content: ArrivingContent::File(config),
+                content: IncomingContent::File(config),
             }),
             Err(_) => defects.push((config.path(), FileDefect::Name)),
         }
     }
-    if cargo.arrivals.is_empty() {
+    if input.configs.is_empty() {
         let reason = message!(
             "archive-empty",
             "no configuration was found; each must be a text file `GROUP/KEY`, without a folder around the groups"
@@ -73,7 +73,7 @@ pub(super) fn to_cargo(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
         return Err(OperationError::invalid("archive", reason));
     }
     for (path, defect) in defects {
-        cargo.left_out.push(LeftOutFile {
+        input.left_out.push(LeftOutFile {
             path: shorten(&path),
             reason: match defect {
                 FileDefect::Name => LeftOutReason::Name,
@@ -83,7 +83,7 @@ pub(super) fn to_cargo(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
             },
         });
     }
-    Ok(cargo)
+    Ok(input)
 }
 
 pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i64) -> OperationResult<ExportedConfigs> {

@@ -1,7 +1,7 @@
 //! Imports, exports and clones configurations, and compares namespaces.
 //!
 //! ```text
-//!  ZIP, files ─▶ files.rs ──┬─▶ Arrival ─▶ plan.rs: new, changed, same ─▶ one PlannedChange, so one undo
+//!  ZIP, files ─▶ files.rs ──┬─▶ IncomingConfig ─▶ plan.rs: new, changed, same ─▶ one PlannedChange, so one undo
 //!  namespace ─▶ selection.rs ┘
 //! ```
 
@@ -24,7 +24,7 @@ use orana_catalog::{ConfigId, Snapshot};
 use orana_wire::nacos::archive::MAX_CONFIGS;
 use tokio::sync::Semaphore;
 
-use self::plan::{Arrival, ArrivingContent, Cargo, TransferTerms, plan_transfer};
+use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy, plan_transfer};
 use self::selection::{Selection, parse_name};
 use super::planned_change::{ChangeOptions, PlannedChange};
 use crate::{OperationError, OperationResult, Operations};
@@ -36,10 +36,10 @@ const PARALLEL_COUNTS: usize = 8;
 static RUNNING_TRANSFERS: Semaphore = Semaphore::const_new(2);
 
 /// The entry in the audit log, and how to write.
-struct TransferOrder {
+struct TransferRequest {
     action: &'static str,
     subject: String,
-    terms: TransferTerms,
+    terms: TransferPolicy,
     options: ChangeOptions,
 }
 
@@ -73,7 +73,7 @@ fn clone_target(
 }
 
 /// Reads the originals. Blocks.
-fn clone_cargo(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> OperationResult<Cargo> {
+fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> OperationResult<TransferInput> {
     let mut renames = BTreeMap::new();
     for (source, target) in &request.renames {
         renames.insert(
@@ -83,18 +83,18 @@ fn clone_cargo(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> 
     }
     let group = request.group.as_deref();
     let selection = Selection::read(snapshot, caller, &request.namespace, group, &request.configs)?;
-    let mut arrivals = Vec::new();
+    let mut configs = Vec::new();
     for original in selection.configs {
-        arrivals.push(Arrival {
+        configs.push(IncomingConfig {
             id: clone_target(&original.id, &renames, request)?,
-            content: ArrivingContent::Copy {
+            content: IncomingContent::Copy {
                 version: original.version,
                 changed: original.changed,
             },
         });
     }
-    Ok(Cargo {
-        arrivals,
+    Ok(TransferInput {
+        configs,
         left_out: selection.left_out,
     })
 }
@@ -106,17 +106,17 @@ impl Operations {
         caller: &Caller,
         request: ImportConfigs,
     ) -> OperationResult<TransferPlan> {
-        let order = TransferOrder {
+        let order = TransferRequest {
             action: "import",
             subject: request.namespace.clone(),
-            terms: TransferTerms {
+            terms: TransferPolicy {
                 policy: request.policy,
                 planned_at: request.planned_at,
             },
             options: ChangeOptions::new(request.dry_run, None, request.reason),
         };
         let load = move |_: &Snapshot, _: &Caller| {
-            files::to_cargo(&request.namespace, files::unpack(request.archive, request.files)?)
+            files::to_input(&request.namespace, files::unpack(request.archive, request.files)?)
         };
         self.transfer(caller, order, load).await
     }
@@ -129,16 +129,16 @@ impl Operations {
     ) -> OperationResult<TransferPlan> {
         self.check_namespaces(caller, std::slice::from_ref(&request.to), &[])
             .await?;
-        let order = TransferOrder {
+        let order = TransferRequest {
             action: "clone",
             subject: format!("{} → {}", request.namespace, request.to),
-            terms: TransferTerms {
+            terms: TransferPolicy {
                 policy: request.policy,
                 planned_at: request.planned_at,
             },
             options: ChangeOptions::new(request.dry_run, None, request.reason.clone()),
         };
-        let load = move |snapshot: &Snapshot, caller: &Caller| clone_cargo(snapshot, caller, &request);
+        let load = move |snapshot: &Snapshot, caller: &Caller| clone_input(snapshot, caller, &request);
         self.transfer(caller, order, load).await
     }
 
@@ -167,8 +167,8 @@ impl Operations {
     async fn transfer(
         self: &Arc<Self>,
         caller: &Caller,
-        order: TransferOrder,
-        load: impl FnOnce(&Snapshot, &Caller) -> OperationResult<Cargo> + Send + 'static,
+        order: TransferRequest,
+        load: impl FnOnce(&Snapshot, &Caller) -> OperationResult<TransferInput> + Send + 'static,
     ) -> OperationResult<TransferPlan> {
         let permit = RUNNING_TRANSFERS.acquire().await.map_err(OperationError::internal)?;
         let snapshot = self.catalog.snapshot().await?;

@@ -24,18 +24,18 @@ const DIFF_TIME: Duration = Duration::from_secs(10);
 
 /// What a transfer brings.
 #[derive(Default)]
-pub(super) struct Cargo {
-    pub(super) arrivals: Vec<Arrival>,
+pub(super) struct TransferInput {
+    pub(super) configs: Vec<IncomingConfig>,
     pub(super) left_out: Vec<LeftOutFile>,
 }
 
 /// A configuration on its way to the name `id`.
-pub(super) struct Arrival {
+pub(super) struct IncomingConfig {
     pub(super) id: ConfigId,
-    pub(super) content: ArrivingContent,
+    pub(super) content: IncomingContent,
 }
 
-pub(super) enum ArrivingContent {
+pub(super) enum IncomingContent {
     /// The attributes about which it says nothing stay.
     File(ArchivedConfig),
     /// With all attributes of the original, and the command that has written that.
@@ -43,24 +43,24 @@ pub(super) enum ArrivingContent {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct TransferTerms {
+pub(super) struct TransferPolicy {
     pub(super) policy: ConflictPolicy,
     /// The revision of the plan that the operator has seen.
     pub(super) planned_at: Option<i64>,
 }
 
-pub(super) struct DecidedTransfer {
+pub(super) struct PlannedTransfer {
     /// Sorted by status.
     pub(super) rows: Vec<PlannedConfig>,
     pub(super) writes: Vec<PlannedWrite>,
     pub(super) left_out: Vec<LeftOutFile>,
 }
 
-impl ArrivingContent {
+impl IncomingContent {
     pub(super) fn into_version(self, present: Option<&Version>) -> Version {
         let mut version = match self {
-            ArrivingContent::Copy { version, .. } => next_version(Some(&version), version.text.clone()),
-            ArrivingContent::File(file) => {
+            IncomingContent::Copy { version, .. } => next_version(Some(&version), version.text.clone()),
+            IncomingContent::File(file) => {
                 let guessed = file.format_of_key().map(str::to_owned);
                 let format = match present {
                     None => file.format.or(guessed),
@@ -128,10 +128,10 @@ fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
     }
 }
 
-fn check_unchanged(arrival: &Arrival, present: &Config, planned_at: Option<i64>) -> OperationResult<()> {
-    let changed = match arrival.content {
-        ArrivingContent::Copy { changed, .. } => changed.0.max(present.changed.0),
-        ArrivingContent::File(_) => present.changed.0,
+fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Option<i64>) -> OperationResult<()> {
+    let changed = match incoming.content {
+        IncomingContent::Copy { changed, .. } => changed.0.max(present.changed.0),
+        IncomingContent::File(_) => present.changed.0,
     };
     if planned_at.is_none_or(|revision| changed <= revision) {
         return Ok(());
@@ -139,7 +139,7 @@ fn check_unchanged(arrival: &Arrival, present: &Config, planned_at: Option<i64>)
     let cause = message!(
         "transfer-outdated",
         "`{key}` was changed after the plan was made; look at the plan again",
-        key = arrival.id.shown_key()
+        key = incoming.id.shown_key()
     );
     Err(OperationError::new(ProblemCode::PreconditionFailed, cause))
 }
@@ -148,17 +148,17 @@ fn check_unchanged(arrival: &Arrival, present: &Config, planned_at: Option<i64>)
 pub(super) fn plan_transfer(
     snapshot: &Snapshot,
     caller: &Caller,
-    mut cargo: Cargo,
-    terms: TransferTerms,
-) -> OperationResult<DecidedTransfer> {
+    mut input: TransferInput,
+    terms: TransferPolicy,
+) -> OperationResult<PlannedTransfer> {
     let deadline = Instant::now() + DIFF_TIME;
     let mut seen = BTreeSet::new();
     let mut planned = Vec::new();
     // The undo writes the replaced texts in one command, too.
     let mut replaced_bytes = 0;
     let mut arriving_bytes = 0;
-    for arrival in cargo.arrivals {
-        let id = arrival.id.clone();
+    for incoming in input.configs {
+        let id = incoming.id.clone();
         check_rights(&snapshot.state, &snapshot.services, caller, &id, Access::Write)?;
         if !seen.insert(id.clone()) {
             return Err(OperationError::conflict(message!(
@@ -170,11 +170,11 @@ pub(super) fn plan_transfer(
         }
         let present = Config::read(&snapshot.state, &id)?;
         if present.is_generated {
-            cargo.left_out.push(left_out(&id, LeftOutReason::Generated));
+            input.left_out.push(left_out(&id, LeftOutReason::Generated));
             continue;
         }
-        check_unchanged(&arrival, &present, terms.planned_at)?;
-        let version = arrival.content.into_version(present.version());
+        check_unchanged(&incoming, &present, terms.planned_at)?;
+        let version = incoming.content.into_version(present.version());
         let before = text_of(present.version());
         replaced_bytes += before.len();
         arriving_bytes += version.text.len();
@@ -203,10 +203,10 @@ pub(super) fn plan_transfer(
     planned.sort_by(|(one, _), (other, _)| (one.status, &one.name).cmp(&(other.status, &other.name)));
 
     let has_conflicts = planned.iter().any(|(row, _)| row.status == TransferStatus::Changed);
-    let mut decided = DecidedTransfer {
+    let mut decided = PlannedTransfer {
         rows: Vec::new(),
         writes: Vec::new(),
-        left_out: cargo.left_out,
+        left_out: input.left_out,
     };
     for (mut row, write) in planned {
         row.written = is_written(row.status, terms.policy, has_conflicts);
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn a_file_changes_only_the_attributes_that_it_has() {
         let file = |format: Option<&str>| {
-            ArrivingContent::File(ArchivedConfig {
+            IncomingContent::File(ArchivedConfig {
                 key: "a.yml".to_owned(),
                 text: "new".to_owned(),
                 format: format.map(str::to_owned),

@@ -5,20 +5,20 @@ use orana_catalog::{Author, Config, ConfigPlan, Namespace, NamespaceLabel, lates
 use orana_state::State;
 use orana_wire::nacos::archive::ArchiveFile;
 
-use super::files::to_cargo;
-use super::plan::Arrival;
+use super::files::to_input;
+use super::plan::IncomingConfig;
 use crate::governance::planned_change::{PlannedChange, PlannedWrite};
 use crate::inventory::check_namespace_id;
 use crate::operations::audit_note;
 use crate::{OperationResult, Operations};
 
 /// Creates the configurations that the server has never had. One with a history was deleted on purpose.
-fn plan_preload(state: &State, namespace: &str, arrivals: Vec<Arrival>) -> OperationResult<ConfigPlan> {
+fn plan_preload(state: &State, namespace: &str, configs: Vec<IncomingConfig>) -> OperationResult<ConfigPlan> {
     let mut writes = Vec::new();
-    for arrival in arrivals {
-        let present = Config::read(state, &arrival.id)?;
-        if !present.exists() && latest_change(state, &arrival.id)?.is_none() {
-            writes.push(PlannedWrite::new(&present, Some(arrival.content.into_version(None))));
+    for incoming in configs {
+        let present = Config::read(state, &incoming.id)?;
+        if !present.exists() && latest_change(state, &incoming.id)?.is_none() {
+            writes.push(PlannedWrite::new(&present, Some(incoming.content.into_version(None))));
         }
     }
     let mut plan = ConfigPlan::default();
@@ -41,13 +41,13 @@ impl Operations {
     /// If the files are wrong, this member cannot write, or another member has just done the same.
     pub async fn preload_configs(&self, namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<Vec<LeftOutFile>> {
         check_namespace_id(namespace)?;
-        let cargo = to_cargo(namespace, files)?;
+        let input = to_input(namespace, files)?;
         self.member.catch_up().await?;
-        let plan = plan_preload(&self.member.clone_state(), namespace, cargo.arrivals)?;
+        let plan = plan_preload(&self.member.clone_state(), namespace, input.configs)?;
         if !plan.is_empty() {
             let note = audit_note("import", namespace, Some("load-configs"));
             self.catalog.commit(Author::Server, note, plan).await?;
         }
-        Ok(cargo.left_out)
+        Ok(input.left_out)
     }
 }
