@@ -156,7 +156,7 @@ fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
         })?;
 
         let api = AdminClient::new(cluster.ports[0].http);
-        let listed = api.command("clients stock")?;
+        let listed = api.command("clients stock 10.0.0.1:20880")?;
         ensure!(
             listed.lines().count() == 2 && listed.contains("Dubbo 3.3.6"),
             "{listed}"

@@ -80,7 +80,6 @@ fn each_front_end_counts_its_connections_requests_errors_and_pushes() {
         let cluster = FrontendCluster::start(scenario, 1, &[("max-session-timeout", "10m")])?;
         let ports = cluster.ports[0];
         let clients = ProtocolClients::new(ports)?;
-        // Its first health check can come too early, which is an error.
         let grpc = NacosConnection::open(ports.nacos)?;
         let before = Scrape::of(ports)?;
         let errors_in = |scrape: &Scrape, frontend: &str| {

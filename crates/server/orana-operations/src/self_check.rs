@@ -11,7 +11,7 @@ use orana_catalog::Snapshot;
 use orana_member::unix_ms;
 use orana_state::State;
 
-use crate::audit::AuditQuery;
+use crate::audit::{AuditQuery, configs_of};
 use crate::inventory::visible_services;
 use crate::{ClientPort, OperationResult, Operations};
 
@@ -262,7 +262,7 @@ fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Finding> {
         ..AuditQuery::default()
     };
     let writes = recent.search(state, caller, |entry| {
-        !entry.texts.is_empty() && !matches!(&*entry.frontend, "" | "http")
+        configs_of(entry).any(|id| !id.is_generated()) && !matches!(&*entry.frontend, "" | "http")
     });
     let clients: BTreeSet<_> = writes.iter().map(|entry| (&entry.address, &entry.frontend)).collect();
     let describe = |(client, frontend): (&String, &String)| {

@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::{Page, Protocol};
 
 list_request! {
-    /// Lists the clients of all members, by address. `q` searches address, application and SDK.
+    /// Lists the clients of all members, by address. `q` searches id, application, SDK and registered addresses.
     pub struct ListClients {
-        /// Only clients that use something in this namespace; all if absent. A client that uses nothing belongs to
-        /// `public`.
+        /// Only clients that use something in this namespace; all if absent. A client that uses nothing goes with
+        /// the other clients of its host, or else with `public`.
         pub namespace: Option<String>,
         /// Only clients of this protocol.
         pub protocol: Option<Protocol>,

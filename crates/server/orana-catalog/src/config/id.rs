@@ -99,6 +99,11 @@ impl ConfigId {
         subject_of_key(&self.key) != &*self.key && *self.group == *rule_group(&self.key)
     }
 
+    /// Whether Dubbo applications write it by themselves, in any namespace: a mapping, or the definition of a service.
+    pub fn is_generated(&self) -> bool {
+        self.generated_path().is_some()
+    }
+
     /// The key as Dubbo spells it, with `$`.
     pub fn dubbo_key(&self) -> String {
         to_node_name(&self.key)

@@ -25,7 +25,7 @@ message-check-endless-tokens = { $count ->
     [one] 1 token never expires.
    *[other] { $count } tokens never expire.
   }
-message-check-direct-writer = This { $frontend } client has written rules or configurations without the API.
+message-check-direct-writer = This client has written rules or configurations through its own protocol (<code>{ $frontend }</code>), without review.
 message-check-releases = Versions in use: { $versions }.
 message-check-no-administrator = There is no administrator yet.
 message-check-state-full = The state holds { $bytes } of { $limit } bytes. Beyond that, new data are refused.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::clients::{Client, ClientDetails, ClientList, GetClient, ListClients};
+use orana_api::clients::{ClientDetails, ClientList, ClientUse, GetClient, ListClients, UseKind, UseState};
 use orana_api::message;
 use orana_catalog::{ClientScope, Snapshot};
 
@@ -20,10 +20,9 @@ pub(crate) use self::table::{ClientTable, KnownClient};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
-fn has_words(client: &Client, words: &SearchWords) -> bool {
-    let application = client.application.as_deref().unwrap_or_default();
-    let sdk = client.sdk.as_deref().unwrap_or_default();
-    words.is_empty() || words.occur_in(&format!("{} {application} {sdk}", client.id))
+/// Dubbo listens to many rules that nobody has written, so what exists comes first.
+fn rank(used: &ClientUse) -> (UseKind, bool, &str) {
+    (used.kind, used.state == Some(UseState::Missing), &used.name)
 }
 
 /// The client with this id, or the only one with this address.
@@ -54,15 +53,18 @@ impl Operations {
         let pages = self.pages(&request);
         self.with_clients(caller, ClientScope::All, move |table, _, _| {
             let namespace = request.namespace.as_deref();
-            let in_namespace = table.clients.iter().filter(|client| client.belongs_to(namespace));
-            let mut rows: Vec<Client> = in_namespace.map(|client| client.describe(namespace)).collect();
-            let mut protocols: BTreeMap<String, usize> = BTreeMap::new();
-            for row in &rows {
-                *protocols.entry(row.protocol.to_string()).or_default() += 1;
-            }
-            let behind = rows.iter().filter(|row| row.behind > 0).count();
             let words = SearchWords::new(request.q.as_deref());
-            rows.retain(|row| request.protocol.is_none_or(|wanted| row.protocol == wanted) && has_words(row, &words));
+            let mut protocols: BTreeMap<String, usize> = BTreeMap::new();
+            let mut behind = 0;
+            let mut rows = Vec::new();
+            for client in table.in_namespace(namespace) {
+                let row = client.describe(namespace);
+                *protocols.entry(row.protocol.to_string()).or_default() += 1;
+                behind += usize::from(row.behind > 0);
+                if request.protocol.is_none_or(|wanted| row.protocol == wanted) && client.has_words(&words) {
+                    rows.push(row);
+                }
+            }
             let selected = pages.of(&rows)?;
             Ok(ClientList {
                 page: selected.page,
@@ -86,7 +88,7 @@ impl Operations {
             }
             let words = SearchWords::new(request.q.as_deref());
             uses.retain(|one| words.occur_in(&one.name));
-            uses.sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
+            uses.sort_by(|one, other| rank(one).cmp(&rank(other)));
             let selected = pages.of(&uses)?;
             Ok(ClientDetails {
                 page: selected.page,

@@ -17,6 +17,8 @@ use orana_state::{ClientProtocol, InstanceAddress, LeaseId};
 
 use super::subjects::{ResolvedSubject, SubjectResolver, service_use};
 use crate::inventory::{describe_frontend, may_read_details};
+use crate::monitor::is_monitor_interface;
+use crate::search_words::SearchWords;
 
 /// The clients that the caller may see.
 pub(crate) struct ClientTable {
@@ -106,7 +108,7 @@ impl ClientTable {
         }
         let mut clients = builder.clients;
         if caller.patterns().is_some() {
-            clients.retain(|client| client.rows().next().is_some());
+            clients.retain(|client| !client.is_idle());
         }
         clients.sort_by_cached_key(|client| {
             let ClientKey { protocol, host, port } = client.key.clone();
@@ -116,6 +118,23 @@ impl ClientTable {
             clients,
             silent_members,
         }
+    }
+
+    /// The clients that use something in a namespace; all for `None`. A connection that uses nothing goes with the
+    /// other clients of its host, or else with `public`.
+    pub(super) fn in_namespace(&self, namespace: Option<&str>) -> Vec<&KnownClient> {
+        let Some(namespace) = namespace else {
+            return self.clients.iter().collect();
+        };
+        let uses_namespace = |client: &KnownClient| client.rows().any(|row| row.namespace == namespace);
+        let mut found = Vec::new();
+        for of_host in self.clients.chunk_by(|one, other| one.key.host == other.key.host) {
+            let is_unused = namespace == PUBLIC_NAMESPACE && of_host.iter().all(KnownClient::is_idle);
+            let has_idle_ones = is_unused || of_host.iter().any(uses_namespace);
+            let belongs = |client: &&KnownClient| uses_namespace(client) || (has_idle_ones && client.is_idle());
+            found.extend(of_host.iter().filter(belongs));
+        }
+        found
     }
 }
 
@@ -171,7 +190,7 @@ impl TableBuilder {
             let Some(lease) = registration.lease else {
                 continue;
             };
-            let Some(position) = self.owner(instance, registration, lease) else {
+            let Some(position) = self.owner(service, instance, registration, lease) else {
                 continue;
             };
             let client = &mut self.clients[position];
@@ -201,9 +220,23 @@ impl TableBuilder {
         }
     }
 
-    fn owner(&mut self, instance: &Instance, registration: &Registration, lease: LeaseId) -> Option<usize> {
+    fn owner(
+        &mut self,
+        service: &Service,
+        instance: &Instance,
+        registration: &Registration,
+        lease: LeaseId,
+    ) -> Option<usize> {
         if let Some(position) = self.by_lease.get(&lease) {
             return Some(*position);
+        }
+        // The server holds the lease of its own monitor service.
+        if service
+            .id
+            .key()
+            .is_some_and(|key| is_monitor_interface(key.interface()))
+        {
+            return None;
         }
         let (protocol, kind) = unconnected_client(registration)?;
         let host = instance.address.host.to_string();
@@ -245,13 +278,21 @@ impl KnownClient {
         follows.any(|following| following.subject.node.as_deref() == Some(path))
     }
 
-    /// `None` stands for all namespaces.
-    pub(super) fn belongs_to(&self, namespace: Option<&str>) -> bool {
-        let Some(namespace) = namespace else {
+    fn is_idle(&self) -> bool {
+        self.rows().next().is_none()
+    }
+
+    /// Searches its id, what it has said about itself, and the addresses that it has registered.
+    pub(super) fn has_words(&self, words: &SearchWords) -> bool {
+        if words.is_empty() {
             return true;
-        };
-        let is_idle = self.rows().next().is_none();
-        self.rows().any(|row| row.namespace == namespace) || (is_idle && namespace == PUBLIC_NAMESPACE)
+        }
+        let mut texts = BTreeSet::from_iter(self.registered.iter().filter_map(|row| row.address.as_deref()));
+        let id = self.id();
+        texts.insert(&id);
+        texts.extend(self.label.application.as_deref());
+        texts.extend(self.label.version.as_deref());
+        words.occur_in(&Vec::from_iter(texts).join(" "))
     }
 
     /// With the counts of one namespace, or of all.

@@ -22,6 +22,7 @@ use orana_member::unix_ms;
 
 pub(crate) use query::{CallTotals, GroupBy, SeriesQuery};
 use query::{SeriesPoint, minute_of};
+pub(crate) use service::is_monitor_interface;
 pub use service::serve_monitor;
 pub(crate) use store::SeriesStore;
 

@@ -28,6 +28,11 @@ struct MonitorService {
     namespaces: ReportNamespaces,
 }
 
+/// Whether the server registers itself as a provider of this interface.
+pub(crate) fn is_monitor_interface(interface: &str) -> bool {
+    INTERFACES.iter().any(|(_, name)| *name == interface)
+}
+
 impl Service for MonitorService {
     fn definition(&self) -> &ServiceDefinition {
         &self.definition

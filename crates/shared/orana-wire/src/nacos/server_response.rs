@@ -109,13 +109,17 @@ pub fn encode_failure(kind: &str, result_code: i64, error_code: i64, message: &s
     )
 }
 
-/// Whether a response of [`encode_success`] or [`encode_failure`] reports an error. A configuration that does not
-/// exist is a normal answer. Only the first bytes are read, because the status fields come first.
+/// Whether a response of [`encode_success`] or [`encode_failure`] reports an error. Two failures are normal answers:
+/// a configuration that does not exist, and a request that overtakes the set-up of its connection. Only the first
+/// bytes are read, because the status fields come first.
 pub fn is_error(response: &Payload) -> bool {
     let body = response.body.as_ref().map_or(&[][..], |body| &body.value);
-    let kind = response.metadata.as_ref().map_or("", |metadata| &metadata.kind);
-    let is_missing_config = kind == "ConfigQueryResponse" && body.starts_with(br#"{"resultCode":500,"errorCode":300,"#);
-    !body.starts_with(br#"{"resultCode":200,"#) && !is_missing_config
+    let is_normal = match response.metadata.as_ref().map_or("", |metadata| &metadata.kind) {
+        "ConfigQueryResponse" => body.starts_with(br#"{"resultCode":500,"errorCode":300,"#),
+        "ErrorResponse" => body.starts_with(br#"{"resultCode":500,"errorCode":301,"#),
+        _ => false,
+    };
+    !is_normal && !body.starts_with(br#"{"resultCode":200,"#)
 }
 
 /// Encodes a request of the server. The client's response repeats `request_id`.

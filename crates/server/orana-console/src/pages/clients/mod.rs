@@ -105,9 +105,8 @@ pub(super) fn link(request: &PageRequest, client: &Client) -> Link {
 
 /// `Nacos-Java-Client:v3.0.2` becomes `Java 3.0.2`, because the protocol stands beside it.
 fn short_sdk(sdk: &str) -> String {
-    let named = sdk.strip_prefix("Nacos-").and_then(|rest| rest.split_once("-Client:"));
-    match named {
-        Some((language, version)) => format!("{language} {}", version.trim_start_matches('v')),
+    match sdk.trim_start_matches("Nacos-").split_once("-Client:") {
+        Some((language, version)) => format!("{} {}", language.replace('-', " "), version.trim_start_matches('v')),
         None => sdk.to_owned(),
     }
 }

@@ -10,6 +10,8 @@ use crate::words::Sentence;
 const HOUR_MS: i64 = 3_600_000;
 /// A member that has just started gets a shorter axis, but not shorter than this.
 const MIN_PERIOD_MS: i64 = 300_000;
+/// A step without writes has no latency. Its neighbours are joined if they are this close.
+const MAX_LATENCY_GAP_MS: i64 = 300_000;
 /// The front-ends, with the class of their line.
 const CLIENT_LINES: [(&str, &str); 5] = [
     ("nacos", "series-1"),
@@ -76,11 +78,15 @@ impl ChartMaker<'_> {
     fn single(&self, title: Sentence, unit: ChartUnit, value: impl Fn(&MetricSample) -> Option<f64>) -> LineChart {
         let title = title.html();
         let points = self.points(value);
+        let mut period = self.period;
+        if matches!(unit, ChartUnit::Millis) {
+            period.step = period.step.max(MAX_LATENCY_GAP_MS);
+        }
         LineChart {
             value: points.last().map(|(_, value)| *value),
             remark: Html::default(),
             unit,
-            period: self.period,
+            period,
             lines: vec![ChartLine {
                 label: title.clone(),
                 class: "info",
