@@ -139,6 +139,16 @@ fn configurations_are_filtered_deleted_together_and_restored() {
                 json!({"total": 1, "configs": [{"key": "pay.yaml"}]}),
             )?;
         }
+        let mapping = "POST /nacos/v1/cs/configs?tenant=dev&group=mapping&dataId=a.B&content=shop";
+        AdminClient::new(cluster.ports[0].nacos).expect(200, mapping, "")?;
+        ensure_fields(&api.get("configs?namespace=dev")?, json!({"total": 0}))?;
+        ensure_fields(&api.get("configs?namespace=dev&group=mapping")?, json!({"total": 1}))?;
+        ensure_fields(&api.get("audit?namespace=dev&routine=false")?, json!({"entries": []}))?;
+        ensure_fields(
+            &api.get("audit?namespace=dev")?,
+            json!({"entries": [{"subject": "a.B"}]}),
+        )?;
+
         let versions = format!("{CONFIG}/versions");
         for path in ["audit", "changes", &versions] {
             let summaries = api.get(path)?.to_string();

@@ -36,6 +36,8 @@ pub(crate) struct AuditQuery {
     /// Hyphens are ignored, because the console writes "time-out" where Dubbo writes `timeout`.
     pub(crate) words: String,
     pub(crate) namespace: Option<String>,
+    /// Leaves out the mappings and metadata that Dubbo applications write by themselves.
+    pub(crate) hides_routine: bool,
     pub(crate) from: Option<i64>,
     pub(crate) to: Option<i64>,
     /// Only entries with a lower revision.
@@ -54,6 +56,11 @@ pub(crate) fn configs_of(entry: &AuditEntry) -> impl Iterator<Item = ConfigId> {
 
 pub(crate) fn is_drain(entry: &AuditEntry) -> bool {
     matches!(&*entry.note.action, "drain" | "end drain")
+}
+
+/// In `public`, such a write has no entry at all. That of an operator is never routine.
+fn is_routine(entry: &AuditEntry) -> bool {
+    entry.frontend != "http" && !entry.texts.is_empty() && configs_of(entry).all(|id| id.is_generated())
 }
 
 /// The namespace that the subject of an action names.
@@ -170,6 +177,7 @@ impl AuditQuery {
             self.before.is_none_or(|before| entry.zxid.0 < before)
                 && self.to.is_none_or(|to| entry.at <= to)
                 && is_wanted(entry)
+                && !(self.hides_routine && is_routine(entry))
                 && is_in_namespace(entry)
                 && is_visible(state, entry, caller)
                 && has_words(entry)
@@ -206,6 +214,7 @@ impl Operations {
         let ListChanges {
             q,
             namespace,
+            routine,
             from,
             to,
             before,
@@ -215,6 +224,7 @@ impl Operations {
         let request = ListAudit {
             q,
             namespace,
+            routine,
             from,
             to,
             before,
@@ -243,6 +253,7 @@ impl Operations {
         let query = AuditQuery {
             words: request.q.unwrap_or_default(),
             namespace: request.namespace,
+            hides_routine: request.routine == Some(false),
             from: request.from.map(|time| time.resolve(now)),
             to: request.to.map(|time| time.resolve(now)),
             before: request.before,

@@ -314,6 +314,8 @@ macro_rules! audit_request {
             pub q: Option<String>,
             /// Only entries that concern this namespace.
             pub namespace: Option<String>,
+            /// `false` leaves out the mappings and metadata that Dubbo applications write by themselves.
+            pub routine: Option<bool>,
             /// The earliest time.
             pub from: Option<PointInTime>,
             /// The latest time.

@@ -146,7 +146,7 @@ list_request! {
     pub struct ListConfigs {
         /// Only this namespace; all if absent.
         pub namespace: Option<String>,
-        /// Only this group.
+        /// Only this group. Without it, the mappings and metadata that Dubbo writes by itself are left out.
         pub group: Option<String>,
         /// Only this format, such as `yaml`.
         #[serde(rename = "type")]

@@ -6,7 +6,7 @@ use orana_tests::frontends::FrontendCluster;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
 
-use super::Browser;
+use super::{Browser, STOCK, register_stock};
 use crate::operator::configs::{Listener, ensure_texts};
 
 const PAGE: &str = "/configs/public/G/pay.yaml";
@@ -182,5 +182,24 @@ fn a_gray_release_is_started_stopped_and_published_with_forms() {
         ensure_texts(&listeners, &["a: 2", "a: 2"])?;
         ensure!(api.get(&PAGE[1..])?["gray"].is_null());
         Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_rule_that_cuts_consumers_off_needs_a_tick_in_the_editor_too() {
+    run_scenario("console-config-rule", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        register_stock(&cluster, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let mut browser = Browser::new(api.port);
+        let review = format!("/configs/public/dubbo/{STOCK}::.condition-router/publish");
+        browser.submit(&review, "confirm", &[("text", "conditions: [")])?;
+        browser.shows(&["Line 1 has an error"])?;
+        let rule = format!("scope: service\nkey: '{STOCK}::'\nforce: true\nconditions:\n- => region=nowhere\n");
+        browser.submit(&review, "confirm", &[("text", &rule)])?;
+        browser.shows(&["checkout", r#"name="accept""#])?;
+        ensure_fields(&api.get("rules")?, json!({"total": 0}))?;
+        browser.confirm_review(&[("accept", "true")])?;
+        ensure_fields(&api.get("rules")?, json!({"total": 1}))
     });
 }

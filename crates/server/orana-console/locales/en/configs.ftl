@@ -237,11 +237,11 @@ configs-gray-how = Write a draft first. Then choose here, or in its review, whic
 configs-gray-write = Write a draft
 configs-gray-instead = Start a gray release instead
 configs-gray-state = { $count ->
-    [one] { $count } of { $all } clients has the gray text, which is { $duration } old
-   *[other] { $count } of { $all } clients have the gray text, which is { $duration } old
+    [one] { $count } of { $all } clients has the gray text
+   *[other] { $count } of { $all } clients have the gray text
   }
-configs-gray-started = It was started at { $time }.
-configs-gray-started-by = { $user } started it at { $time }.
+configs-gray-started = It has been open for { $duration }.
+configs-gray-started-by = { $user } started it { $duration } ago.
 configs-gray-for-label = It is for the label <code>{ $label }</code>.
 configs-gray-who = Which listeners receive your draft?
 configs-gray-who-has = Which listeners receive the gray text?

@@ -82,13 +82,14 @@ fn filter_choices(state: &State, caller: &Caller, namespace: Option<&str>) -> Co
         applications.insert(attributes.application);
         tags.extend(attributes.tags);
     }
+    let deleted = visible_ids(state, caller, namespace, true);
     let choices = |values: BTreeSet<String>| values.into_iter().filter(|value| !value.is_empty()).collect();
     ConfigListDetails {
         groups: choices(groups),
         types: choices(types),
         applications: choices(applications),
         tags: choices(tags),
-        deleted: visible_ids(state, caller, namespace, true).len(),
+        deleted: deleted.iter().filter(|id| !id.is_generated()).count(),
         gray_releases: open_gray_releases(state, caller, namespace).len(),
         activity: Vec::new(),
     }
@@ -124,7 +125,11 @@ impl Operations {
         let namespace = request.namespace.as_deref();
         let summarize = |id: &ConfigId| summarize_config(&state, id, caller);
         let mut ids = visible_ids(&state, caller, namespace, request.deleted == Some(true));
-        ids.retain(|id| request.group.as_ref().is_none_or(|group| *id.group == **group));
+        ids.retain(|id| match &request.group {
+            Some(group) => *id.group == **group,
+            // Outside `public`, each Dubbo interface has two such texts, which would bury those of people.
+            None => !id.is_generated(),
+        });
         if request.config_type.is_some() || request.application.is_some() || request.tag.is_some() {
             ids.retain(|id| has_attributes(request, &summarize(id).current.attributes));
         }

@@ -77,6 +77,7 @@ impl Operations {
             }
             let latest = AuditQuery {
                 namespace: request.namespace.clone(),
+                hides_routine: true,
                 limit: LATEST_CHANGES,
                 ..AuditQuery::default()
             };

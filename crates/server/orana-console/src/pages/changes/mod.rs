@@ -94,6 +94,8 @@ async fn show_log(request: &PageRequest) -> PageResult {
     let query = ListAudit {
         q: request.text("q"),
         namespace: (request.value("scope") != "all").then(|| request.namespace.clone()),
+        // A search finds everything.
+        routine: request.value("q").is_empty().then_some(false),
         from: request.parsed("from")?,
         before: request.parsed("before")?,
         ..ListAudit::default()
@@ -131,7 +133,7 @@ async fn show_change(request: &PageRequest, id: &str) -> PageResult {
         change: &change,
         row: ChangeRow::new(request, &change.entry),
     };
-    Page::new(request.say("changes-one").with("id", id), &template).show()
+    Page::new(request.say("changes-one"), &template).show()
 }
 
 async fn review_undo(request: &PageRequest, id: &str) -> PageResult {

@@ -32,31 +32,55 @@ fn name_and_value(line: &str) -> Option<(&str, &str)> {
     (!has_other_lines).then_some((name.trim_matches([' ', '"']), value.trim()))
 }
 
-fn read_summary(summary: &str) -> Option<ChangedValues<'_>> {
-    let (old, new) = summary.split_once(" -> ")?;
-    Some(match (name_and_value(old), name_and_value(new)) {
+fn compare<'a>(old: &'a str, new: &'a str) -> ChangedValues<'a> {
+    match (name_and_value(old), name_and_value(new)) {
         _ if old == NO_LINES => ChangedValues::Added(new),
         _ if new == NO_LINES => ChangedValues::Removed(old),
         (Some((name, MASK)), Some((other, MASK))) if name == other => ChangedValues::Secret { name },
-        (Some((name, old)), Some((other, new))) if name == other => ChangedValues::Value { name, old, new },
+        (Some((name, old)), Some((other, new))) if name == other && old != new => {
+            ChangedValues::Value { name, old, new }
+        }
         _ => ChangedValues::Lines { old, new },
-    })
+    }
+}
+
+/// One item for each value, if both sides name the same ones. Empty if the text is no summary.
+fn read_summary(summary: &str) -> Vec<ChangedValues<'_>> {
+    let Some((old, new)) = summary.split_once(" -> ") else {
+        return Vec::new();
+    };
+    let pairs = old.split(", ").zip(new.split(", "));
+    let values: Vec<_> = pairs.map(|(old, new)| compare(old, new)).collect();
+    let is_named =
+        |value: &ChangedValues<'_>| matches!(value, ChangedValues::Secret { .. } | ChangedValues::Value { .. });
+    if old.matches(", ").count() == new.matches(", ").count() && values.iter().all(is_named) {
+        return values;
+    }
+    vec![compare(old, new)]
+}
+
+impl ChangedValues<'_> {
+    fn say(&self, request: &PageRequest) -> Sentence {
+        match self {
+            ChangedValues::Added(new) => request.say("changes-added").with("new", new),
+            ChangedValues::Removed(old) => request.say("changes-removed").with("old", old),
+            ChangedValues::Secret { name } => request.say("changes-secret").with("name", name),
+            ChangedValues::Value { name, old, new } => {
+                let sentence = request.say("changes-value").with("name", name);
+                sentence.with("old", old).with("new", new)
+            }
+            ChangedValues::Lines { old, new } => request.say("changes-lines").with("old", old).with("new", new),
+        }
+    }
 }
 
 /// The changed values of a version or of a change, without tags but `<code>`.
 pub(in crate::pages) fn summary(request: &PageRequest, summary: &str) -> Html {
-    let sentence = match read_summary(summary) {
-        Some(ChangedValues::Added(new)) => request.say("changes-added").with("new", new),
-        Some(ChangedValues::Removed(old)) => request.say("changes-removed").with("old", old),
-        Some(ChangedValues::Secret { name }) => request.say("changes-secret").with("name", name),
-        Some(ChangedValues::Value { name, old, new }) => {
-            let sentence = request.say("changes-value").with("name", name);
-            sentence.with("old", old).with("new", new)
-        }
-        Some(ChangedValues::Lines { old, new }) => request.say("changes-lines").with("old", old).with("new", new),
-        None => return request.message(&Message::from(summary)),
-    };
-    sentence.html()
+    let values = read_summary(summary);
+    if values.is_empty() {
+        return request.message(&Message::from(summary));
+    }
+    Html::join(values.iter().map(|value| value.say(request)), " · ")
 }
 
 /// The account, or else the address of the client, or else the server itself.
@@ -71,7 +95,11 @@ fn config_link(name: &ConfigName) -> Html {
 
 /// The id of a service can end with its group and its namespace, and the row shows the latter anyway.
 fn service_link(id: &str) -> Html {
-    ui::link(Link::service(id), id.split('@').next().unwrap_or(id))
+    ui::link(Link::service(id), service_name(id))
+}
+
+fn service_name(id: &str) -> &str {
+    id.split('@').next().unwrap_or(id).trim_end_matches(':')
 }
 
 /// The configurations of a change, or its subject if it has written none.
@@ -105,7 +133,7 @@ fn with_subject(request: &PageRequest, entry: &AuditEntry, sentence: Sentence) -
         ),
         "change service" | "create service" => service_link(subject),
         "weight" | "share" | "balance" | "timeout" | "retries" | "disable" | "access" | "tag" | "route" => {
-            let names = subject.split(", ").map(|id| id.split('@').next().unwrap_or(id));
+            let names = subject.split(", ").map(service_name);
             ui::link(change_link(request, entry), names.collect::<Vec<_>>().join(", "))
         }
         "call" => {
@@ -186,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_summary_names_the_one_value_that_has_changed() {
+    fn a_summary_names_the_values_that_have_changed() {
         let value = |name, old, new| Value { name, old, new };
         let lines = |old, new| Lines { old, new };
         for (text, expected) in [
@@ -196,9 +224,11 @@ mod tests {
             ("password:****** -> password:******", Secret { name: "password" }),
             ("(none) -> a=1", Added("a=1")),
             ("a=1 -> (none)", Removed("a=1")),
-            ("a: 1, b: 1 -> a: 2, b: 2", lines("a: 1, b: 1", "a: 2, b: 2")),
+            ("a: 1, b: 1 -> a: 2, c: 2", lines("a: 1, b: 1", "a: 2, c: 2")),
         ] {
-            assert_eq!(read_summary(text), Some(expected), "{text}");
+            assert_eq!(read_summary(text), [expected], "{text}");
         }
+        let both = [value("a", "1", "2"), value("b", "1", "3")];
+        assert_eq!(read_summary("a: 1, b: 1 -> a: 2, b: 3"), both);
     }
 }

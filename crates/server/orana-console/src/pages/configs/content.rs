@@ -110,7 +110,12 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     };
     let drafts = request.call_quietly(&GetDraft { config: config.path() }).await?;
     let panel = panel(config).await?;
-    let text = match &stored.masked_text {
+    // The mask follows the colon directly, and such a line of YAML would have no key to colour.
+    let masked = stored
+        .masked_text
+        .as_ref()
+        .map(|masked| masked.replace(":******", ": ******"));
+    let text = match &masked {
         Some(masked) if !request.flag("secrets") => masked,
         _ => &stored.text,
     };

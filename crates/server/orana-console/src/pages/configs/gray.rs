@@ -56,11 +56,10 @@ impl OpenConfig<'_> {
 }
 
 impl GrayTemplate<'_> {
-    fn heading(&self, release: &GrayRelease) -> Sentence {
+    fn heading(&self) -> Sentence {
         let counts = ListenerCounts::of(self.config.listeners());
         let sentence = self.request.say("configs-gray-state").count(counts.gray);
-        let sentence = sentence.number("all", counts.total());
-        sentence.markup("duration", self.request.age(release.since))
+        sentence.number("all", counts.total())
     }
 
     /// A release that reaches nobody tries nothing.
@@ -78,7 +77,7 @@ impl GrayTemplate<'_> {
             None => self.request.say("configs-gray-started"),
         };
         let sentence = sentence.with("user", changes::author(&release.user, &None));
-        sentence.markup("time", ui::time(release.since))
+        sentence.markup("duration", self.request.age(release.since))
     }
 
     fn difference(&self, edit: &Edit) -> Html {
