@@ -142,9 +142,15 @@ fn a_share_changes_the_effective_weights_and_an_unknown_method_is_found() {
         ensure_fields(&change["effect"], json!({"shares": [{"before": 0.5, "after": 0.75}]}))?;
         let shares = json!([
             {"address": "127.0.0.1:1", "weight": 300.0, "share": 0.75, "cause": "rule"},
-            {"address": "127.0.0.1:2", "weight": 100.0, "share": 0.25, "cause": null},
+            {"address": "127.0.0.1:2", "weight": 100.0, "share": 0.25, "cause": "rule"},
         ]);
         ensure_fields(&api.get(&format!("{SERVICE}/traffic?namespace=dev"))?["shares"], shares)?;
+
+        let added = json!({"clauses": {"added": [{"type": "weights"}], "removed": []}});
+        ensure_fields(&api.get("changes?namespace=dev")?["changes"][0], added)?;
+        let removal = in_namespace("dev", json!({"intent": "share", "remove": true}));
+        let findings = json!({"findings": [{"code": "rule-weights-return"}]});
+        ensure_fields(&api.expect(200, "POST /v1/changes?dry_run", removal)?, findings)?;
 
         for (intent, is_unknown) in [
             (json!({"intent": "timeout", "timeout": 5, "method": "find"}), false),

@@ -92,6 +92,7 @@ fn namespaces_of(entry: &AuditEntry) -> BTreeSet<String> {
 
 /// An entry with its old and new values. It must be visible to the caller.
 pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> api::AuditEntry {
+    let lines = ChangedLines::read(state, entry, caller);
     api::AuditEntry {
         id: entry.zxid.0.to_string(),
         revision: entry.zxid.0,
@@ -110,7 +111,8 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
             AuditResult::Done
         },
         texts: configs_of(entry).map(|id| describe_config_id(&id)).collect(),
-        change: match ChangedLines::read(state, entry, caller) {
+        clauses: lines.as_ref().ok().and_then(|lines| lines.clauses.clone()),
+        change: match lines {
             Ok(lines) => lines.summary(),
             Err(damaged) => Some(damaged.to_string()),
         },

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::configs::ConfigName;
-use crate::rules::{CallerEffect, ShareEffect};
+use crate::rules::{CallerEffect, RuleChange, ShareEffect};
 use crate::{ExportFormat, ListOptions, ListRequest, Message, PointInTime, TextList, TimeSpan};
 
 /// What an operator wants.
@@ -300,6 +300,8 @@ pub struct AuditEntry {
     pub texts: Vec<ConfigName>,
     /// The changed values, as `OLD -> NEW`. Secrets are masked for all users.
     pub change: Option<String>,
+    /// What it has changed in its first rule, if that can be said briefly.
+    pub clauses: Option<RuleChange>,
 }
 
 /// Declares a request that searches the audit log.

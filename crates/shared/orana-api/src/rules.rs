@@ -114,6 +114,16 @@ pub struct WeightGroup {
     pub addresses: Vec<String>,
 }
 
+/// The clauses that a change has added to a rule, and those that it has removed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RuleChange {
+    /// The new clauses.
+    pub added: Vec<RuleAction>,
+    /// The former ones.
+    pub removed: Vec<RuleAction>,
+}
+
 /// Switches a rule document off or on. Its other lines stay as they are.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

@@ -32,7 +32,7 @@ pub struct ServiceTraffic {
     /// The services that the applications of its providers call, the worst first; at most 50. Their `calls` are
     /// those of these applications.
     pub callees: Vec<Service>,
-    /// One for each provider.
+    /// One for each provider, sorted by address.
     pub shares: Vec<InstanceShare>,
     /// The parameters that divide the providers into groups, such as `region`.
     pub parameters: Vec<ParameterValues>,
@@ -65,11 +65,11 @@ pub struct InstanceShare {
     pub weight: f64,
     /// Its part of the calls, from 0 to 1, if all consumers call equally often and by weight.
     pub share: f64,
-    /// Why that weight is not the registered one.
+    /// Why that weight is not its own. A provider registers the weight of a rule as if it were its own.
     pub cause: Option<WeightCause>,
 }
 
-/// Why consumers use another weight than the registered one.
+/// Why consumers use another weight than that of the instance itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]

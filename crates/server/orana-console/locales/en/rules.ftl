@@ -110,8 +110,8 @@ rules-leaves-consumers = { $count ->
   }
 rules-switched-off = Switched off
 rules-registered-by-client = Registered by a client, as in Dubbo 2.6
-rules-switch-title-on = Switch on the rule in
-rules-switch-title-off = Switch off the rule in
+rules-switch-title-on = Switch on the rule
+rules-switch-title-off = Switch off the rule
 rules-switch-on = Switch on
 rules-switch-off = Switch off
 
@@ -164,15 +164,15 @@ rules-tab-balance = Balancing
 rules-tab-tag = Tag
 rules-tab-access = Access
 rules-tab-disable = Disable
-rules-title-timeout = Set a time-out in
-rules-title-retries = Set the retries in
-rules-title-route = Route calls in
-rules-title-share = Share the calls in
-rules-title-weight = Set a weight in
-rules-title-balance = Choose the load balancer in
-rules-title-tag = Tag instances in
-rules-title-access = Limit who may call in
-rules-title-disable = Disable instances in
+rules-title-timeout = Set a time-out
+rules-title-retries = Set the retries
+rules-title-route = Route calls
+rules-title-share = Share the calls
+rules-title-weight = Set a weight
+rules-title-balance = Choose the load balancer
+rules-title-tag = Tag instances
+rules-title-access = Limit who may call
+rules-title-disable = Disable instances
 rules-remove-timeout = Remove the time-out that a rule sets
 rules-remove-retries = Remove the retries that a rule sets
 rules-remove-route = Remove the route of these calls
@@ -234,3 +234,10 @@ rules-publish = Publish
 rules-continue = Continue
 rules-no-interfaces = Rules apply to Dubbo interfaces, and this namespace has none.
 rules-more-services = These are the first 1,000. For another service, add the rule on its page.
+
+## Changes of rules
+
+rules-change-added = “{ $new }”
+rules-change-removed = removed “{ $old }”
+rules-change-replaced = “{ $new }” instead of “{ $old }”
+message-rule-weights-return = The instances return to their own weights. The table cannot show those, because the instances have registered the weights of the rule.

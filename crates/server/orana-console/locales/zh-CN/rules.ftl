@@ -204,3 +204,10 @@ rules-publish = 发布
 rules-continue = 继续
 rules-no-interfaces = 规则适用于 Dubbo 接口，而此命名空间中没有 Dubbo 接口。
 rules-more-services = 这里仅列出前 1,000 个。其他服务请在其页面上添加规则。
+
+## Changes of rules
+
+rules-change-added = “{ $new }”
+rules-change-removed = 移除了“{ $old }”
+rules-change-replaced = 由“{ $old }”改为“{ $new }”
+message-rule-weights-return = 实例将恢复自身的权重。由于实例已按规则的权重注册，下表无法显示这些权重。

@@ -4,14 +4,19 @@
 use std::collections::HashMap;
 
 use orana_access::Caller;
+use orana_api::rules::RuleChange;
 use orana_catalog::{ConfigId, DamagedRecord, recorded_writes};
 use orana_state::State;
 use orana_state::audit::AuditEntry;
 
+use super::clauses;
 use super::versions::text_of;
 use crate::masking::mask_text;
 
 const MAX_SHOWN_BYTES: usize = 80;
+/// A larger rule is described by its lines only.
+const MAX_PARSED_BYTES: usize = 32 << 10;
+const MAX_SHOWN_CLAUSES: usize = 3;
 /// The beginnings of the lines that say nothing about a new or deleted rule.
 const RULE_FRAME: [&str; 6] = ["configVersion:", "scope:", "key:", "enabled: true", "runtime:", "side:"];
 
@@ -19,6 +24,8 @@ const RULE_FRAME: [&str; 6] = ["configVersion:", "scope:", "key:", "enabled: tru
 pub(crate) struct ChangedLines {
     removed: Vec<String>,
     added: Vec<String>,
+    /// Of the first rule.
+    pub(crate) clauses: Option<RuleChange>,
 }
 
 /// The lines that `text` has more often than `other`, without secrets, indentation and list marks.
@@ -37,6 +44,18 @@ fn surplus(text: &str, other: &str) -> Vec<String> {
     lines
 }
 
+/// `None` if the clauses stay the same, or are too many for a summary.
+fn changed_clauses(id: &ConfigId, before: &str, after: &str) -> Option<RuleChange> {
+    if !id.is_rule() || before.len().max(after.len()) > MAX_PARSED_BYTES {
+        return None;
+    }
+    let key = id.dubbo_key();
+    let added = clauses::surplus(&key, after, before);
+    let removed = clauses::surplus(&key, before, after);
+    let is_readable = (1..=MAX_SHOWN_CLAUSES).contains(&added.len().max(removed.len()));
+    is_readable.then_some(RuleChange { added, removed })
+}
+
 impl ChangedLines {
     /// Reads the kept versions, without the texts that the client may not see. The entry must be visible to the
     /// client.
@@ -51,6 +70,9 @@ impl ChangedLines {
     }
 
     pub(super) fn add(&mut self, id: &ConfigId, before: &str, after: &str) {
+        if self.clauses.is_none() {
+            self.clauses = changed_clauses(id, before, after);
+        }
         let has_frame = id.is_rule() && (before.is_empty() || after.is_empty());
         let is_content = |line: &String| !has_frame || !RULE_FRAME.iter().any(|start| line.starts_with(start));
         self.removed

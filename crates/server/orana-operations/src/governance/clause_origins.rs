@@ -78,6 +78,11 @@ impl<'a> ServiceClauses<'a> {
         all.filter(|clause| clause.key.is_empty()).cloned().collect()
     }
 
+    /// The providers to which a rule gives a weight.
+    pub(crate) fn weighted_addresses(&self) -> BTreeSet<String> {
+        clauses::weighted_addresses(&self.clauses)
+    }
+
     /// The clause that a stage of an explanation names.
     pub(super) fn named_in(&self, stage: &str) -> Option<&RuleClause> {
         let placed = self.clauses.iter().find(|placed| placed.is_named_in(stage))?;

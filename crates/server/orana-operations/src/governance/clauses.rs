@@ -1,7 +1,7 @@
 //! Reads rule documents and rule URLs as the clauses of the API. It describes rules, and never decides a call: what
 //! it does not understand becomes `RuleAction::Other`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use orana_api::rules::{RuleAction, RuleClause, RuleMatch, RuleOverride, RuleSetting, WeightGroup};
 use orana_core::{ServiceUrl, percent};
@@ -143,6 +143,27 @@ fn of_url(url: &ServiceUrl) -> PlacedClause {
     };
     let start: String = url.full_text().chars().take(MAX_MARK_CHARS).collect();
     PlacedClause::new("", url.flag_or("enabled", true), action, vec![format!("(rule {start}")])
+}
+
+/// The clauses that the first text of a document has and the second one lacks, apart from those of the kind `Other`.
+pub(super) fn surplus(key: &str, text: &str, other: &str) -> Vec<RuleAction> {
+    let others = of_document(key, other);
+    let actions = of_document(key, text).into_iter().map(|placed| placed.clause.action);
+    let is_known = |action: &RuleAction| others.iter().any(|placed| placed.clause.action == *action);
+    actions
+        .filter(|action| *action != RuleAction::Other && !is_known(action))
+        .collect()
+}
+
+/// The providers to which these clauses give a weight. They register that weight as their own.
+pub(super) fn weighted_addresses(clauses: &[PlacedClause]) -> BTreeSet<String> {
+    let mut addresses = BTreeSet::new();
+    for placed in clauses.iter().filter(|placed| placed.clause.enabled) {
+        if let RuleAction::Weights { groups } = &placed.clause.action {
+            addresses.extend(groups.iter().flat_map(|group| &group.addresses).cloned());
+        }
+    }
+    addresses
 }
 
 /// The methods that an action names exactly.

@@ -15,7 +15,7 @@ use orana_state::{RecordWrite, State, Zxid};
 
 use super::dry_run::{DRY_RUN_TIME, RuleComparison};
 use super::versions::{etag, text_of, unified_diff};
-use super::{describe_config_id, governs, legacy_rules, unknown_methods, validation};
+use super::{clauses, describe_config_id, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::{REVERTS, Timer};
 use crate::inventory::visible_services;
 use crate::masking::sees_secrets;
@@ -82,6 +82,14 @@ impl PlannedWrite {
             (Some(before), Some(after)) => !before.has_same_content(after),
             (before, after) => before.is_some() || after.is_some(),
         }
+    }
+
+    /// Whether a provider no longer gets a weight from this rule.
+    fn removes_weights(&self) -> bool {
+        let weighted = |version: &Option<Version>| {
+            clauses::weighted_addresses(&clauses::of_document(&self.id.dubbo_key(), text_of(version.as_ref())))
+        };
+        !weighted(&self.before).is_subset(&weighted(&self.after))
     }
 
     /// `written` is the command that has applied it.
@@ -236,6 +244,12 @@ impl Operations {
         let mut comparison = RuleComparison::new(options.method.as_deref(), Instant::now() + DRY_RUN_TIME);
         let services = visible_services(snapshot, caller, None);
         for rule in &rules {
+            if rule.removes_weights() {
+                change.warnings.push(message!(
+                    "rule-weights-return",
+                    "providers return to their own weights, which the registry does not know while a rule sets others"
+                ));
+            }
             change
                 .warnings
                 .extend(unknown_methods::find(&snapshot.state, &services, rule));

@@ -40,6 +40,15 @@ fn describe_kind(kind: ServiceKind) -> api::ServiceKind {
     }
 }
 
+/// Orders services as people read them: an interface without its package, and in any case.
+fn shown_name(service: &Service) -> String {
+    let name = interface_of(&service.id);
+    match name.rsplit_once('.') {
+        Some((_, class)) if service.kind == ServiceKind::Interface => class.to_lowercase(),
+        _ => name.to_lowercase(),
+    }
+}
+
 fn registered_through(service: &Service) -> BTreeSet<Protocol> {
     let registrations = service.providers().flat_map(|provider| &provider.registrations);
     registrations.map(|entry| describe_protocol(entry.protocol)).collect()
@@ -196,7 +205,7 @@ impl Operations {
             let totals = Some(totals(&standings, &rates));
             retain_wanted(&mut standings, &visible, &request, &rates);
             let pages = if is_worst_first {
-                standings.sort_by_cached_key(|standing| Urgency::of(standing, &rates));
+                standings.sort_by_cached_key(|standing| (Urgency::of(standing, &rates), shown_name(&standing.service)));
                 pages.unsorted()
             } else {
                 pages

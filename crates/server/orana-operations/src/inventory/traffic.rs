@@ -1,7 +1,7 @@
 //! The calls around one service: its callers, the shares of its instances, and its callees.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use orana_api::monitor::CallStatistics;
 use orana_api::traffic::{
     CallerGroup, GetTraffic, InstanceShare, ParameterValue, ParameterValues, ServiceTraffic, WeightCause,
 };
-use orana_catalog::{Instance, Service};
+use orana_catalog::{Instance, Service, ServiceKind};
 use orana_member::unix_ms;
 
 use super::processes::{describe_consumer, parameters};
@@ -91,14 +91,16 @@ fn plain_shares(service: &Service) -> BTreeMap<String, RoutedShare> {
 }
 
 /// `routed` is `None` if no consumer reaches the provider.
-fn describe_share(provider: &Instance, routed: Option<&RoutedShare>) -> InstanceShare {
+fn describe_share(provider: &Instance, routed: Option<&RoutedShare>, has_weight_rule: bool) -> InstanceShare {
     let registered = provider.record().weight;
     let (weight, cause) = match routed {
         None if provider.is_drained => (0.0, Some(WeightCause::Drain)),
         None if !provider.takes_calls() => (0.0, Some(WeightCause::State)),
         None => (0.0, Some(WeightCause::Rule)),
         Some(routed) if routed.weight < routed.full_weight => (routed.weight.into(), Some(WeightCause::WarmUp)),
-        Some(routed) if routed.weight != registered as u32 => (routed.weight.into(), Some(WeightCause::Rule)),
+        Some(routed) if has_weight_rule || routed.weight != registered as u32 => {
+            (routed.weight.into(), Some(WeightCause::Rule))
+        }
         Some(_) => (registered, None),
     };
     InstanceShare {
@@ -141,6 +143,21 @@ fn dividing_parameters(service: &Service) -> Vec<ParameterValues> {
     found
 }
 
+/// Keeps the services that these applications call. Dubbo 3 also follows the application behind an interface,
+/// which is no further callee.
+fn retain_callees(standings: &mut Vec<ServiceStanding>, applications: &BTreeSet<Arc<str>>) {
+    standings.retain(|other| !other.called_by.is_disjoint(applications));
+    let interfaces = standings
+        .iter()
+        .filter(|other| other.service.kind == ServiceKind::Interface);
+    let behind: BTreeSet<Arc<str>> = interfaces
+        .flat_map(|other| &other.service.provided_by)
+        .cloned()
+        .collect();
+    standings
+        .retain(|other| other.service.kind != ServiceKind::Application || !behind.contains(&other.service.id.name));
+}
+
 impl Operations {
     /// Shows the callers and callees of a service, and the share of each instance.
     pub async fn get_traffic(
@@ -166,11 +183,14 @@ impl Operations {
             ..ServiceTraffic::default()
         };
         let mut of_rules = None;
+        let mut weighted = BTreeSet::new();
         if let Some(routed) = book.routed(&service, unix_ms()) {
             let routed = routed.with_consumers(&silent_consumers(&service, &standing.subscribers));
             let texts = book.texts(&namespace);
             of_rules = Some(routed_shares(&routed, &texts, Instant::now() + SHARE_TIME).await?);
-            traffic.url_rules = ServiceClauses::read(&book, &namespace, &routed).of_urls();
+            let clauses = ServiceClauses::read(&book, &namespace, &routed);
+            traffic.url_rules = clauses.of_urls();
+            weighted = clauses.weighted_addresses();
         }
         let by_service = CallRates::read(self, GroupBy::Service).await;
         let by_caller = CallRates::read(self, GroupBy::CallerAndService).await;
@@ -178,14 +198,16 @@ impl Operations {
         self.blocking(move |_| {
             let shares = of_rules.unwrap_or_else(|| plain_shares(&service));
             for provider in service.providers() {
-                let routed = shares.get(&provider.address.to_string());
-                traffic.shares.push(describe_share(provider, routed));
+                let address = provider.address.to_string();
+                let share = describe_share(provider, shares.get(&address), weighted.contains(&address));
+                traffic.shares.push(share);
             }
+            traffic.shares.sort_by(|one, other| one.address.cmp(&other.address));
             traffic.parameters = dividing_parameters(&service);
             traffic.callers = callers(&standing, &by_caller);
 
             let applications = &service.provided_by;
-            standings.retain(|other| !other.called_by.is_disjoint(applications));
+            retain_callees(&mut standings, applications);
             standings.sort_by_cached_key(|other| Urgency::of(other, &by_service));
             for other in standings.iter().take(MAX_CALLEES) {
                 let mut callee = describe(other, &caller, &by_service);

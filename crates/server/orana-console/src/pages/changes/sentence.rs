@@ -7,6 +7,7 @@ use orana_api::configs::ConfigName;
 use super::change_link;
 use crate::html::Html;
 use crate::link::Link;
+use crate::pages::rules;
 use crate::request::PageRequest;
 use crate::ui;
 use crate::words::Sentence;
@@ -173,6 +174,10 @@ pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
         AuditResult::Done => verbatim(request.say("changes-did-other")),
     };
     let sentence = sentence.with("user", author(&entry.user, &entry.client)).html();
+    if let Some(clauses) = &entry.clauses {
+        let both = request.say("changes-with-values").markup("sentence", sentence);
+        return both.markup("values", rules::change_sentence(request, clauses)).html();
+    }
     match &entry.change {
         Some(values) if entry.texts.len() == 1 && !matches!(&*entry.action, "delete" | "restore") => {
             let both = request.say("changes-with-values").markup("sentence", sentence);

@@ -12,7 +12,7 @@ mod switch;
 use orana_api::changes::ChangeEffect;
 use orana_api::services::BlockingRule;
 pub(super) use rows::{RuleContext, edit_link, rule_rows};
-pub(super) use sentences::{clause_sentence, code_list};
+pub(super) use sentences::{change_sentence, clause_sentence, code_list};
 
 use crate::html::Html;
 use crate::page::{PageAnswer, PageResult};

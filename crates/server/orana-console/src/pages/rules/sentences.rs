@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use orana_api::rules::{RuleAction, RuleMatch, RuleOverride, RuleSetting, WeightGroup};
+use orana_api::rules::{RuleAction, RuleChange, RuleMatch, RuleOverride, RuleSetting, WeightGroup};
 use orana_api::traffic::ServiceTraffic;
 
 use crate::html::Html;
@@ -166,6 +166,18 @@ pub(in crate::pages) fn clause_sentence(request: &PageRequest, action: &RuleActi
         }
         RuleAction::Set { .. } | RuleAction::Other => request.say("rules-other").html(),
     }
+}
+
+/// The new clauses of a change, and those that they replace.
+pub(in crate::pages) fn change_sentence(request: &PageRequest, change: &RuleChange) -> Html {
+    let join = |actions: &[RuleAction]| Html::join(actions.iter().map(|one| clause_sentence(request, one)), " · ");
+    let sentence = match (change.added.is_empty(), change.removed.is_empty()) {
+        (true, _) => request.say("rules-change-removed"),
+        (false, true) => request.say("rules-change-added"),
+        (false, false) => request.say("rules-change-replaced"),
+    };
+    let sentence = sentence.markup("new", join(&change.added));
+    sentence.markup("old", join(&change.removed)).html()
 }
 
 #[cfg(test)]

@@ -56,9 +56,10 @@ fn choices(mut names: Vec<String>, chosen: &str) -> Vec<CallChoice> {
     names.into_iter().map(choice).collect()
 }
 
-/// `None` for a stage that is no rule, and that removes no provider.
+/// `None` for a stage that removes no provider, unless it is a route. The settings show what overrides do.
 fn step(request: &PageRequest, stage: &RoutingStage) -> Option<RoutingStep> {
     let sentence = match (&stage.clause, stage.name.as_str()) {
+        (_, "configurator") if stage.before == stage.after => return None,
         (Some(clause), _) => clause_sentence(request, &clause.action),
         (None, _) if stage.before == stage.after => return None,
         (None, name @ ("usable" | "method" | "tag")) => request.label("services-stage", name).html(),

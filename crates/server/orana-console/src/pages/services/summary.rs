@@ -4,7 +4,7 @@ use askama::Template;
 use orana_api::configs::{ListRules, RuleState};
 use orana_api::processes::{InstanceState, ServiceInstance};
 use orana_api::services::{ListInstances, Service, ServiceKind};
-use orana_api::traffic::{GetTraffic, InstanceShare, ServiceTraffic};
+use orana_api::traffic::{GetTraffic, InstanceShare, ServiceTraffic, WeightCause};
 
 use super::graph;
 use super::service::{instance_link, intent_link};
@@ -81,6 +81,9 @@ fn instance_level(state: InstanceState) -> Level {
 /// The registered weight, and the one that consumers use if that differs.
 fn weight(request: &PageRequest, registered: f64, share: Option<&InstanceShare>) -> Html {
     match share.and_then(|share| Some((share.weight, share.cause?))) {
+        Some((effective, WeightCause::Rule)) if effective == registered => {
+            request.say("services-weight-of-rule").count(effective).html()
+        }
         Some((effective, cause)) => {
             let sentence = request.label("services-weight", cause).number("registered", registered);
             sentence.number("effective", effective).html()
