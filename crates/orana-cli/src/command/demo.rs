@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use clap::Args;
-use futures_util::future::try_join_all;
 use orana_api::TextList;
 use orana_api::changes::{ApplyIntent, IntentKind};
 use orana_api::client::ApiClient;
@@ -32,6 +31,9 @@ use crate::{logging, print};
 
 /// Nacos clients expect gRPC at a port that is this much higher than the one in their address.
 const GRPC_PORT_OFFSET: u16 = 1000;
+
+/// How often a client tries to start.
+const START_ATTEMPTS: usize = 5;
 
 /// The arguments of `orana demo`.
 #[derive(Args)]
@@ -98,15 +100,15 @@ impl DemoCommand {
     /// Returns only if the shop cannot start. Dropping the future stops it.
     async fn run_shop(&self, addresses: &DemoAddresses) -> Result<(), CommandError> {
         let api = foreign_client(&addresses.http.to_string());
-        let starts = STAGES.iter().map(|stage| {
+        let mut running = Vec::new();
+        for stage in &STAGES {
             let environment = Environment::new(stage, addresses);
-            let api = &api;
-            Box::pin(async move {
-                configurations::publish(api, stage).await?;
-                tokio::try_join!(dubbo_shop::start(&environment), plain_clients::start(&environment))
-            })
-        });
-        let _running = try_join_all(starts).await?;
+            configurations::publish(&api, stage).await?;
+            running.push(tokio::try_join!(
+                dubbo_shop::start(&environment),
+                plain_clients::start(&environment)
+            )?);
+        }
         misroute_cart(&api).await?;
         if self.json {
             print::json_line(addresses)?;
@@ -157,6 +159,17 @@ Three things to try:
 Your own clients can join: Nacos {nacos}, ZooKeeper {zookeeper}, Eureka http://{eureka}/eureka
 Ctrl-C ends the demo and removes its data."
         )
+    }
+}
+
+/// Starts a client again if it fails, as its supervisor would. On a busy machine, its first requests can time out.
+async fn with_restarts<T, E, F: Future<Output = Result<T, E>>>(start: impl Fn() -> F) -> Result<T, E> {
+    let mut attempts = 1;
+    loop {
+        match Box::pin(start()).await {
+            Err(_) if attempts < START_ATTEMPTS => attempts += 1,
+            started => return started,
+        }
     }
 }
 

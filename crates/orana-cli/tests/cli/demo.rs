@@ -123,7 +123,7 @@ fn the_shop_runs_in_three_namespaces_with_one_problem() {
     );
 
     let listeners = demo.json("api GET /v1/configs/dev/SHOP/payment-service.yaml/listeners");
-    let hosts = column(&listeners["listeners"], "address");
+    let hosts = column(&listeners["listeners"], "reported_address");
     assert_eq!(hosts, ["127.0.0.231", "127.0.0.232", "127.0.0.233"]);
     assert_eq!(listeners["listeners"][2]["labels"], json!(["zone=canary"]));
 

@@ -16,10 +16,11 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::environment::Environment;
+use super::with_restarts;
 use crate::failure::CommandError;
 
 /// Dubbo reports once a minute, which is too long to wait for in a demo.
-const MONITOR_INTERVAL_MS: u32 = 3_000;
+const MONITOR_INTERVAL_MS: u32 = 5_000;
 
 const STOCK_MACHINES: [StockMachine; 3] = [
     StockMachine::new(11, "east-1", "2.3.1", 3),
@@ -119,9 +120,9 @@ impl Order for OrderProvider {
 pub(super) async fn start(environment: &Environment<'_>) -> Result<DubboShop, CommandError> {
     let stock = STOCK_MACHINES
         .iter()
-        .map(|machine| Box::pin(provide_stock(environment, machine)));
+        .map(|machine| with_restarts(move || provide_stock(environment, machine)));
     let mut providers = try_join_all(stock).await?;
-    let orders = ORDER_MACHINES.map(|machine| Box::pin(provide_orders(environment, machine)));
+    let orders = ORDER_MACHINES.map(|machine| with_restarts(move || provide_orders(environment, machine)));
     providers.extend(try_join_all(orders).await?);
 
     let host = environment.host(CART_MACHINE);

@@ -6,6 +6,9 @@ use std::time::Duration;
 use super::DemoAddresses;
 use crate::namespace_args::PUBLIC;
 
+/// No client writes a file, and each is patient with a busy machine.
+pub(super) const CLIENT_PARAMETERS: &str = "file-cache=false&timeout=30000";
+
 /// One namespace of the demo.
 pub(super) struct Stage {
     pub(super) id: &'static str,
@@ -32,7 +35,7 @@ pub(super) static STAGES: [Stage; 3] = [
             ("DISCOUNT", "10"),
             ("LEVEL", "INFO"),
         ],
-        call_interval: Duration::from_millis(400),
+        call_interval: Duration::from_secs(1),
         network: 0,
     },
     Stage {
@@ -47,7 +50,7 @@ pub(super) static STAGES: [Stage; 3] = [
             ("DISCOUNT", "15"),
             ("LEVEL", "INFO"),
         ],
-        call_interval: Duration::from_secs(2),
+        call_interval: Duration::from_secs(4),
         network: 100,
     },
     Stage {
@@ -62,7 +65,7 @@ pub(super) static STAGES: [Stage; 3] = [
             ("DISCOUNT", "50"),
             ("LEVEL", "DEBUG"),
         ],
-        call_interval: Duration::from_secs(2),
+        call_interval: Duration::from_secs(4),
         network: 200,
     },
 ];
@@ -97,13 +100,15 @@ impl<'a> Environment<'a> {
     pub(super) fn nacos_url(&self, application: &str, host: Ipv4Addr) -> String {
         let server = self.server.nacos;
         let namespace = self.stage.id;
-        format!("nacos://{server}?namespace={namespace}&app-name={application}&local-address={host}&file-cache=false")
+        format!(
+            "nacos://{server}?namespace={namespace}&app-name={application}&local-address={host}&{CLIENT_PARAMETERS}"
+        )
     }
 
     /// The address of the server for a Dubbo application. ZooKeeper has no namespaces, so only production uses it.
     pub(super) fn dubbo_url(&self, application: &str, host: Ipv4Addr) -> String {
         if self.stage.is_production() {
-            format!("zookeeper://{}?file-cache=false", self.server.zookeeper)
+            format!("zookeeper://{}?{CLIENT_PARAMETERS}", self.server.zookeeper)
         } else {
             self.nacos_url(application, host)
         }

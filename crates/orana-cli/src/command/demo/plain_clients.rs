@@ -11,8 +11,8 @@ use tokio::time::timeout;
 
 use super::configurations::{GROUP, PAYMENT};
 use super::dubbo_shop::GATEWAY_MACHINE;
-use super::environment::Environment;
-use super::failure;
+use super::environment::{CLIENT_PARAMETERS, Environment};
+use super::{failure, with_restarts};
 use crate::failure::CommandError;
 use crate::server_args::SILENCE_TIMEOUT;
 
@@ -42,18 +42,18 @@ pub(super) async fn start(environment: &Environment<'_>) -> Result<PlainClients,
     }
     let registry = environment.nacos_url("mall-gateway", environment.host(GATEWAY_MACHINE));
     let gateway = Application::new("mall-gateway").registry(&registry);
-    let watch = gateway.instances("mall-search").await?;
+    let watch = with_restarts(|| gateway.instances("mall-search")).await?;
     clients.subscribers.push((gateway, watch));
 
     for (machine, zone) in PAYMENT_MACHINES {
         let url = environment.nacos_url("payment-service", environment.host(machine));
         let url = ServiceUrl::parse(&format!("{url}&labels=zone={zone}")).map_err(failure)?;
         let center = ConfigCenter::builder(&url).build()?;
-        let subscription = center.subscribe(GROUP, PAYMENT).await?;
+        let subscription = with_restarts(|| center.subscribe(GROUP, PAYMENT)).await?;
         clients.listeners.push((center, subscription));
     }
     if environment.stage.is_production() {
-        let registry = format!("eureka://{}?file-cache=false", environment.server.eureka);
+        let registry = format!("eureka://{}?{CLIENT_PARAMETERS}", environment.server.eureka);
         for (machine, zone) in REPORT_MACHINES {
             let host = environment.host(machine);
             clients.serve("mall-report", &registry, host, zone).await?;
@@ -71,7 +71,8 @@ impl PlainClients {
         let mut instance = ServiceInstance::new(name, &host.to_string(), port);
         instance.metadata.insert("zone".to_owned(), zone.to_owned());
         let application = Application::new(name).registry(registry);
-        self.registrations.push(application.register_instance(&instance).await?);
+        let registration = with_restarts(|| application.register_instance(&instance)).await?;
+        self.registrations.push(registration);
         Ok(())
     }
 }
