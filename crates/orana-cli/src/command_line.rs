@@ -13,7 +13,7 @@ const LEADING_OPTIONS: [&str; 4] = ["--server", "--context", "--namespace", "-n"
 
 const SERVER_HELP: &str = "\
 Commands ask the server of --server, of ORANA_SERVER, of the context that `orana login` has saved, or else
-127.0.0.1:7710. -n names a namespace. `orana help COMMAND` explains a command, and `orana demo` has all to try.";
+127.0.0.1:7710. -n names a namespace. `orana help COMMAND` explains a command, and `orana demo` starts a server to try.";
 
 /// Registry and configuration centre for Dubbo, Nacos, Eureka and ZooKeeper clients
 #[derive(Parser)]

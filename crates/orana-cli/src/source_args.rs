@@ -81,6 +81,8 @@ impl SourceArgs {
 
     /// The namespace `public` of the server, for the SDK.
     pub(crate) fn server_as_registry(&self, group: Option<&str>) -> Result<Registries, CommandError> {
+        // A missing or silent server gets the time-out and the message of all other commands.
+        self.server.download("/health/live", |_| Ok(()))?;
         Ok(Registries::new(vec![registry_url(self.server.target()?, group)]))
     }
 }

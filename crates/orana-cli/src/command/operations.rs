@@ -347,7 +347,7 @@ pub(super) fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
             &one.name,
             &one.calls.calls,
             &one.calls.errors,
-            &one.calls.average_ms,
+            &one.calls.average_ms.map(|millis| format!("{millis:.1}")),
             &one.calls.slowest_ms,
         ])
     });
