@@ -93,8 +93,8 @@ module.exports = {
     await operator.inspect(operator.page);
     await operator.open('query', operator.main.getByRole('region', { name: 'By method' }));
     await operator.sees('Method: query');
-    await operator.open('cart-service', operator.main.getByRole('region', { name: 'By caller' }));
-    await operator.sees('Application: cart-service', '100 % failed');
+    await operator.open('order-service', operator.main.getByRole('region', { name: 'By caller' }));
+    await operator.sees('Application: order-service', '0 % failed');
     await operator.switchTo('staging');
     await operator.sees('No calls were reported', 'dubbo.monitor.protocol=registry');
   },
