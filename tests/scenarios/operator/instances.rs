@@ -322,7 +322,10 @@ fn a_persistent_instance_is_added_checked_and_removed() {
         let page = "/instances/ledger@DEFAULT_GROUP@dev/127.0.0.1:1";
         shops.confirm(&format!("{page}/check"), "check=tcp")?;
         eventually(TIMEOUT, || {
-            shops.shows(page, &["Enabled, unhealthy", "does not pass its health check"])
+            shops.shows(
+                page,
+                &["Enabled, unhealthy", "does not pass its health check", "Since <time"],
+            )
         })?;
 
         shops.confirm(&format!("{page}/delete"), "reason=moved")?;

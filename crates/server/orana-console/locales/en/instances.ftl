@@ -332,3 +332,4 @@ applications-intent-tag = Set a tag
 instances-weight-and-share = { $weight } <span class="muted">· { $share } of calls</span>
 instances-weight-by-rule = { $weight } <span class="muted">by a rule · { $share }</span>
 instances-compare = Compare with other instances
+instances-since = Since { $time }.

@@ -314,3 +314,4 @@ applications-intent-tag = 设置标签
 instances-weight-and-share = { $weight } <span class="muted">· 流量占比 { $share }</span>
 instances-weight-by-rule = { $weight } <span class="muted">由规则设置 · { $share }</span>
 instances-compare = 与其他实例对比
+instances-since = 自 { $time } 起。

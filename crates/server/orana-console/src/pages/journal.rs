@@ -15,11 +15,25 @@ use crate::words::Sentence;
 struct TimelineTemplate<'a> {
     request: &'a PageRequest,
     entries: &'a [JournalEntry],
+    names_instances: bool,
 }
 
 /// `<ol class="timeline">` with one sentence for each entry.
 pub(super) fn timeline(request: &PageRequest, entries: &[JournalEntry]) -> Html {
-    Html::of(&TimelineTemplate { request, entries })
+    Html::of(&TimelineTemplate {
+        request,
+        entries,
+        names_instances: true,
+    })
+}
+
+/// Like [`timeline`], for the page of the instance that all entries are about.
+pub(super) fn timeline_of_instance(request: &PageRequest, entries: &[JournalEntry]) -> Html {
+    Html::of(&TimelineTemplate {
+        request,
+        entries,
+        names_instances: false,
+    })
 }
 
 /// This page with the entries before those of a full `journal`. It sets the parameter `to`.

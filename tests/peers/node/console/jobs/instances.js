@@ -89,7 +89,7 @@ module.exports = {
   },
   async 'see calls by method and caller'(operator) {
     await operator.go('Monitor');
-    await operator.sees(/The \d busiest methods/, 'StockService.reserve');
+    await operator.sees(/The \d busiest methods/, 'StockService.reserve', 'cart-service', 'mall-gateway');
     await operator.inspect(operator.page);
     await operator.open('query', operator.main.getByRole('region', { name: 'By method' }));
     await operator.sees('Method: query');

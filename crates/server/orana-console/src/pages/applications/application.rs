@@ -86,9 +86,15 @@ impl ApplicationTemplate<'_> {
             .request
             .say("applications-introduction")
             .count(application.page.total);
-        summary
-            .number("provided", application.provides.len())
-            .number("called", application.calls.len())
+        // As in the list, the instances of a Dubbo 3 application are no service.
+        let services = &self.services.services;
+        let is_service = |id: &&String| {
+            !services
+                .iter()
+                .any(|one| one.id == **id && one.kind == ServiceKind::Application)
+        };
+        let summary = summary.number("provided", application.provides.iter().filter(is_service).count());
+        summary.number("called", application.calls.iter().filter(is_service).count())
     }
 
     fn link(&self, name: &str) -> Link {

@@ -3,7 +3,7 @@
 use askama::Template;
 use orana_api::changes::{AuditEntry, ListAudit};
 use orana_api::instance_details::{InstanceDetails, MetadataEntry, StateCause};
-use orana_api::journal::{JournalEntry, ListJournal};
+use orana_api::journal::{JournalEntry, JournalEvent, ListJournal};
 use orana_api::processes::ListState;
 use orana_api::services::{GetService, ListConsumers, Service, ServiceKind};
 use orana_api::traffic::{GetTraffic, InstanceShare};
@@ -14,7 +14,7 @@ use super::{level, link_of, read, service_link, service_name};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
-use crate::pages::{addresses, changes, journal};
+use crate::pages::{addresses, changes, journal, services};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 use crate::words::Sentence;
@@ -36,7 +36,8 @@ struct InstanceTemplate<'a> {
     figures: [Figure; 5],
     /// Set after a change.
     delivery: Option<ListDelivery>,
-    timeline: Html,
+    /// The newest one first.
+    entries: &'a [JournalEntry],
     /// Empty if operators have changed nothing.
     changes: Html,
 }
@@ -61,6 +62,8 @@ struct CauseNotice {
     level: Level,
     heading: Sentence,
     effect: Sentence,
+    /// Milliseconds since 1970.
+    since: Option<i64>,
 }
 
 pub(super) async fn show(request: &PageRequest, service: &str, address: &str) -> PageResult {
@@ -81,7 +84,14 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
     let shares = request.call_quietly(&query).await?.shares;
     let share = shares.iter().find(|share| share.address == details.process.address);
     let mut entries = journal_of(request, &details.process.address).await?;
-    entries.retain(|entry| entry.service == service.interface || entry.service == details.process.application);
+    // A provider of Dubbo 3 may have registered only its application.
+    let has_own_entries = entries.iter().any(|entry| entry.service == service.interface);
+    let name = if has_own_entries {
+        &service.interface
+    } else {
+        &details.process.application
+    };
+    entries.retain(|entry| entry.service == *name);
     entries.truncate(SHOWN_ENTRIES);
     let audited = changes_of(request, &details).await;
     let delivery = if request.flag("saved") {
@@ -96,7 +106,7 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
         shares: &shares,
         figures: facts::figures(request, &details, share),
         delivery,
-        timeline: journal::timeline(request, &entries),
+        entries: &entries,
         changes: if audited.is_empty() {
             Html::default()
         } else {
@@ -106,7 +116,7 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
     Page::new(Html::text(&details.process.address), &template)
         .below(
             Link::service(&details.service),
-            Html::text(service_name(&details.service)),
+            Html::text(services::short_name(&details.service)),
         )
         .show()
 }
@@ -154,6 +164,23 @@ async fn changes_of(request: &PageRequest, details: &InstanceDetails) -> Vec<Aud
     // The search also finds a longer port.
     entries.retain(|entry| !entry.texts.is_empty() || entry.subject.split([' ', '@']).any(|word| word == address));
     entries
+}
+
+/// When a cause began, if the journal shows that. Its newest entry comes first.
+fn start_of(cause: StateCause, entries: &[JournalEntry]) -> Option<i64> {
+    let event = match cause {
+        StateCause::HeldBack => JournalEvent::HeldBack,
+        StateCause::Disconnected => JournalEvent::Disconnected,
+        StateCause::Hidden => JournalEvent::Hidden,
+        StateCause::MissedBeats => JournalEvent::Silent,
+        StateCause::FailedCheck => JournalEvent::Changed,
+        _ => return None,
+    };
+    // These entries come from the server, and a change by an operator has a client.
+    let entry = entries
+        .iter()
+        .find(|entry| entry.event == event && entry.client.is_none())?;
+    Some(entry.at)
 }
 
 impl ListDelivery {
@@ -281,7 +308,12 @@ impl InstanceTemplate<'_> {
             level: level(self.details.process.state),
             heading: facts::cause_heading(self.request, self.details, cause),
             effect: self.request.label("instances-effect", cause),
+            since: start_of(cause, self.entries),
         })
+    }
+
+    fn timeline(&self) -> Html {
+        journal::timeline_of_instance(self.request, self.entries)
     }
 
     fn drains(&self) -> Html {

@@ -8,10 +8,11 @@ use orana_api::services::{GetService, ListInstances, ServiceMethod};
 use orana_api::test_calls::{CallMethod, CallOutcome};
 use orana_api::{MAX_PAGE_SIZE, Problem, message};
 
-use super::{link, service_link, service_name};
+use super::{link, service_link};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
+use crate::pages::services::short_name;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 
@@ -143,7 +144,7 @@ pub(super) async fn show(request: &PageRequest, service: &str) -> PageResult {
         problem: problem.as_deref(),
     };
     Page::new(request.say("calls-title"), &template)
-        .below(Link::service(id), Html::text(service_name(id)))
+        .below(Link::service(id), Html::text(short_name(id)))
         .failed(problem.as_deref())
         .show()
 }
