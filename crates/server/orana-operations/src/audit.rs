@@ -112,6 +112,7 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         },
         texts: configs_of(entry).map(|id| describe_config_id(&id)).collect(),
         clauses: lines.as_ref().ok().and_then(|lines| lines.clauses.clone()),
+        created: lines.as_ref().is_ok_and(|lines| lines.creates),
         change: match lines {
             Ok(lines) => lines.summary(),
             Err(damaged) => Some(damaged.to_string()),

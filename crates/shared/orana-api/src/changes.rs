@@ -298,6 +298,9 @@ pub struct AuditEntry {
     pub result: AuditResult,
     /// The configurations that it has written.
     pub texts: Vec<ConfigName>,
+    /// Whether one of them was new.
+    #[serde(default)]
+    pub created: bool,
     /// The changed values, as `OLD -> NEW`. Secrets are masked for all users.
     pub change: Option<String>,
     /// What it has changed in its first rule, if that can be said briefly.

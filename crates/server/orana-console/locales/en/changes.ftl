@@ -143,3 +143,4 @@ changes-did-export = <b>{ $user }</b> exported configurations
 changes-id = ID
 changes-did-enable-rule = <b>{ $user }</b> switched on { $subject }
 changes-did-disable-rule = <b>{ $user }</b> switched off { $subject }
+changes-did-create-config = <b>{ $user }</b> created { $subject }

@@ -125,3 +125,4 @@ changes-did-export = <b>{ $user }</b> 导出了配置
 changes-id = ID
 changes-did-enable-rule = <b>{ $user }</b> 启用了 { $subject }
 changes-did-disable-rule = <b>{ $user }</b> 停用了 { $subject }
+changes-did-create-config = <b>{ $user }</b> 创建了 { $subject }

@@ -26,6 +26,8 @@ pub(crate) struct ChangedLines {
     added: Vec<String>,
     /// Of the first rule.
     pub(crate) clauses: Option<RuleChange>,
+    /// Whether a configuration gets its first version.
+    pub(crate) creates: bool,
 }
 
 /// The lines that `text` has more often than `other`, without secrets, indentation and list marks.
@@ -63,6 +65,7 @@ impl ChangedLines {
         let mut changed = ChangedLines::default();
         for write in recorded_writes(state, entry)? {
             if caller.overrides_access_lists() || !write.id.is_protected(state) {
+                changed.creates |= write.before.is_none() && write.after.is_some();
                 changed.add(&write.id, text_of(write.before.as_ref()), text_of(write.after.as_ref()));
             }
         }

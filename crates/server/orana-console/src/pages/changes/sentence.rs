@@ -164,7 +164,9 @@ fn drained_address(entry: &AuditEntry) -> &str {
 
 /// Who has done what, with links.
 pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
-    let id = format!("changes-did-{}", entry.action.replace(' ', "-"));
+    let is_creation = entry.created && entry.action == "write";
+    let action = if is_creation { "create config" } else { &entry.action };
+    let id = format!("changes-did-{}", action.replace(' ', "-"));
     let verbatim = |sentence: Sentence| sentence.with("action", &entry.action).with("subject", &entry.subject);
     let sentence = match entry.result {
         AuditResult::Refused if entry.action == "log in" => verbatim(request.say("changes-refused-login")),
@@ -179,7 +181,7 @@ pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
         return both.markup("values", rules::change_sentence(request, clauses)).html();
     }
     match &entry.change {
-        Some(values) if entry.texts.len() == 1 && !matches!(&*entry.action, "delete" | "restore") => {
+        Some(values) if entry.texts.len() == 1 && !entry.created && !matches!(action, "delete" | "restore") => {
             let both = request.say("changes-with-values").markup("sentence", sentence);
             both.markup("values", summary(request, values)).html()
         }

@@ -90,9 +90,8 @@ impl Measure {
 fn changed_name(subject: &str) -> &str {
     let key = subject.rsplit(['/', ' ']).next().unwrap_or(subject);
     let endings = [".configurators", ".condition-router", ".tag-router"];
-    let Some(name) = endings.into_iter().find_map(|ending| key.strip_suffix(ending)) else {
-        return key;
-    };
+    let name = endings.into_iter().find_map(|ending| key.strip_suffix(ending));
+    let name = name.unwrap_or(key);
     match name.split_once(':') {
         Some((interface, _)) => interface.rsplit('.').next().unwrap_or(interface),
         None => name,
