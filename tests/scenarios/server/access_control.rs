@@ -256,7 +256,10 @@ fn a_viewer_can_neither_read_nor_guess_a_secret_in_the_list_of_changes() {
         let request = "PUT /v1/configs/public/dubbo/shop.properties";
         root.with("If-None-Match: *").expect(201, request, "password=hunter2")?;
         let viewer = token(&root, "viewer", &[])?;
-        ensure!(root.get("audit?q=hunter2")?.to_string().contains("password=hunter2"));
+        ensure!(
+            !root.get("audit?q=shop.properties")?.to_string().contains("hunter2"),
+            "summaries are masked for all"
+        );
         let shown = viewer.get("audit?q=shop.properties")?.to_string();
         ensure!(
             shown.contains("password=******") && !shown.contains("hunter2"),

@@ -90,7 +90,8 @@ impl From<AccessDenied> for OperationError {
             AccessDenied::WrongCredentials => message!("wrong-credentials", "wrong user or password"),
             AccessDenied::TooManyAttempts => message!("too-many-logins", "too many failed logins"),
             AccessDenied::PlainText(_) => message!("plain-login", "a login needs TLS"),
-            AccessDenied::Unavailable(_) | AccessDenied::Forbidden(_) => Message::default(),
+            AccessDenied::Forbidden(_) => message!("not-permitted", "the account lacks a right"),
+            AccessDenied::Unavailable(_) => Message::default(),
         };
         // All front-ends refuse with the same words.
         cause.text = denial.to_string();
@@ -125,6 +126,7 @@ fn translatable(error: &CatalogError) -> Message {
         CatalogError::Replaced(key) => message!("config-replaced", "{key}", key = key),
         CatalogError::Contested(key) => message!("config-contested", "{key}", key = key),
         CatalogError::TooLarge(bytes) => message!("config-too-large", "{count}", count = bytes),
+        CatalogError::Unavailable(error) => cause_of(error),
         _ => Message::default(),
     };
     Message {
@@ -145,7 +147,24 @@ impl From<MemberError> for OperationError {
             MemberError::TooLarge(_) => ProblemCode::PayloadTooLarge,
             _ => ProblemCode::Unavailable,
         };
-        OperationError::new(code, error.to_string())
+        OperationError::new(code, cause_of(&error))
+    }
+}
+
+/// Why a member has refused a write, in its own words and with a code.
+fn cause_of(error: &MemberError) -> Message {
+    let coded = match error {
+        MemberError::NoMajority | MemberError::NoLeader(_) => message!("no-majority", "no majority"),
+        MemberError::StateFull { .. } => message!("state-full", "the state is full"),
+        MemberError::QuotaExceeded { namespace, .. } => {
+            message!("quota-exceeded", "{namespace}", namespace = namespace)
+        }
+        MemberError::OutcomeUnknown(_) => message!("outcome-unknown", "the outcome is unknown"),
+        _ => Message::default(),
+    };
+    Message {
+        text: error.to_string(),
+        ..coded
     }
 }
 

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use orana_access::{Caller, Role};
 
 pub(crate) const MASK: &str = "******";
-const SECRET_WORDS: [&str; 10] = [
+const SECRET_WORDS: [&str; 18] = [
     "authorization",
     "password",
     "passwd",
@@ -16,7 +16,19 @@ const SECRET_WORDS: [&str; 10] = [
     "accesskey",
     "apikey",
     "privatekey",
+    "aeskey",
+    "encryptkey",
+    "jwtkey",
+    "signingkey",
+    "signkey",
+    "密码",
+    "密钥",
+    "口令",
 ];
+/// These are parts of many other words, so they count only as the last part of a name.
+const SECRET_ENDINGS: [&str; 3] = ["pass", "ak", "sk"];
+/// They end the name in a line.
+const SEPARATORS: [char; 3] = ['=', ':', '>'];
 
 pub(crate) fn sees_secrets(caller: &Caller) -> bool {
     caller.role() >= Some(Role::Operator)
@@ -34,36 +46,78 @@ pub(crate) fn mask_node_name(name: &str) -> String {
 }
 
 pub(crate) fn is_secret_name(name: &str) -> bool {
-    let name = name.to_ascii_lowercase().replace(['-', '_', '.'], "");
-    SECRET_WORDS.iter().any(|word| name.contains(word))
+    let name = name.to_ascii_lowercase();
+    let ending = name
+        .rsplit(['-', '_', '.', '"', '<', ' '])
+        .find(|part| !part.is_empty());
+    ending.is_some_and(|ending| SECRET_ENDINGS.contains(&ending)) || mentions_secret(&name)
 }
 
-/// Masks the value of each line that mentions a secret or has a URL with a user, and the deeper lines below
-/// it.
+fn mentions_secret(text: &str) -> bool {
+    let joined = text.to_ascii_lowercase().replace(['-', '_', '.'], "");
+    SECRET_WORDS.iter().any(|word| joined.contains(word))
+}
+
+fn is_secret_line(line: &str) -> bool {
+    mentions_secret(line) || has_password(line) || is_secret_name(name_of_line(line).trim_end_matches(SEPARATORS))
+}
+
+/// Whether a word is a URL with a user and a password.
+fn has_password(text: &str) -> bool {
+    let is_login = |word: &str| word.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
+    text.split(' ').any(is_login)
+}
+
+/// Whether a parameter or an entry of metadata needs the mask.
+pub(crate) fn is_secret_entry(name: &str, value: &str) -> bool {
+    is_secret_name(name) || has_password(value)
+}
+
+/// The start of a line up to its value. Properties can have a space for a separator.
+fn name_of_line(line: &str) -> &str {
+    let text = line.trim_start();
+    let depth = line.len() - text.len();
+    if let Some((word, rest)) = text.split_once([' ', '\t'])
+        && !word.contains(SEPARATORS)
+        && !rest.trim_start().starts_with(SEPARATORS)
+        && is_secret_name(word)
+    {
+        return line.split_at(depth + word.len() + 1).0;
+    }
+    line.split_at(line.find(SEPARATORS).map_or(depth, |at| at + 1)).0
+}
+
+/// Whether `line` has the value, or a part of it, of the secret that the line `named` names.
+fn continues_secret(named: &str, line: &str) -> bool {
+    let depth_of = |line: &str| line.len() - line.trim_start().len();
+    let text = line.trim_start();
+    let is_json_name = named.trim_end().ends_with("\":") && text.starts_with('"') && !text.contains("\":");
+    let is_sibling_value = text.starts_with("- ") || text.starts_with("<value") || is_json_name;
+    depth_of(line) > depth_of(named) || (depth_of(line) == depth_of(named) && is_sibling_value)
+}
+
+/// Masks the value of each line that mentions a secret or has a URL with a user, and the lines that continue it.
 pub(crate) fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
     if sees_secrets {
         return text.into();
     }
-    let has_password = |word: &str| word.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
-    let mut secret_depth = None;
-    let mask = |line: &str| {
+    let mut masked = String::with_capacity(text.len());
+    let mut secret_line = None;
+    for line in text.split_inclusive('\n') {
         if line.trim().is_empty() {
-            return line.to_owned();
+            masked.push_str(line);
+        } else if secret_line.is_some_and(|named| continues_secret(named, line)) {
+            let indentation = line.split_at(line.len() - line.trim_start().len()).0;
+            masked.extend([indentation, MASK, "\n"]);
+        } else if is_secret_line(line) {
+            secret_line = Some(line);
+            masked.extend([name_of_line(line), MASK, "\n"]);
+        } else {
+            secret_line = None;
+            masked.push_str(line);
         }
-        let depth = line.len() - line.trim_start().len();
-        if secret_depth.is_some_and(|outer| depth > outer || (depth == outer && line.trim_start().starts_with("- "))) {
-            return format!("{}{MASK}\n", line.split_at(depth).0);
-        }
-        secret_depth = (is_secret_name(line) || line.split(' ').any(has_password)).then_some(depth);
-        match secret_depth {
-            None => line.to_owned(),
-            Some(_) => format!(
-                "{}{MASK}\n",
-                line.split_at(line.find(['=', ':', '>']).map_or(depth, |at| at + 1)).0
-            ),
-        }
-    };
-    text.split_inclusive('\n').map(mask).collect::<String>().into()
+    }
+    masked.into()
 }
 
 #[cfg(test)]
@@ -72,11 +126,15 @@ mod tests {
     fn secrets_of_all_formats_are_masked() {
         let text = concat!(
             "pool=5\ndb.Password=s3\nurl: mysql://a:s3@h\nprivate-key: |\n  s3\n{\"a\":1,\"apiKey\":\"s3\"}\n",
-            "<pwd>s3</pwd>\npasswords:\n- s3\ndsn: a:s3@tcp(db)\nAuthorization: Bearer s3\nport: 1"
+            "<pwd>s3</pwd>\npasswords:\n- s3\ndsn: a:s3@tcp(db)\nAuthorization: Bearer s3\n",
+            "redis.pass=s3\noss.ak = s3\njwt.key: s3\n数据库密码=s3\ndb.password s3==\n",
+            "<name>password</name>\n<value>s3</value>\n\"password\":\n\"s3\",\nbypass: 1\nport: 1"
         );
         let masked = super::mask_text(text, false);
         assert!(
-            !masked.contains("s3") && masked.starts_with("pool=5\ndb.Password=*") && masked.ends_with("port: 1"),
+            !masked.contains("s3")
+                && masked.starts_with("pool=5\ndb.Password=*")
+                && masked.ends_with("bypass: 1\nport: 1"),
             "{masked}"
         );
     }

@@ -36,7 +36,10 @@ struct IntentScope {
 fn parse_change_id(text: &str) -> OperationResult<Zxid> {
     match text.parse() {
         Ok(revision @ 0..) => Ok(Zxid(revision)),
-        _ => Err(OperationError::field("id", "expected the number of a change")),
+        _ => Err(OperationError::invalid(
+            "id",
+            message!("invalid-change-id", "expected the number of a change"),
+        )),
     }
 }
 
@@ -231,9 +234,10 @@ impl Operations {
                 result => return result,
             }
         }
-        Err(OperationError::conflict(
-            "other clients keep changing these rules; try again",
-        ))
+        Err(OperationError::conflict(message!(
+            "rules-contested",
+            "other clients keep changing these rules; try again"
+        )))
     }
 
     /// Shows one change with its differences.

@@ -16,7 +16,7 @@ use orana_state::setting::{CheckMethod, HealthCheck, ServingStatus};
 use super::instances::{owner_of, provider_at};
 use super::processes::{describe_process, parameters};
 use super::{ServiceRef, find_service, parse_address};
-use crate::masking::{MASK, is_secret_name, sees_secrets};
+use crate::masking::{MASK, is_secret_entry, sees_secrets};
 use crate::{OperationResult, Operations};
 
 /// The status of an instance with its setting, but without drains and rules.
@@ -99,7 +99,7 @@ fn metadata(
         let overridden = is_set && service.id.key().is_none();
         let own = match registered.get(&key) {
             _ if !overridden => Some(value.clone()),
-            Some(_) if is_secret_name(&key) && !sees_secrets(caller) => Some(MASK.to_owned()),
+            Some(own) if is_secret_entry(&key, own) && !sees_secrets(caller) => Some(MASK.to_owned()),
             own => own.cloned(),
         };
         MetadataEntry {

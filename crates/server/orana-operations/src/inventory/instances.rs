@@ -216,7 +216,10 @@ impl Operations {
         )?;
         let TextList(addresses) = TextList::split(&request.addresses);
         if !COMPARED_INSTANCES.contains(&addresses.len()) {
-            return Err(OperationError::field("addresses", "select 2 to 8 instances"));
+            return Err(OperationError::invalid(
+                "addresses",
+                message!("compared-instances", "select 2 to 8 instances"),
+            ));
         }
         let mut sides = Vec::new();
         for address in &addresses {

@@ -8,7 +8,7 @@ use orana_api::{Protocol, Side};
 use orana_catalog::{Health, Instance, Service, SwitchCause};
 use orana_state::ClientProtocol;
 
-use crate::masking::{MASK, is_secret_name};
+use crate::masking::{MASK, is_secret_entry};
 
 pub(crate) fn describe_frontend(frontend: Frontend) -> Protocol {
     match frontend {
@@ -101,7 +101,7 @@ pub(super) fn parameters(service: &Service, provider: &Instance, sees_secrets: b
         provider.record().metadata
     };
     for (name, value) in &mut parameters {
-        if !sees_secrets && is_secret_name(name) {
+        if !sees_secrets && is_secret_entry(name, value) {
             MASK.clone_into(value);
         }
     }

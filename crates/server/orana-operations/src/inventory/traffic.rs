@@ -20,7 +20,7 @@ use super::urgency::Urgency;
 use super::{ServiceRef, find_service, visible_services};
 use crate::governance::shares::{RoutedShare, routed_shares};
 use crate::governance::{ServiceClauses, silent_consumers};
-use crate::masking::is_secret_name;
+use crate::masking::is_secret_entry;
 use crate::monitor::{CallRates, CallTotals, GroupBy};
 use crate::{OperationResult, Operations};
 
@@ -126,7 +126,8 @@ fn dividing_parameters(service: &Service) -> Vec<ParameterValues> {
         let is_common = values.values().any(|some| some.len() == service.provider_count());
         let is_readable = values.len() <= MAX_VALUES && values.keys().all(|value| value.len() <= MAX_VALUE_BYTES);
         let is_wanted = USUAL_PARAMETERS.contains(&name.as_str()) || !is_common;
-        is_wanted && is_readable && !OWN_PARAMETERS.contains(&name.as_str()) && !is_secret_name(name)
+        let is_secret = values.keys().any(|value| is_secret_entry(name, value));
+        is_wanted && is_readable && !OWN_PARAMETERS.contains(&name.as_str()) && !is_secret
     });
     let mut found = Vec::new();
     for (name, values) in by_name {

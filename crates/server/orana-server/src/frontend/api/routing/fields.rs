@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 
 use axum::http::{HeaderMap, StatusCode};
+use orana_api::{Problem, message};
 use orana_core::{nearest_name, percent};
+use orana_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use utoipa::ToSchema;
@@ -186,7 +188,8 @@ impl SentFields<'_> {
             return Err(ApiError::field(unknown, format_args!("unknown field{hint}")));
         }
         if let Some(missing) = self.table.required.iter().find(|name| !self.has(name)) {
-            return Err(ApiError::field(missing, "this field is required"));
+            let cause = message!("missing-field", "this field is required");
+            return Err(OperationError::from(Problem::invalid(missing, cause)).into());
         }
         serde_path_to_error::deserialize(Value::Object(self.values))
             .map_err(|error| ApiError::field(&error.path().to_string(), error.inner()))
