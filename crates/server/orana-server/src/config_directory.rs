@@ -1,8 +1,10 @@
 //! Reads configurations from a directory with the layout of Nacos' ZIP file, for `load-configs` and for imports.
 //!
-//! Directories whose names begin with a dot are skipped: `.git`, and the `..data` of a Kubernetes volume. Links are
-//! followed, because such a volume consists of them.
+//! Directories whose names begin with a dot are skipped: `.git`, and the `..data` of a Kubernetes volume. Such a volume
+//! consists of links, so links are followed, but only within the directory: a link in a repository must not publish
+//! the secrets of the machine that imports it.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -19,16 +21,39 @@ fn at(path: &Path, error: impl std::fmt::Display) -> io::Error {
     io::Error::other(format!("`{}`: {error}", path.display()))
 }
 
-/// The entries of a directory without the hidden directories, sorted.
-pub(crate) fn list_entries(directory: &Path) -> io::Result<Vec<NamedEntry>> {
+/// Whether a directory is hidden like `.git`, which can have credentials. Those of Kubernetes begin with two dots.
+fn is_private(name: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    name.starts_with('.') && !name.starts_with("..")
+}
+
+fn check_link(link: &Path, root: &Path) -> io::Result<()> {
+    let real_root = fs::canonicalize(root).map_err(|error| at(root, error))?;
+    let target = fs::canonicalize(link).map_err(|error| at(link, error))?;
+    let Ok(inside) = target.strip_prefix(&real_root) else {
+        return Err(at(link, format_args!("this link leads out of `{}`", root.display())));
+    };
+    let directories = if target.is_dir() { Some(inside) } else { inside.parent() };
+    if directories.is_some_and(|path| path.iter().any(is_private)) {
+        return Err(at(link, "this link leads into a hidden directory"));
+    }
+    Ok(())
+}
+
+/// The entries of a directory without the hidden directories, sorted. Fails for a link that leaves `root`.
+pub(crate) fn list_entries(directory: &Path, root: &Path) -> io::Result<Vec<NamedEntry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(directory).map_err(|error| at(directory, error))? {
         let entry = entry.map_err(|error| at(directory, error))?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let path = entry.path();
-        if !name.starts_with('.') || !path.is_dir() {
-            entries.push(NamedEntry { name, path });
+        if name.starts_with('.') && path.is_dir() {
+            continue;
         }
+        if path.is_symlink() {
+            check_link(&path, root)?;
+        }
+        entries.push(NamedEntry { name, path });
     }
     entries.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(entries)
@@ -38,15 +63,21 @@ pub(crate) fn list_entries(directory: &Path) -> io::Result<Vec<NamedEntry>> {
 /// that an import can report it.
 ///
 /// # Errors
-/// If a file cannot be read, or they exceed the limits of one import. The error names the path.
+/// If a file cannot be read, a link leaves the directory, or the files exceed the limits of one import. The error
+/// names the path.
 pub fn read_config_directory(directory: &Path) -> io::Result<Vec<ArchiveFile>> {
+    read_namespace_directory(directory, directory)
+}
+
+/// Like [`read_config_directory`], for a directory whose links may lead anywhere within `root`.
+pub(crate) fn read_namespace_directory(directory: &Path, root: &Path) -> io::Result<Vec<ArchiveFile>> {
     let mut entries = Vec::new();
-    for outer in list_entries(directory)? {
+    for outer in list_entries(directory, root)? {
         if !outer.path.is_dir() {
             entries.push(outer);
             continue;
         }
-        for NamedEntry { name, path } in list_entries(&outer.path)? {
+        for NamedEntry { name, path } in list_entries(&outer.path, root)? {
             let end = if path.is_dir() { "/…" } else { "" };
             let name = format!("{}/{name}{end}", outer.name);
             entries.push(NamedEntry { name, path });
@@ -69,4 +100,41 @@ pub fn read_config_directory(directory: &Path) -> io::Result<Vec<ArchiveFile>> {
         files.push(ArchiveFile { path: name, data });
     }
     Ok(files)
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn a_link_is_only_followed_within_the_directory() {
+        for (link, target, refusal) in [
+            ("G/a", "../..data/G/a", None),
+            ("H", "..data/G", None),
+            ("G/a", "../../outside/a", Some("leads out of")),
+            ("H", "../outside", Some("leads out of")),
+            (".metadata.yml", "../outside/a", Some("leads out of")),
+            ("G/a", "../.git/a", Some("hidden directory")),
+            ("H", ".git", Some("hidden directory")),
+        ] {
+            let machine = tempfile::tempdir().unwrap();
+            for directory in ["outside", "root/.git", "root/..2026/G"] {
+                let directory = machine.path().join(directory);
+                fs::create_dir_all(&directory).unwrap();
+                fs::write(directory.join("a"), "text").unwrap();
+            }
+            let root = machine.path().join("root");
+            fs::create_dir(root.join("G")).unwrap();
+            symlink("..2026", root.join("..data")).unwrap();
+            symlink(target, root.join(link)).unwrap();
+
+            let read = read_config_directory(&root);
+            match refusal {
+                Some(reason) => assert!(read.unwrap_err().to_string().contains(reason), "{target}"),
+                None => assert_eq!(read.unwrap()[0].data, b"text", "{target}"),
+            }
+        }
+    }
 }

@@ -9,7 +9,7 @@ use orana_wire::nacos::archive::ArchiveFile;
 
 use super::ServerError;
 use crate::config::ServerConfig;
-use crate::config_directory::{list_entries, read_config_directory};
+use crate::config_directory::{list_entries, read_namespace_directory};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -26,11 +26,11 @@ pub(super) fn read_files(config: &ServerConfig) -> Result<Vec<NamespaceFiles>, S
     };
     let failed = |error: std::io::Error| ServerError::LoadConfigs(error.to_string());
     let mut namespaces = Vec::new();
-    for entry in list_entries(directory).map_err(failed)? {
+    for entry in list_entries(directory, directory).map_err(failed)? {
         if entry.path.is_dir() {
             namespaces.push(NamespaceFiles {
                 namespace: entry.name,
-                files: read_config_directory(&entry.path).map_err(failed)?,
+                files: read_namespace_directory(&entry.path, directory).map_err(failed)?,
             });
         } else {
             tracing::warn!(
