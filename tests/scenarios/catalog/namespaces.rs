@@ -13,6 +13,14 @@ fn with_api(name: &str, test: impl FnOnce(&AdminClient) -> Result<()>) {
     });
 }
 
+/// The server has no accounts, so commands and pages need no login.
+fn with_api_for_all(name: &str, test: impl FnOnce(&AdminClient) -> Result<()>) {
+    run_scenario(name, 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        test(&AdminClient::new(cluster.ports[0].http))
+    });
+}
+
 #[tier(basic)]
 fn a_namespace_is_created_renamed_and_deleted_once_it_is_empty() {
     with_api("namespaces-life", |api| {
@@ -133,5 +141,19 @@ fn the_command_line_takes_ids_and_names() {
         ensure!(api.command("namespace list")?.lines().count() == 2);
         ensure!(api.command("namespace delete tries").is_err());
         Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_namespace_with_a_drain_cannot_be_deleted() {
+    with_api_for_all("namespaces-drain", |api| {
+        api.command("namespace create dr")?;
+        api.command("namespace create other")?;
+        api.command("drain 10.0.0.1:80 -n dr --force")?;
+        let refusal = api.expect(409, "DELETE /v1/namespaces/dr", "")?;
+        ensure_fields(&refusal["cause"], json!({"code": "namespace-has-drains"}))?;
+        api.command("namespace delete other")?;
+        api.command("drain 10.0.0.1:80 -n dr --end")?;
+        api.command("namespace delete dr").map(drop)
     });
 }

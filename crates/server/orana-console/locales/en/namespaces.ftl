@@ -6,6 +6,7 @@ message-namespace-name-taken = Another namespace is called { $name }.
 message-namespace-exists = The namespace { $namespace } exists already.
 message-namespace-default = { $namespace } is the namespace of all clients that name none, so it cannot be deleted.
 message-namespace-not-empty = Only an empty namespace can be deleted, and { $namespace } is in use (services: { $services }, configurations: { $configs }).
+message-namespace-has-drains = End the drains of { $namespace } before you delete it (drains: { $drains }).
 message-transfer-too-large = One transfer has at most { $count } configurations and 10 MiB of text. Take one group at a time.
 message-clone-onto-itself = Choose another namespace or another group.
 message-transfer-aborted = Nothing was written, because some configurations exist with other content ({ $count }). Choose Skip or Overwrite.

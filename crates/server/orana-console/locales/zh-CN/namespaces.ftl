@@ -6,6 +6,7 @@ message-namespace-name-taken = 已有其他命名空间名为 { $name }。
 message-namespace-exists = 命名空间 { $namespace } 已存在。
 message-namespace-default = 未指定命名空间的客户端都使用 { $namespace }，因此不能删除。
 message-namespace-not-empty = 只能删除空的命名空间，而 { $namespace } 还有 { $services } 个服务和 { $configs } 个配置。
+message-namespace-has-drains = { $namespace } 还有 { $drains } 个地址处于摘流状态，请先结束摘流再删除。
 message-transfer-too-large = 一次最多传输 { $count } 个配置和 10 MiB 文本。请按分组分批处理。
 message-clone-onto-itself = 请选择其他命名空间或其他分组。
 message-transfer-aborted = 有 { $count } 个配置已存在且内容不同，因此未写入任何内容。请选择跳过或覆盖。

@@ -11,6 +11,7 @@ use orana_api::message;
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
 use orana_api::services::{self as api, DEFAULT_NAMESPACE, ListNamespaces, NamespaceList};
 use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, Snapshot};
+use orana_state::{State, drain};
 use orana_wire::nacos::content_md5;
 
 use super::applications::summarize;
@@ -84,6 +85,16 @@ fn namespace_of_service(id: &str) -> Option<&str> {
         [namespace, _, _] => Some(namespace),
         _ => None,
     }
+}
+
+/// The number of drains that hold only in this namespace.
+fn count_drains(state: &State, id: &str) -> usize {
+    let mut count = 0;
+    for record in state.records(&[drain::AREA]) {
+        let (_, namespace) = drain::split_name(record.name);
+        count += usize::from(namespace == Some(id));
+    }
+    count
 }
 
 /// The namespaces that the caller sees. A caller with patterns sees those that it is granted by name, and those in
@@ -244,6 +255,16 @@ impl Operations {
                 namespace = namespace.name,
                 services = namespace.services,
                 configs = namespace.configs
+            )));
+        }
+        // They would hide instances in a later namespace with this id.
+        let drains = self.member.read(|state| count_drains(state, &namespace.id));
+        if drains > 0 {
+            return Err(OperationError::conflict(message!(
+                "namespace-has-drains",
+                "end the drains of `{namespace}` before you delete it (drains: {drains})",
+                namespace = namespace.name,
+                drains = drains
             )));
         }
         // What a client writes in the meantime stays, and keeps the namespace in the list.
