@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use askama::Template;
-use orana_api::services::DEFAULT_NAMESPACE;
+use orana_api::services::{DEFAULT_NAMESPACE, Namespace};
 
 use crate::html::Html;
 use crate::request::PageRequest;
@@ -21,11 +21,21 @@ struct BadgeTemplate {
     colour: &'static str,
 }
 
+/// Nacos' API accepts a name that is the id or the name of another namespace. The id then tells them apart.
+fn distinct_name(Namespace { id, name, .. }: &Namespace, all: &[Namespace]) -> String {
+    let clashes = |other: &Namespace| other.id != *id && (other.id == *name || other.name == *name);
+    if name != id && all.iter().any(clashes) {
+        format!("{name} ({id})")
+    } else {
+        name.clone()
+    }
+}
+
 impl PageRequest {
     pub(crate) fn namespace_name(&self, id: impl Display) -> String {
         let id = id.to_string();
         let known = self.namespaces.iter().find(|namespace| namespace.id == id);
-        known.map_or(id, |namespace| namespace.name.clone())
+        known.map_or(id, |namespace| distinct_name(namespace, &self.namespaces))
     }
 
     /// A single namespace needs no colour.
@@ -50,5 +60,30 @@ impl PageRequest {
             return Html::default();
         }
         self.hidden_field("namespace", &self.namespace)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_that_clashes_is_shown_with_its_id() {
+        let rows = [
+            ("public", "production", "production (public)"),
+            ("a", "production", "production (a)"),
+            ("b", "public", "public (b)"),
+            ("dev", "dev", "dev"),
+            ("c", "dev", "dev (c)"),
+            ("d", "tries", "tries"),
+        ];
+        let all = rows.map(|(id, name, _)| Namespace {
+            id: id.to_owned(),
+            name: name.to_owned(),
+            ..Namespace::default()
+        });
+        for (namespace, (_, _, shown)) in all.iter().zip(rows) {
+            assert_eq!(distinct_name(namespace, &all), shown);
+        }
     }
 }
