@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::Service;
 use orana_core::ServiceKey;
 
@@ -17,6 +18,8 @@ pub(crate) struct ServiceName {
     /// The group in the registry, unless it is the default or not named.
     pub(crate) registry_group: Option<String>,
     pub(crate) namespace: Option<String>,
+    /// The name as it was written, without group and namespace. A plain service can have `/` and `:` in its name.
+    literal: String,
     text: String,
 }
 
@@ -26,8 +29,10 @@ impl FromStr for ServiceName {
     fn from_str(text: &str) -> Result<ServiceName, &'static str> {
         let (name, registry_group, namespace) = match text.split('@').collect::<Vec<_>>()[..] {
             [group, "", name] => (name, Some(group), None),
-            [name, group, namespace] => (name, Some(group), Some(namespace)),
-            _ => (text, None, None),
+            _ => {
+                let parts = ServiceIdParts::of(text);
+                (parts.name, parts.group, parts.namespace)
+            }
         };
         let key = match name.split(':').collect::<Vec<_>>()[..] {
             ["providers" | "consumers", interface, version, group] | [interface, version, group]
@@ -46,6 +51,7 @@ impl FromStr for ServiceName {
                 .filter(|group| *group != DEFAULT_GROUP)
                 .map(str::to_owned),
             namespace: namespace.map(str::to_owned),
+            literal: name.to_owned(),
             text: text.to_owned(),
         })
     }
@@ -57,12 +63,16 @@ impl ServiceName {
         self.text.contains([':', '@'])
     }
 
-    /// Keeps the services that have this name. An id names one; else a key without group or version names all groups
-    /// or versions.
+    /// Keeps the services that have this name. An id names one. Next, the name is taken literally. Else a key without
+    /// group or version names all groups or versions.
     pub(crate) fn select(&self, services: &mut Vec<Service>) {
         let has_id = |service: &Service| service.id == self.text;
+        let is_in_group = |service: &Service| self.registry_group.as_ref().is_none_or(|group| *group == service.group);
+        let has_name = |service: &Service| service.name == self.literal && is_in_group(service);
         if self.is_qualified() && services.iter().any(has_id) {
             services.retain(has_id);
+        } else if self.literal != self.key.interface() && services.iter().any(has_name) {
+            services.retain(has_name);
         } else {
             services.retain(|service| has_id(service) || self.matches(service));
         }
@@ -90,6 +100,7 @@ mod tests {
             ("a.B::", "a.B", None, None),
             ("a.B::@DEFAULT_GROUP@dev", "a.B", None, Some("dev")),
             ("shop@G@public", "shop", Some("G"), Some("public")),
+            ("a@b@G@dev", "a@b", Some("G"), Some("dev")),
             ("G@@shop", "shop", Some("G"), None),
         ] {
             let name: ServiceName = text.parse().unwrap();

@@ -1,6 +1,7 @@
 //! Operators create, rename and delete namespaces, and cannot use an unknown one.
 
 use anyhow::{Result, ensure};
+use orana_api::encode_segment;
 use orana_tests::admin_client::{AdminClient, ensure_fields};
 use orana_tests::frontends::FrontendCluster;
 use orana_tests::{run_scenario, tier};
@@ -155,5 +156,27 @@ fn a_namespace_with_a_drain_cannot_be_deleted() {
         api.command("namespace delete other")?;
         api.command("drain 10.0.0.1:80 -n dr --end")?;
         api.command("namespace delete dr").map(drop)
+    });
+}
+
+#[tier(basic)]
+fn commands_and_pages_find_a_service_with_separators_in_its_name() {
+    with_api_for_all("namespaces-odd-names", |api| {
+        api.command("namespace create dev")?;
+        for (port, name) in [(81, "a/b"), (82, "a:b:c"), (83, "a@b")] {
+            let instance = format!("serviceName={}&ip=10.0.0.1&port={port}", encode_segment(name));
+            api.expect(
+                200,
+                &format!("POST /nacos/v1/ns/instance?namespaceId=dev&{instance}"),
+                "",
+            )?;
+            let id = format!("{name}@DEFAULT_GROUP@dev");
+            for named in [&format!("{name} -n dev"), &id] {
+                let providers = api.command(&format!("providers {named}"))?;
+                ensure!(providers.contains(&format!("10.0.0.1:{port}")), "{named}: {providers}");
+            }
+            api.expect(200, &format!("GET /services/{}", encode_segment(&id)), "")?;
+        }
+        Ok(())
     });
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_api::changes::{self as api, AuditLog, AuditResult, ChangeList, ListAudit, ListChanges};
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::ConfigId;
 use orana_member::unix_ms;
@@ -65,10 +66,7 @@ fn is_routine(entry: &AuditEntry) -> bool {
 
 /// The namespace that the subject of an action names.
 fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
-    let of_service = |id: &'a str| match id.rsplitn(3, '@').collect::<Vec<_>>()[..] {
-        [namespace, _, _] => namespace,
-        _ => DEFAULT_NAMESPACE,
-    };
+    let of_service = |id: &'a str| ServiceIdParts::of(id).namespace.unwrap_or(DEFAULT_NAMESPACE);
     match action {
         "create namespace" | "change namespace" | "delete namespace" | "export" => Some(subject),
         "gray release" | "end gray release" => Some(subject.split_once('/')?.0),

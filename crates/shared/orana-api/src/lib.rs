@@ -35,6 +35,7 @@ pub mod overview;
 mod problem;
 pub mod processes;
 pub mod rules;
+pub mod service_id;
 pub mod services;
 pub mod status;
 pub mod suspects;

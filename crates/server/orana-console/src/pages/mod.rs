@@ -21,6 +21,7 @@ mod services;
 mod transfer;
 mod tree;
 
+use orana_api::service_id::ServiceIdParts;
 use orana_api::{Problem, ProblemCode, message};
 pub(crate) use section::Section;
 
@@ -39,7 +40,7 @@ pub(crate) fn named_namespace(request: &PageRequest) -> Option<String> {
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
     let in_path = match segments[..] {
         ["configs", namespace, _, _, ..] => Some(namespace),
-        ["services" | "instances", id, ..] => id.splitn(3, '@').nth(2),
+        ["services" | "instances", id, ..] => ServiceIdParts::of(id).namespace,
         _ => None,
     };
     let named = in_path.or(request.query.get("namespace"));

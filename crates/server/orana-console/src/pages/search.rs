@@ -3,6 +3,7 @@
 use askama::Template;
 use orana_api::configs::ConfigName;
 use orana_api::overview::{Search, SearchHit, SearchHitKind as Kind};
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::ServiceState;
 
 use super::services;
@@ -121,7 +122,7 @@ fn row(request: &PageRequest, hit: &SearchHit) -> HitRow {
     let detail = match hit.kind {
         Kind::Service => {
             name = services::short_name(&hit.id);
-            let full_name = hit.id.split('@').next().unwrap_or_default().trim_end_matches(':');
+            let full_name = ServiceIdParts::of(&hit.id).name.trim_end_matches(':');
             (full_name != name).then(|| full_name.to_owned())
         }
         Kind::Method => hit.service.as_deref().map(services::short_name),

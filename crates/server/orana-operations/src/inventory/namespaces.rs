@@ -9,6 +9,7 @@ use std::sync::Arc;
 use orana_access::{Caller, random_text};
 use orana_api::message;
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{self as api, DEFAULT_NAMESPACE, ListNamespaces, NamespaceList};
 use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, Snapshot};
 use orana_state::{State, drain};
@@ -79,14 +80,6 @@ fn name_of(namespace: &Namespace) -> &str {
     }
 }
 
-/// The namespace in `NAME@GROUP@NAMESPACE`.
-fn namespace_of_service(id: &str) -> Option<&str> {
-    match id.rsplitn(3, '@').collect::<Vec<_>>()[..] {
-        [namespace, _, _] => Some(namespace),
-        _ => None,
-    }
-}
-
 /// The number of drains that hold only in this namespace.
 fn count_drains(state: &State, id: &str) -> usize {
     let mut count = 0;
@@ -145,7 +138,7 @@ impl Operations {
         let named = ids.iter().map(|id| (id.as_str(), None));
         let of_services = services
             .iter()
-            .filter_map(|service| Some((namespace_of_service(service)?, Some(service))));
+            .filter_map(|service| Some((ServiceIdParts::of(service).namespace?, Some(service))));
         let mut doubtful: Vec<(&str, Option<&String>)> = named.chain(of_services).collect();
         doubtful.retain(|(id, _)| {
             caller.may_use_namespace(id) && !self.member.read(|state| Namespace::is_permanent(state, id))

@@ -3,6 +3,7 @@
 use orana_api::Message;
 use orana_api::changes::{AuditEntry, AuditResult};
 use orana_api::configs::ConfigName;
+use orana_api::service_id::ServiceIdParts;
 
 use super::change_link;
 use crate::html::Html;
@@ -100,7 +101,7 @@ fn service_link(id: &str) -> Html {
 }
 
 fn service_name(id: &str) -> &str {
-    id.split('@').next().unwrap_or(id).trim_end_matches(':')
+    ServiceIdParts::of(id).name.trim_end_matches(':')
 }
 
 /// The configurations of a change, or its subject if it has written none.

@@ -11,6 +11,7 @@ mod test_call;
 use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails};
 use orana_api::processes::{InstanceState, Process};
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::ChangeInstance;
 
 use crate::html::Html;
@@ -71,7 +72,7 @@ fn link_of(details: &InstanceDetails) -> Link {
 
 /// The name in the id of a service, without the empty version and group of an interface.
 pub(super) fn service_name(id: &str) -> &str {
-    id.split('@').next().unwrap_or(id).trim_end_matches(':')
+    ServiceIdParts::of(id).name.trim_end_matches(':')
 }
 
 pub(super) fn service_link(id: &str) -> Html {

@@ -11,6 +11,7 @@ mod service;
 mod summary;
 mod tabs;
 
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{Service, ServiceState};
 
 use crate::html::Html;
@@ -36,7 +37,7 @@ pub(super) fn state_label(request: &PageRequest, state: ServiceState) -> Html {
 
 /// A Dubbo interface without package, version and group; any other name without group and namespace.
 pub(super) fn short_name(id: &str) -> String {
-    let name = id.split('@').next().unwrap_or_default();
+    let name = ServiceIdParts::of(id).name;
     match name.split_once(':') {
         Some((interface, _)) => interface.rsplit('.').next().unwrap_or_default().to_owned(),
         None => name.to_owned(),

@@ -2,6 +2,7 @@
 
 use askama::Template;
 use orana_api::Message;
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{BlockingRule, Service, ServiceDetails, ServiceKind, ServiceState};
 
 use super::service::instance_link;
@@ -139,7 +140,7 @@ fn without_provider(request: &PageRequest, details: &ServiceDetails) -> Notice {
     }
     let mut others = Vec::new();
     for other in details.provided_elsewhere.iter().take(MAX_LISTED) {
-        let name = other.id.split('@').next().unwrap_or_default();
+        let name = ServiceIdParts::of(&other.id).name;
         let link = ui::link(Link::service(&other.id), name.trim_end_matches(':'));
         others.push(Html::join([link, request.namespace_badge(&other.namespace)], " "));
     }

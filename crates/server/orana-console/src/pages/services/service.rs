@@ -1,6 +1,7 @@
 //! The page of one service: its title, what is wrong, and the frame of its tabs.
 
 use askama::Template;
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{GetService, Service, ServiceDetails, ServiceKind};
 
 use super::{consumers, notices, protocol_names, routing, short_name, summary, tabs, verdict};
@@ -90,7 +91,7 @@ fn menu(request: &PageRequest, details: &ServiceDetails) -> Vec<MenuEntry> {
     let service = &details.service;
     let mut entries = Vec::new();
     for other in details.provided_elsewhere.iter().take(MAX_OTHERS) {
-        let name = other.id.split('@').next().unwrap_or_default();
+        let name = ServiceIdParts::of(&other.id).name;
         let label = if name == service.name && other.namespace != service.namespace {
             let namespace = request.namespace_name(&other.namespace);
             request.say("services-open-in").with("namespace", namespace)
