@@ -141,6 +141,30 @@ fn an_import_reports_what_it_leaves_out_and_takes_rules_and_thousands_of_files()
 }
 
 #[tier(basic)]
+fn an_import_removes_a_wrapping_folder_and_takes_no_metadata_for_a_configuration() {
+    run_scenario("transfers-wrapped", 0, |scenario| {
+        let (_cluster, api) = start(scenario)?;
+        let metadata = "metadata:\n- {dataId: a, group: G, type: json}\n";
+        let import = |status, paths: &[&str]| {
+            let mut files = vec![json!({"path": "export/.metadata.yml", "text": metadata})];
+            files.extend(paths.iter().map(|path| json!({"path": path, "text": "{}"})));
+            let request = json!({"namespace": "dev", "files": files});
+            api.expect(status, "POST /v1/transfers/import", request)
+        };
+        let wrapped = import(200, &["export/G/a", "__MACOSX/._export"])?;
+        ensure!(
+            wrapped["configs"][1].is_null() && wrapped["left_out"][0].is_null(),
+            "{wrapped}"
+        );
+        ensure_fields(&api.get("configs/dev/G/a")?, json!({"text": "{}", "format": "json"}))?;
+
+        let left_out = json!([{"path": "export/.metadata.yml", "reason": "name"}]);
+        ensure_fields(&import(200, &["G/b"])?["left_out"], left_out)?;
+        import(422, &["other/G/a"]).map(drop)
+    });
+}
+
+#[tier(basic)]
 fn viewers_compare_and_plan_without_secrets_and_export_nothing() {
     run_scenario("transfers-viewer", 0, |scenario| {
         let (mut cluster, api) = start(scenario)?;

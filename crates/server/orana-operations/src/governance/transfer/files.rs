@@ -12,6 +12,11 @@ use super::selection::{Selection, left_out};
 use super::too_large;
 use crate::{OperationError, OperationResult, shorten};
 
+/// The metadata of the new and of the old form.
+const METADATA_NAMES: [&str; 2] = [".metadata.yml", ".meta.yml"];
+/// What macOS adds to the ZIP file of a folder.
+const MACOS_FOLDER: &str = "__MACOSX/";
+
 impl From<ArchiveError> for OperationError {
     fn from(error: ArchiveError) -> OperationError {
         let reason = match error {
@@ -51,18 +56,44 @@ pub(super) fn unpack(zipped: Option<String>, files: Vec<TransferFile>) -> Operat
     }
 }
 
+/// The folder with its `/`, if it holds the metadata and all other files. Without metadata, it could be a group.
+fn wrapping_folder(files: &[ArchiveFile]) -> Option<String> {
+    let folder = files.iter().find_map(|file| {
+        let (folder, name) = file.path.split_once('/')?;
+        METADATA_NAMES.contains(&name).then(|| format!("{folder}/"))
+    })?;
+    let holds_all = files.iter().all(|file| file.path.starts_with(&folder));
+    holds_all.then_some(folder)
+}
+
+/// People unpack an export, edit it, and pack the folder instead of its content.
+fn without_wrapping(mut files: Vec<ArchiveFile>) -> Vec<ArchiveFile> {
+    files.retain(|file| !file.path.starts_with(MACOS_FOLDER));
+    if let Some(folder) = wrapping_folder(&files) {
+        for file in &mut files {
+            file.path.replace_range(..folder.len(), "");
+        }
+    }
+    files
+}
+
+/// Such a file is the metadata of an export in the wrong place.
+fn is_named_like_metadata(config: &ArchivedConfig) -> bool {
+    METADATA_NAMES.contains(&config.key.as_str())
+}
+
 /// The configurations that these files bring to a namespace.
 pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<TransferInput> {
-    let content = archive::to_configs(files)?;
+    let content = archive::to_configs(without_wrapping(files))?;
     let mut input = TransferInput::default();
     let mut defects = content.defects;
     for config in content.configs {
         match ConfigId::new(namespace, &config.group, &config.key) {
-            Ok(id) => input.configs.push(IncomingConfig {
+            Ok(id) if !is_named_like_metadata(&config) => input.configs.push(IncomingConfig {
                 id,
                 content: IncomingContent::File(config),
             }),
-            Err(_) => defects.push((config.path(), FileDefect::Name)),
+            _ => defects.push((config.path(), FileDefect::Name)),
         }
     }
     if input.configs.is_empty() {
@@ -103,7 +134,7 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
             application: Some(attributes.application),
             description: Some(attributes.description),
         };
-        if !archive::is_portable_path(&config.path()) {
+        if !archive::is_portable_path(&config.path()) || is_named_like_metadata(&config) {
             exported.left_out.push(left_out(&selected.id, LeftOutReason::Name));
         } else if !attributes.encrypted_data_key.is_empty() {
             exported.left_out.push(left_out(&selected.id, LeftOutReason::Encrypted));
