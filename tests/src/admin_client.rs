@@ -72,8 +72,9 @@ impl AdminClient {
         let output = command.env_remove("ORANA_BIN").output()?;
         ensure!(
             output.status.success(),
-            "orana {arguments}: {}",
-            String::from_utf8_lossy(&output.stderr)
+            "orana {arguments}: {}({})",
+            String::from_utf8_lossy(&output.stderr),
+            output.status
         );
         Ok(String::from_utf8(output.stdout)?)
     }

@@ -15,7 +15,7 @@ Exit codes:
   3  service, node or provider not found
   4  connection failed
   5  access denied
-  6  incomplete result: some of several registries failed, or some services cannot be read";
+  6  incomplete result: some registries failed, or some services or configurations are left out";
 
 /// The kind of an error. The number is the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(crate) enum FailureKind {
     Unreachable = 4,
     /// Access was denied.
     Forbidden = 5,
-    /// Some of several registries failed, or some services cannot be read.
+    /// Some of several registries failed, some services cannot be read, or an export leaves configurations out.
     Partial = 6,
 }
 

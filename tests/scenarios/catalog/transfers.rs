@@ -224,7 +224,12 @@ fn the_command_line_moves_configurations_through_a_file_and_a_directory() {
         api.with("If-None-Match: *")
             .expect(201, "PUT /v1/configs/public/.git/config", "forged")?;
         write(&directory, ".git/config", "own")?;
-        api.command(&format!("config export {path}"))?;
+        write(&directory, "G/deleted", "old")?;
+        let failure = api.command(&format!("config export {path}")).err();
+        let failure = failure.context("an incomplete export")?.to_string();
+        ensure!(failure.contains("exit status: 6"), "{failure}");
+        ensure!(failure.contains("`G/deleted` has no configuration"), "{failure}");
+        fs::remove_file(directory.join("G/deleted"))?;
         ensure!(fs::read_to_string(directory.join(".git/config"))? == "own");
         ensure!(fs::read_to_string(directory.join("G/new.yaml"))? == "a: 1\n");
         // An export of one file keeps the metadata of the others.

@@ -1,6 +1,6 @@
 //! `orana config export`: writes configurations into a ZIP file, or into a directory that Git can keep.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
-use orana_api::transfers::{ExportConfigs, TransferStatus};
+use orana_api::transfers::{ExportConfigs, ExportedConfigs, TransferStatus};
 use orana_server::read_config_directory;
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use tempfile::NamedTempFile;
 
 use super::transfer::{PolicyArg, SelectionArgs, abort_error, action_of, failure, file_error, print_left_out};
-use crate::failure::CommandError;
+use crate::failure::{CommandError, FailureKind};
 use crate::operator_args::OperatorArgs;
 use crate::table_cell::row;
 use crate::{print, progress};
@@ -119,20 +119,50 @@ impl ExportArgs {
             }
             exported.configs.len()
         } else {
-            self.write_directory(client, &bytes)?
+            self.write_directory(client, &exported, &bytes)?
         };
         if self.dry_run {
-            return client.report(&exported, "nothing was written");
+            client.report(&exported, "nothing was written")?;
+        } else {
+            let total = exported.configs.len();
+            client.report(
+                &exported,
+                &format!("wrote {written} of {total} to `{}`", target.display()),
+            )?;
         }
-        let total = exported.configs.len();
-        client.report(
-            &exported,
-            &format!("wrote {written} of {total} to `{}`", target.display()),
-        )
+        if exported.left_out.is_empty() {
+            return Ok(());
+        }
+        let message = format!("the export is incomplete (left out: {})", exported.left_out.len());
+        Err(CommandError::new(FailureKind::Partial, message))
+    }
+
+    /// An export deletes nothing, so the next import would bring a deleted configuration back.
+    fn print_stale_files(&self, present: &[ArchivedConfig], answer: &ExportedConfigs) {
+        if !self.selection.names().is_empty() {
+            return;
+        }
+        let group = self.selection.whole_group();
+        let left_out = answer.left_out.iter().map(|file| &file.path);
+        let existing: HashSet<&String> = answer.configs.iter().chain(left_out).collect();
+        for config in present {
+            let path = config.path();
+            let is_selected = group.as_ref().is_none_or(|group| *group == config.group);
+            if is_selected && !existing.contains(&path) {
+                print::note(format_args!(
+                    "warning: `{path}` has no configuration on the server; the file stays"
+                ));
+            }
+        }
     }
 
     /// Returns the number of written configurations.
-    fn write_directory(&self, client: &OperatorArgs, zipped: &[u8]) -> Result<usize, CommandError> {
+    fn write_directory(
+        &self,
+        client: &OperatorArgs,
+        answer: &ExportedConfigs,
+        zipped: &[u8],
+    ) -> Result<usize, CommandError> {
         let directory = &self.target;
         // This leaves out each path that is not GROUP/KEY, whatever the server has sent.
         let exported = archive::unzip(zipped).and_then(archive::to_configs).map_err(failure)?;
@@ -143,6 +173,7 @@ impl ExportArgs {
                 .map_err(|error| file_error(directory, error))?
                 .configs;
         }
+        self.print_stale_files(&present, answer);
         let plan = plan_directory(present, exported.configs, self.policy);
         let count =
             |wanted: &dyn Fn(TransferStatus) -> bool| plan.statuses.values().filter(|one| wanted(**one)).count();
