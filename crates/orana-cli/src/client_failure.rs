@@ -16,7 +16,11 @@ impl From<ClientError> for CommandError {
                 "; check the certificates, and that `orana server` is running there with TLS"
             }
             HttpError::NotConnected(_) | HttpError::Closed(_) => "; check that `orana server` is running there",
-            HttpError::Invalid(_) | HttpError::TimedOut(_) | HttpError::TooLong(_) => "",
+            HttpError::TimedOut(_) | HttpError::TooLong(_) => "",
+            HttpError::Invalid(reason) => {
+                let message = format!("cannot send this request to `{}`: {reason}", error.url);
+                return CommandError::new(FailureKind::Usage, message);
+            }
         };
         let message = format!("cannot reach the admin API at `{}`: {cause}{advice}", error.url);
         CommandError::new(kind_of(cause), message)

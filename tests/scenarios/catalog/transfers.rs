@@ -258,6 +258,10 @@ fn the_command_line_moves_configurations_through_a_file_and_a_directory() {
         api.command("config clone new.yaml --group G --to tries --to-group H")?;
         ensure_fields(&api.get("configs/dev/H/new.yaml")?, json!({"tags": ["core"]}))?;
 
+        let failure = api.command("config get G/..").err();
+        let failure = failure.context("a key that no URL can have")?.to_string();
+        ensure!(failure.contains("cannot send this request"), "{failure}");
+
         let linked = scenario.dir().join("linked");
         let outside = scenario.dir().join("outside");
         fs::create_dir_all(&linked)?;
