@@ -203,3 +203,27 @@ fn a_rule_that_cuts_consumers_off_needs_a_tick_in_the_editor_too() {
         ensure_fields(&api.get("rules")?, json!({"total": 1}))
     });
 }
+
+#[tier(basic)]
+fn a_gray_text_is_merged_with_what_was_written_since_its_start() {
+    run_scenario("console-config-gray-merge", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let mut browser = Browser::new(api.port);
+        write(&api, "a: 1\nb: 1\nd: 1\n")?;
+        let release = format!("PUT /v1{PAGE}/gray?label=zone%3Dcanary");
+        api.expect(200, &release, "a: first\nb: 1\nd: 1\n")?;
+        let hotfix = "POST /nacos/v1/cs/configs?dataId=pay.yaml&group=G&content=a:%201%0Ab:%201%0Ad:%20hotfix%0A";
+        AdminClient::new(cluster.ports[0].nacos).expect(200, hotfix, "")?;
+        api.expect(200, &release, "a: gray\nb: 1\nd: 1\n")?;
+
+        browser
+            .open(&format!("{PAGE}/gray/publish"))?
+            .shows(&["has published version 2 in the meantime"])?;
+        browser.confirm_review(&[])?;
+        ensure_fields(
+            &api.get(&PAGE[1..])?,
+            json!({"text": "a: gray\nb: 1\nd: hotfix\n", "gray": null}),
+        )
+    });
+}

@@ -145,7 +145,7 @@ impl Operations {
         let shown = |version: Option<&Version>| mask_text(text_of(version), sees_secrets(caller)).into_owned();
         let current = describe_current(&snapshot.state, &config)?;
         let release = gray::open_release(&config);
-        let gray = release.map(|release| gray::describe_release(&snapshot.state, release));
+        let gray = release.map(|release| gray::describe_release(&snapshot.state, &config, release));
         drop(snapshot);
         let text = shown(config.version());
         let masked_text = mask_text(text_of(config.version()), false).into_owned();

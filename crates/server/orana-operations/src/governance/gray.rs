@@ -20,7 +20,7 @@ use orana_state::State;
 
 use super::configs::next_version;
 use super::planned_change::PlannedChange;
-use super::versions::describe_current;
+use super::versions::{describe_current, etag};
 use super::{describe_config_id, validation};
 use crate::audit::unless_empty;
 use crate::inventory::describe_frontend;
@@ -56,10 +56,11 @@ pub(crate) fn open_gray_releases(state: &State, caller: &Caller, namespace: Opti
         .collect()
 }
 
-pub(super) fn describe_release(state: &State, release: &GrayRelease) -> api::GrayRelease {
+pub(super) fn describe_release(state: &State, config: &Config, release: &GrayRelease) -> api::GrayRelease {
     let entry = state.audit_entry(release.changed);
     let mut described = api::GrayRelease {
         since: release.stored.modified_at,
+        base_etag: etag(config.changed.min(release.stored.created)),
         user: entry.as_ref().and_then(|entry| unless_empty(&entry.user)),
         reason: entry.as_ref().and_then(|entry| unless_empty(&entry.note.reason)),
         ..api::GrayRelease::default()

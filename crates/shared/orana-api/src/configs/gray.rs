@@ -101,6 +101,10 @@ pub struct GrayRelease {
     pub label: Option<String>,
     /// When it was started or last changed, in milliseconds since 1970.
     pub since: i64,
+    /// Stands for the version that was live at its start. It differs from the `etag` of the configuration if that was
+    /// written since.
+    #[serde(default)]
+    pub base_etag: String,
     /// Its author.
     pub user: Option<String>,
     /// The reason that the author has given.

@@ -74,6 +74,15 @@ impl Edit {
         })
     }
 
+    /// The text of the open gray release. Its base is the version that was live when the release started.
+    pub(super) fn of_gray_release(config: &OpenConfig<'_>) -> Option<Edit> {
+        Some(Edit {
+            text: config.gray_text()?.to_owned(),
+            etag: config.release()?.base_etag.clone(),
+            is_beside_draft: true,
+        })
+    }
+
     /// Passes it on to the next step.
     pub(super) fn fields(&self, request: &PageRequest) -> Html {
         let fields = [
@@ -176,10 +185,10 @@ pub(super) async fn check(config: &OpenConfig<'_>) -> PageResult {
 }
 
 /// The gray text or the old version that the URL names.
-async fn other_text(config: &OpenConfig<'_>) -> ApiResult<Option<String>> {
+async fn other_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
     let request = config.request;
     if request.flag("gray") {
-        return Ok(config.gray_text().map(str::to_owned));
+        return Ok(Edit::of_gray_release(config));
     }
     let Some(number) = request.parsed("version")? else {
         return Ok(None);
@@ -188,7 +197,11 @@ async fn other_text(config: &OpenConfig<'_>) -> ApiResult<Option<String>> {
         config: config.path(),
         number,
     };
-    Ok(Some(request.call(&query).await?.text))
+    Ok(Some(Edit {
+        text: request.call(&query).await?.text,
+        etag: config.etag().to_owned(),
+        is_beside_draft: true,
+    }))
 }
 
 /// What the form has sent, or else what the configuration has.
@@ -237,9 +250,8 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     if let Some(posted) = Edit::posted(config) {
         edit = posted;
         saved = edit.save(config).await.map(|is_draft| is_draft.then_some(request.now));
-    } else if let Some(text) = other_text(config).await? {
-        edit.text = text;
-        edit.is_beside_draft = true;
+    } else if let Some(other) = other_edit(config).await? {
+        edit = other;
     } else if let Some(draft) = drafts.draft {
         edit.text = draft.text;
         edit.etag = draft.based_on.unwrap_or_default();

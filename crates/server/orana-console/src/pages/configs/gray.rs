@@ -46,7 +46,7 @@ struct EditButton<'a> {
 }
 
 impl OpenConfig<'_> {
-    fn release(&self) -> Option<&GrayRelease> {
+    pub(super) fn release(&self) -> Option<&GrayRelease> {
         self.stored.as_ref()?.gray.as_ref()
     }
 
@@ -107,15 +107,8 @@ impl GrayTemplate<'_> {
 
 /// The text that a form has sent, or else that of the open release, or else the user's draft.
 async fn gray_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
-    if let Some(edit) = Edit::posted(config) {
+    if let Some(edit) = Edit::posted(config).or_else(|| Edit::of_gray_release(config)) {
         return Ok(Some(edit));
-    }
-    if let Some(text) = config.gray_text() {
-        return Ok(Some(Edit {
-            text: text.to_owned(),
-            etag: config.etag().to_owned(),
-            is_beside_draft: true,
-        }));
     }
     let drafts = config.request.call_quietly(&GetDraft { config: config.path() }).await?;
     Ok(drafts.draft.map(|draft| Edit {

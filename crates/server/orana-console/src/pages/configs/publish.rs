@@ -178,16 +178,22 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         .await
 }
 
-/// The text of the editor, merged with what others have published since.
+/// The text of the editor.
 pub(super) async fn review_edit(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
-    let Some(mut edit) = Edit::posted(config) else {
+    let Some(edit) = Edit::posted(config) else {
         return PageAnswer::redirect(config.link_to("edit"));
     };
     if !request.is_confirmed() {
         // Cancel leads back to the draft. The editor itself says why a text cannot be one.
         let _ = edit.save(config).await;
     }
+    merge_and_review(config, edit).await
+}
+
+/// Merges the text with what others have published since its base.
+async fn merge_and_review(config: &OpenConfig<'_>, mut edit: Edit) -> PageResult {
+    let request = config.request;
     let is_merged = edit.etag != config.etag();
     if is_merged && config.stored.is_some() {
         let base = merge::base_text(config, &edit.etag).await?;
@@ -215,13 +221,8 @@ pub(super) async fn review_gray(config: &OpenConfig<'_>) -> PageResult {
         return review_edit(config).await;
     }
     // A confirmation comes with the text that the review has shown.
-    let Some(text) = config.gray_text().filter(|_| !config.request.is_confirmed()) else {
+    let Some(edit) = Edit::of_gray_release(config).filter(|_| !config.request.is_confirmed()) else {
         return PageAnswer::redirect(config.link_to("gray"));
     };
-    let edit = Edit {
-        text: text.to_owned(),
-        etag: config.etag().to_owned(),
-        is_beside_draft: true,
-    };
-    review(config, &edit, false).await
+    merge_and_review(config, edit).await
 }
