@@ -9,6 +9,9 @@ use orana_core::escape_control;
 
 use crate::failure::{CommandError, FailureKind};
 
+/// The codes of the findings that need a confirmation.
+const RISKY_FINDINGS: &[&str] = &["unknown-method", "invalid-syntax", "invalid-text", "ends-gray-release"];
+
 /// The option `--yes`. Subcommands inherit it.
 #[derive(Args, Default)]
 pub(crate) struct ConfirmationArgs {
@@ -37,7 +40,7 @@ impl ConfirmationArgs {
         }
     }
 
-    /// Asks if the change cuts off consumers, names a method that no provider has, or has a text with an error.
+    /// Asks if the change cuts off consumers, or has a risky finding.
     /// `dry_run` plans the change; with `--yes` it is not called.
     pub(crate) fn ask_if_risky(
         &self,
@@ -65,8 +68,10 @@ fn risks(plan: &ChangeResult) -> Vec<String> {
             count => format!("this leaves {count} consumers without a provider: {names}"),
         });
     }
-    let is_risk = |code: &str| matches!(code, "unknown-method" | "invalid-syntax" | "invalid-text");
-    let findings = plan.findings.iter().filter(|finding| is_risk(&finding.code));
+    let findings = plan
+        .findings
+        .iter()
+        .filter(|finding| RISKY_FINDINGS.contains(&&*finding.code));
     risks.extend(findings.map(|finding| finding.text.clone()));
     risks
 }

@@ -282,9 +282,12 @@ impl Model {
                 }
             }
             Operation::Undo { config } => {
-                let history = &mut self.config(config).history;
-                let before = history.iter().nth_back(1).cloned().flatten();
-                history.push(before);
+                let config = self.config(config);
+                let before = config.history.iter().nth_back(1).cloned().flatten();
+                if before.is_none() {
+                    config.gray = None;
+                }
+                config.history.push(before);
             }
             Operation::StartGray {
                 config,

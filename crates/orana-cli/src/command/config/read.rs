@@ -64,6 +64,10 @@ impl GetArgs {
                 let message = format!("`{}` has no gray release", self.name.key());
                 Err(CommandError::new(FailureKind::NotFound, message))
             }
+            Some(_) if stored.text.is_empty() => {
+                let message = format!("`{}` has only a gray release; `--gray` shows its text", self.name.key());
+                Err(CommandError::new(FailureKind::NotFound, message))
+            }
             _ => print_text(&stored.text),
         }
     }

@@ -200,7 +200,6 @@ configs-check-valid = The text is valid { $syntax }
 configs-check-newest = Version { $version } is still the newest
 configs-check-no-gray = No gray release is open
 configs-check-is-gray = The gray release ends. Its clients have this text already
-configs-check-ends-gray = This ends the open gray release, and its text is lost
 configs-check-attribute = { $name } will be “{ $value }”
 configs-check-cleared = { $name } will be empty
 configs-revert-after = Undo automatically
@@ -267,3 +266,8 @@ configs-gray-hint = All other clients get the live version.
 configs-gray-accept-nobody = Go on although no running client will receive it. It waits for clients that start later.
 configs-gray-stop-title = Stop the gray release of { $key } in
 configs-gray-stop-hint = Its clients get the live version again. The gray text is not kept.
+
+## Findings of a write
+
+message-ends-gray-release = This ends the gray release of <code>{ $key }</code>. An undo does not bring it back.
+message-gray-release-stays = The gray release of <code>{ $key }</code> stays, so its clients do not get this change.

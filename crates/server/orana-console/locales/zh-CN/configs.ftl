@@ -167,7 +167,6 @@ configs-check-valid = 内容是有效的 { $syntax }
 configs-check-newest = 版本 { $version } 仍是最新版本
 configs-check-no-gray = 没有进行中的灰度发布
 configs-check-is-gray = 灰度发布将结束，灰度客户端已持有此内容
-configs-check-ends-gray = 进行中的灰度发布将结束，其内容不会保留
 configs-check-attribute = { $name }将设为“{ $value }”
 configs-check-cleared = { $name }将被清空
 configs-revert-after = 自动撤销
@@ -225,3 +224,8 @@ configs-gray-hint = 其他客户端使用当前生效的版本。
 configs-gray-accept-nobody = 没有运行中的客户端会收到，仍要继续。之后启动的客户端将会收到。
 configs-gray-stop-title = 停止 { $key } 的灰度
 configs-gray-stop-hint = 灰度客户端将重新获取当前版本，灰度内容不会保留。
+
+## Findings of a write
+
+message-ends-gray-release = 这会结束 <code>{ $key }</code> 的灰度发布，撤销也无法恢复。
+message-gray-release-stays = <code>{ $key }</code> 的灰度发布仍会保留，灰度客户端不会收到此变更。

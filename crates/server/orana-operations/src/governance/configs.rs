@@ -12,10 +12,9 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{CurrentText, Message, Problem, ProblemCode, TextList, message};
 use orana_catalog::{Access, CatalogError, Config, ConfigId, Snapshot, Version, check_rights};
 
-use super::gray::{self, gray_write};
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::{describe_current, etag, text_of, unified_diff};
-use super::{describe_config_id, validation};
+use super::{describe_config_id, gray, validation};
 use crate::masking::{mask_text, sees_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
@@ -120,10 +119,7 @@ fn add_deletion(change: &mut PlannedChange, config: &Config) -> OperationResult<
         return Err(missing(&config.id));
     }
     change.writes.push(PlannedWrite::new(config, None));
-    for release in &config.gray {
-        let ending = gray_write(&config.id, release.audience.clone(), None);
-        change.gray_writes.push(ending);
-    }
+    change.end_all_releases(config);
     Ok(())
 }
 

@@ -5,6 +5,7 @@
 //! address of a proxy. Operators also see the address of the connection, so that one is translated here.
 //! A text for a tag is no gray release in this sense: Nacos clients publish it, and it is meant to stay.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -73,7 +74,7 @@ pub(super) fn describe_release(state: &State, config: &Config, release: &GrayRel
     described
 }
 
-pub(super) fn gray_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> ConfigWrite {
+fn gray_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> ConfigWrite {
     ConfigWrite {
         id: id.clone(),
         audience: Some(audience),
@@ -93,6 +94,38 @@ impl PlannedChange {
     /// The clients of a gray release would otherwise keep its text.
     pub(super) fn end_gray_release(&mut self, config: &Config) {
         self.gray_writes.extend(endings(config));
+    }
+
+    /// For a deletion, which also ends the texts for tags.
+    pub(super) fn end_all_releases(&mut self, config: &Config) {
+        for release in &config.gray {
+            self.gray_writes
+                .push(gray_write(&config.id, release.audience.clone(), None));
+        }
+    }
+
+    /// Warns of each gray release that the change ends, and of each whose clients it does not reach.
+    pub(super) fn report_gray_releases(&mut self, state: &State) -> OperationResult<()> {
+        let mut ended = BTreeSet::new();
+        for write in &self.gray_writes {
+            if write.audience.as_ref().is_some_and(is_gray) && ended.insert(&write.id) {
+                self.warnings.push(message!(
+                    "ends-gray-release",
+                    "this ends the gray release of `{key}`, and an undo does not bring it back",
+                    key = write.id.shown_key()
+                ));
+            }
+        }
+        for write in &self.writes {
+            if !ended.contains(&write.id) && open_release(&Config::read(state, &write.id)?).is_some() {
+                self.warnings.push(message!(
+                    "gray-release-stays",
+                    "the gray release of `{key}` stays, so its clients do not get this change",
+                    key = write.id.shown_key()
+                ));
+            }
+        }
+        Ok(())
     }
 }
 

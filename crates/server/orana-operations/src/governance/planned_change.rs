@@ -194,6 +194,7 @@ impl Operations {
             check_rights(&snapshot.state, &snapshot.services, caller, &write.id, Access::Write)?;
         }
         change.validate()?;
+        change.report_gray_releases(&snapshot.state)?;
         let mut plan = ConfigPlan::default();
         change.add_to(&mut plan, &snapshot.state, &snapshot.services, Author::Client(caller))?;
         let effect = self.find_effect(&snapshot, caller, &mut change, options).await?;

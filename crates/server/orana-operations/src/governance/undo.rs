@@ -55,7 +55,7 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
             "this change has written no text, or its versions are no longer kept"
         )));
     }
-    let mut writes = Vec::new();
+    let mut change = PlannedChange::new("undo", &entry.note.subject, Vec::new());
     for made in &recorded {
         if made.was_binary {
             return Err(OperationError::conflict(message!(
@@ -72,9 +72,11 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
                 key = made.id.shown_key()
             )));
         };
-        writes.push(PlannedWrite::new(&present, after));
+        if after.is_none() {
+            change.end_all_releases(&present);
+        }
+        change.writes.push(PlannedWrite::new(&present, after));
     }
-    let mut change = PlannedChange::new("undo", &entry.note.subject, writes);
     change.restores_versions = true;
     let timers = Timer::all(state, REVERTS)
         .into_iter()

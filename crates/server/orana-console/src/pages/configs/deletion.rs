@@ -8,7 +8,7 @@ use crate::html::Html;
 use crate::page::{PageResult, Review};
 use crate::pages::changes::Preview;
 use crate::request::PageRequest;
-use crate::ui::{self, Level};
+use crate::ui;
 
 #[derive(Template)]
 #[template(path = "configs/deletion.html")]
@@ -38,7 +38,6 @@ pub(super) async fn review_one(config: &OpenConfig<'_>) -> PageResult {
     config.hold_back_if_changed(&mut preview);
     if config.gray_text().is_some() {
         preview.is_empty = false;
-        preview.add_check(Level::Warn, request.say("configs-check-ends-gray"));
     }
     let mut fields = vec![request.hidden_field("etag", config.etag())];
     let count = config.stored.as_ref().map_or(0, |stored| stored.listeners.len());

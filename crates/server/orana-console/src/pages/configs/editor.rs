@@ -142,7 +142,7 @@ async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
         ..edit.to_write(config)
     };
     let syntax = write.format.as_deref().unwrap_or(config.syntax());
-    let findings = match &config.stored {
+    let mut findings = match &config.stored {
         _ if edit.text.is_empty() => return Html::default(),
         // A dry run does not look at a text that stays the same.
         Some(stored) if stored.text == edit.text && write.format.is_none() => stored.findings.clone(),
@@ -151,6 +151,8 @@ async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
             Err(problem) => vec![problem.cause.map_or(Message::from(problem.detail), |cause| *cause)],
         },
     };
+    // That is no fault of the text. The review says it.
+    findings.retain(|finding| finding.code != "ends-gray-release");
     content::syntax_status(request, syntax, &findings)
 }
 

@@ -9,7 +9,7 @@ use crate::link::Link;
 use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
 use crate::pages::changes::{self, Preview};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui::{self, Level};
+use crate::ui;
 
 /// The difference is below the table, and should be in sight.
 const PAGE_SIZE: u32 = 10;
@@ -128,9 +128,6 @@ pub(super) async fn review_restore(config: &OpenConfig<'_>) -> PageResult {
     };
     let mut preview = Preview::of(request, request.call_quietly(&restore(true)).await).await?;
     config.hold_back_if_changed(&mut preview);
-    if config.gray_text().is_some() {
-        preview.add_check(Level::Warn, request.say("configs-check-ends-gray"));
-    }
     let (title, confirm) = match config.stored {
         Some(_) => (request.say("configs-roll-back-title"), request.say("configs-roll-back")),
         None => (request.say("configs-restore-title"), request.say("configs-restore")),

@@ -104,7 +104,8 @@ fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview,
     }
     match config.gray_text() {
         Some(gray) if gray == write.text => preview.add_check(Level::Ok, request.say("configs-check-is-gray")),
-        Some(_) => preview.add_check(Level::Warn, request.say("configs-check-ends-gray")),
+        // The dry run has a finding for this.
+        Some(_) => {}
         None => preview.add_check(Level::Ok, request.say("configs-check-no-gray")),
     }
     check_attributes(config, write, preview);
@@ -124,7 +125,12 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         dry_run: true,
         ..write.clone()
     };
-    let tried = request.call_quietly(&dry_run).await.map(|written| written.change);
+    let mut tried = request.call_quietly(&dry_run).await.map(|written| written.change);
+    let is_gray_text = config.gray_text() == Some(edit.text.as_str());
+    if is_gray_text && let Ok(change) = &mut tried {
+        // Nothing is lost, which a check of its own says.
+        change.findings.retain(|finding| finding.code != "ends-gray-release");
+    }
     let has_findings = tried.as_ref().is_ok_and(|change| {
         let mut codes = change.findings.iter().map(|finding| &finding.code);
         codes.any(|code| code.contains("syntax"))
@@ -135,7 +141,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         preview.preface = Html::of(&PublishPart::Merged { request, heading });
         preview.is_held_back = true;
     }
-    if config.gray_text() == Some(edit.text.as_str()) {
+    if is_gray_text {
         preview.receivers.retain(|listener| !listener.gray);
     }
     add_checks(config, &write, &mut preview, has_findings);

@@ -1,0 +1,69 @@
+//! Writes that would lose something say so first.
+
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use orana_tests::admin_client::{AdminClient, ensure_fields};
+use orana_tests::frontends::FrontendCluster;
+use orana_tests::{paths, run_scenario, tier};
+use serde_json::json;
+
+const CONFIG: &str = "configs/public/G/pay.properties";
+
+/// Runs `orana`, and checks its exit code and a part of its standard error.
+fn ensure_outcome(api: &AdminClient, arguments: &str, code: i32, note: &str) -> Result<()> {
+    let output = Command::new(paths::orana_binary()?)
+        .args(arguments.split(' '))
+        .args(["--server", &format!("127.0.0.1:{}", api.port)])
+        .env_remove("ORANA_BIN")
+        .output()?;
+    let notes = String::from_utf8(output.stderr)?;
+    ensure!(
+        output.status.code() == Some(code) && notes.contains(note),
+        "orana {arguments}: {}: {notes}",
+        output.status
+    );
+    Ok(())
+}
+
+/// Returns the id of the change.
+fn write(api: &AdminClient, text: &str) -> Result<String> {
+    let (status, _) = api.request(&format!("GET /v1/{CONFIG}"), "")?;
+    let condition = if status == 200 { "if_match" } else { "if_none_match" };
+    let (_, written) = api.request(&format!("PUT /v1/{CONFIG}?{condition}=*"), text)?;
+    Ok(written["id"].as_str().context("nothing was written")?.to_owned())
+}
+
+#[tier(basic)]
+fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
+    run_scenario("safeguards-gray", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let release = || api.expect(200, &format!("PUT /v1/{CONFIG}/gray?addresses=10.1.0.1"), "a=gray");
+        let created = write(&api, "a=1")?;
+        let changed = write(&api, "a=2")?;
+        release()?;
+        ensure_outcome(
+            &api,
+            &format!("undo {changed}"),
+            0,
+            "its clients do not get this change",
+        )?;
+
+        let file = scenario.dir().join("text");
+        std::fs::write(&file, "a=1")?;
+        let put = format!("config put G/pay.properties --file {}", file.display());
+        let undo = format!("undo {created}");
+        for command in [&put, &undo] {
+            release()?;
+            ensure_outcome(&api, command, 1, "ends the gray release")?;
+            ensure_fields(&api.get(CONFIG)?, json!({"text": "a=1", "gray_text": "a=gray"}))?;
+            ensure_outcome(&api, &format!("{command} --yes"), 0, "ends the gray release")?;
+            api.expect(404, &format!("DELETE /v1/{CONFIG}/gray"), "")?;
+        }
+        api.expect(404, &format!("GET /v1/{CONFIG}"), "")?;
+
+        release()?;
+        ensure_outcome(&api, "config get G/pay.properties", 3, "`--gray` shows its text")
+    });
+}
