@@ -10,7 +10,13 @@ use orana_core::escape_control;
 use crate::failure::{CommandError, FailureKind};
 
 /// The codes of the findings that need a confirmation.
-const RISKY_FINDINGS: &[&str] = &["unknown-method", "invalid-syntax", "invalid-text", "ends-gray-release"];
+const RISKY_FINDINGS: &[&str] = &[
+    "unknown-method",
+    "invalid-syntax",
+    "invalid-text",
+    "ends-gray-release",
+    "adds-mask",
+];
 
 /// The option `--yes`. Subcommands inherit it.
 #[derive(Args, Default)]

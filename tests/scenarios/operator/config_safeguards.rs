@@ -67,3 +67,23 @@ fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
         ensure_outcome(&api, "config get G/pay.properties", 3, "`--gray` shows its text")
     });
 }
+
+#[tier(basic)]
+fn a_masked_text_is_not_published_without_a_question() {
+    run_scenario("safeguards-mask", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        write(&api, "a=1\npassword=sesame\n")?;
+        let masked = api.get(CONFIG)?["masked_text"].clone();
+        let file = scenario.dir().join("text");
+        std::fs::write(&file, masked.as_str().context("nothing is masked")?)?;
+        let put = format!("config put G/pay.properties --file {}", file.display());
+        ensure_outcome(&api, &put, 1, "line 2 of `pay.properties` has the mask")?;
+        ensure_fields(&api.get(CONFIG)?, json!({"text": "a=1\npassword=sesame\n"}))?;
+
+        api.command(&format!("{put} --yes"))?;
+        ensure_outcome(&api, "config get G/pay.properties", 0, "do not publish this text")?;
+        std::fs::write(&file, "a=2\npassword=******\n")?;
+        api.command(&put).map(drop)
+    });
+}

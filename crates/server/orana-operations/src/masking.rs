@@ -1,10 +1,12 @@
 //! Hides passwords and keys from viewers.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 
 use orana_access::{Caller, Role};
+pub(crate) use orana_api::MASK;
+use orana_api::{Message, masked_lines, message};
 
-pub(crate) const MASK: &str = "******";
 const SECRET_WORDS: [&str; 18] = [
     "authorization",
     "password",
@@ -118,6 +120,18 @@ pub(crate) fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
         }
     }
     masked.into()
+}
+
+/// The finding for a write that adds the mask. Its text was probably read as a viewer.
+pub(crate) fn find_added_mask(key: &str, before: &str, after: &str) -> Option<Message> {
+    let known: HashSet<&str> = masked_lines(before).map(|(_, line)| line).collect();
+    let (number, _) = masked_lines(after).find(|(_, line)| !known.contains(line))?;
+    Some(message!(
+        "adds-mask",
+        "line {line} of `{key}` has the mask that viewers see in place of a secret; clients would get the mask",
+        line = number,
+        key = key
+    ))
 }
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ pub mod imports;
 pub mod instance_details;
 pub mod instances;
 pub mod journal;
+mod mask;
 mod message;
 pub mod monitor;
 pub mod namespaces;
@@ -46,6 +47,7 @@ pub mod tree;
 
 pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues, RequestInput, encode_segment};
 pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};
+pub use mask::{MASK, masked_lines};
 pub use message::Message;
 pub use problem::{CurrentText, ExplainProblem, Problem, ProblemAdvice, ProblemCode, TextError};
 pub use values::{InvalidTime, PointInTime, Protocol, Side, TextList, TimeSpan, Written, parse_term};

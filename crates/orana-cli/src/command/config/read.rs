@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{DiffVersions, GetConfig, GetVersion, ListListeners, ListVersions};
+use orana_api::{MASK, MAX_PAGE_SIZE, masked_lines};
 
 use super::name::{NameArgs, TextScope};
 use super::write::read_text;
@@ -38,6 +38,11 @@ pub(in crate::command) struct DiffArgs {
 
 /// A terminal gets no control characters. Anything else gets the exact bytes.
 fn print_text(text: &str) -> Result<(), CommandError> {
+    if let Some((number, _)) = masked_lines(text).next() {
+        print::note(format_args!(
+            "warning: line {number} has `{MASK}` in place of a secret, as viewers see it; do not publish this text"
+        ));
+    }
     if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
         print::text(&text.replace("\r\n", "\n"))
     } else {

@@ -21,10 +21,11 @@ use orana_state::State;
 
 use super::configs::next_version;
 use super::planned_change::PlannedChange;
-use super::versions::{describe_current, etag};
+use super::versions::{describe_current, etag, text_of};
 use super::{describe_config_id, validation};
 use crate::audit::unless_empty;
 use crate::inventory::describe_frontend;
+use crate::masking::{find_added_mask, sees_secrets};
 use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -283,6 +284,13 @@ impl Operations {
         let version = next_version(config.version(), request.text);
         let mut findings = validation::check_version(&id, &version)?;
         findings.extend(unmatched_selectors(&audience, &receivers));
+        if sees_secrets(caller) {
+            findings.extend(find_added_mask(
+                &id.shown_key(),
+                text_of(config.version()),
+                &version.text,
+            ));
+        }
 
         let replaced = config.gray_like(&audience).map(|release| &release.audience);
         let mut writes = endings(&config);

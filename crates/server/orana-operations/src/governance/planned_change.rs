@@ -18,7 +18,7 @@ use super::versions::{etag, text_of, unified_diff};
 use super::{clauses, describe_config_id, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::{REVERTS, Timer};
 use crate::inventory::visible_services;
-use crate::masking::sees_secrets;
+use crate::masking::{find_added_mask, sees_secrets};
 use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -82,6 +82,14 @@ impl PlannedWrite {
             (Some(before), Some(after)) => !before.has_same_content(after),
             (before, after) => before.is_some() || after.is_some(),
         }
+    }
+
+    fn added_mask(&self) -> Option<Message> {
+        find_added_mask(
+            &self.id.shown_key(),
+            text_of(self.before.as_ref()),
+            text_of(self.after.as_ref()),
+        )
     }
 
     /// Whether a provider no longer gets a weight from this rule.
@@ -189,6 +197,9 @@ impl Operations {
         // A viewer could otherwise guess a masked value, by trying texts until nothing changes.
         if sees_secrets(caller) {
             change.writes.retain(PlannedWrite::changes_anything);
+            change
+                .warnings
+                .extend(change.writes.iter().filter_map(PlannedWrite::added_mask));
         }
         for write in &change.writes {
             check_rights(&snapshot.state, &snapshot.services, caller, &write.id, Access::Write)?;
