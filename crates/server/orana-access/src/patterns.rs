@@ -119,6 +119,11 @@ impl AccessPatterns {
         self.is_empty() || self.set("").is_some_and(|set| set.permit(namespace, path))
     }
 
+    /// Whether any place of this namespace may be changed.
+    pub fn permit_writing_in(&self, namespace: &str) -> bool {
+        self.is_empty() || self.set("").is_some_and(|set| set.include_namespace(namespace))
+    }
+
     /// Whether the place may be read.
     pub fn permit_reading(&self, namespace: &str, path: &str) -> bool {
         self.is_empty() || self.sets().any(|set| set.permit(namespace, path))

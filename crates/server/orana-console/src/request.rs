@@ -116,8 +116,23 @@ impl PageRequest {
         self.action() == "confirm"
     }
 
-    pub(crate) fn may_operate(&self) -> bool {
+    /// Whether the role allows changes. Grants may still limit them.
+    pub(crate) fn is_operator(&self) -> bool {
         self.session.role >= Some(Role::Operator)
+    }
+
+    /// Whether the user may change something in the namespace of the page.
+    pub(crate) fn may_operate(&self) -> bool {
+        self.may_operate_in(&self.namespace)
+    }
+
+    /// This only decides what a page offers. The API checks each change.
+    pub(crate) fn may_operate_in(&self, namespace: &str) -> bool {
+        let is_read_only = self
+            .namespaces
+            .iter()
+            .any(|known| known.id == namespace && known.read_only);
+        self.is_operator() && !is_read_only
     }
 }
 

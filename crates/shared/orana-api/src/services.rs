@@ -210,6 +210,9 @@ pub struct Namespace {
     pub instances: usize,
     /// The number of its configurations and rules.
     pub configs: usize,
+    /// Whether the role or the grants of the caller allow no change in it.
+    #[serde(default)]
+    pub read_only: bool,
 }
 
 list_request! {

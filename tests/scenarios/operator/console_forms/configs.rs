@@ -1,7 +1,7 @@
 //! The pages of configurations and changes without JavaScript, compared with what Nacos clients get.
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields};
+use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
 use orana_tests::frontends::FrontendCluster;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
@@ -225,5 +225,31 @@ fn a_gray_text_is_merged_with_what_was_written_since_its_start() {
             &api.get(&PAGE[1..])?,
             json!({"text": "a: gray\nb: 1\nd: hotfix\n", "gray": null}),
         )
+    });
+}
+
+#[tier(basic)]
+fn an_operator_is_offered_no_change_in_a_namespace_that_it_may_only_read() {
+    run_scenario("console-config-read-only", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let port = cluster.ports[0].http;
+        let root = AdminClient::new(port).set_up(&cluster.members.server(0).data())?;
+        root.expect(201, "POST /v1/namespaces", json!({"id": "dev"}))?;
+        let patterns = ["namespace:dev", "read:namespace:public"];
+        let user = json!({"name": "bob", "password": PASSWORD, "role": "operator", "patterns": patterns});
+        root.expect(201, "POST /v1/users", user)?;
+        let mut browser = Browser::new(port);
+        browser.submit("/login", "log_in", &[("name", "bob"), ("password", PASSWORD)])?;
+
+        for (page, may_write) in [("/configs/dev/G/pay.yaml", true), (PAGE, false)] {
+            root.expect(201, &format!("PUT /v1{page}?if_none_match=*"), "a: 1")?;
+            root.expect(200, &format!("PUT /v1{page}/gray?addresses=10.1.0.1"), "a: 2")?;
+            for (tab, action) in [("", "/edit"), ("", "/delete"), ("/gray", "/gray/stop")] {
+                browser.open(&format!("{page}{tab}"))?.shows(&["pay.yaml"])?;
+                let is_offered = browser.html.contains(&format!("{page}{action}"));
+                ensure!(is_offered == may_write, "{page}{action}: {}", browser.html);
+            }
+        }
+        Ok(())
     });
 }

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use orana_access::{Caller, random_text};
+use orana_access::{Caller, Role, random_text};
 use orana_api::message;
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
 use orana_api::service_id::ServiceIdParts;
@@ -111,11 +111,15 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
         if !is_granted && services.is_empty() && (!caller.may_use_namespace(&namespace.id) || count_configs() == 0) {
             continue;
         }
+        let may_write = caller
+            .patterns()
+            .is_none_or(|patterns| patterns.permit_writing_in(&namespace.id));
         let mut row = api::Namespace {
             id: namespace.id.clone(),
             name: name_of(&namespace).to_owned(),
             description: namespace.label.clone().unwrap_or_default().description,
             services: services.len(),
+            read_only: caller.role() < Some(Role::Operator) || !may_write,
             ..api::Namespace::default()
         };
         if !is_brief {

@@ -198,7 +198,7 @@ impl Preview {
         } else {
             request.record(change);
         }
-        if self.is_empty || !request.may_operate() {
+        if self.is_empty || !request.is_operator() {
             review.confirm = None;
         }
         review.asks_reason = review.confirm.is_some();

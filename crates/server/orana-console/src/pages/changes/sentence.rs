@@ -201,7 +201,8 @@ pub(super) fn reason(request: &PageRequest, entry: &AuditEntry) -> Html {
 
 /// The review that reverses an entry and leads back to this page; `None` if there is none for this user.
 pub(super) fn undo_link(request: &PageRequest, entry: &AuditEntry) -> Option<Link> {
-    if !request.may_operate() || entry.result == AuditResult::Refused {
+    let may_write = request.is_operator() && entry.namespaces.iter().all(|id| request.may_operate_in(id));
+    if !may_write || entry.result == AuditResult::Refused {
         return None;
     }
     let review = if entry.action == "drain" {

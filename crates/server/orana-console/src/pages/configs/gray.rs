@@ -243,7 +243,7 @@ pub(super) async fn review_stop(config: &OpenConfig<'_>) -> PageResult {
             .with("key", &config.name.key)
             .html(),
         subtitle: request.say("configs-gray-stop-hint").html(),
-        confirm: Some(request.say("configs-gray-stop").html()),
+        confirm: request.may_operate().then(|| request.say("configs-gray-stop").html()),
         back: config.link_to("gray"),
         width: ReviewWidth::Wide,
         ..Review::default()

@@ -128,13 +128,13 @@ impl ComparisonTemplate<'_> {
         let request = self.request;
         let forward = (&request.namespace, &self.with);
         let backward = (&self.with, &request.namespace);
-        let directions = match config.state {
-            _ if !request.may_operate() => Vec::new(),
+        let mut directions = match config.state {
             ComparisonState::Different => vec![forward, backward],
             ComparisonState::OnlyFirst => vec![forward],
             ComparisonState::OnlySecond => vec![backward],
             ComparisonState::Same => Vec::new(),
         };
+        directions.retain(|(_, target)| request.may_operate_in(target));
         let links = directions.into_iter().map(|(from, to)| {
             let link = Link::new("/transfer/clone").with("namespace", from).with("to", to);
             let label = request

@@ -76,7 +76,7 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
             });
             review.subtitle = request.say("export-hint").html();
             let label = request.say("export-button").count(exported.configs.len());
-            review.confirm = request.may_operate().then(|| label.html());
+            review.confirm = request.is_operator().then(|| label.html());
         }
         Err(problem) => review.problem = Some(problem),
     }

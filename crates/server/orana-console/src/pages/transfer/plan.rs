@@ -212,7 +212,7 @@ impl PlanReview {
             review: &self,
             policies: &POLICIES,
         };
-        let can_write = request.may_operate() && plan.count(TransferStatus::Same) < plan.configs.len();
+        let can_write = request.is_operator() && plan.count(TransferStatus::Same) < plan.configs.len();
         let verdict = template.variants(|policy| template.verdict(policy));
         let review = Review {
             title: self.title.clone(),
