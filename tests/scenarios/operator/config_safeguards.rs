@@ -87,3 +87,21 @@ fn a_masked_text_is_not_published_without_a_question() {
         api.command(&put).map(drop)
     });
 }
+
+#[tier(basic)]
+fn a_deletion_and_a_second_undo_are_called_by_their_names() {
+    run_scenario("safeguards-words", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        write(&api, "a=1")?;
+        let output = api.command("config delete G/pay.properties")?;
+        let (_, undo) = output
+            .split_once("deleted; undo it with `orana ")
+            .context(output.clone())?;
+        let undo = undo.trim_end().trim_end_matches('`');
+        api.command(undo)?;
+        ensure_outcome(&api, undo, 1, "already undone")?;
+        write(&api, "a=2")?;
+        ensure_outcome(&api, undo, 1, "changed again")
+    });
+}

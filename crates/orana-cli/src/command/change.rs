@@ -106,7 +106,7 @@ impl IntentCommand {
             };
             self.confirmation.ask_if_risky(|| client.send(&dry_run))?;
         }
-        report(client, &client.send(&request)?)
+        report(client, &client.send(&request)?, "published")
     }
 }
 
@@ -145,7 +145,7 @@ impl UndoCommand {
             };
             self.confirmation.ask_if_risky(|| self.client.send(&dry_run))?;
         }
-        report(&self.client, &self.client.send(&request)?)
+        report(&self.client, &self.client.send(&request)?, "published")
     }
 }
 
@@ -169,8 +169,8 @@ fn set_value(request: &mut ApplyIntent, value: &str) -> Result<(), CommandError>
     Ok(())
 }
 
-/// Prints the warnings and the differences of a change, its effect, and how to undo it.
-pub(super) fn report(client: &OperatorArgs, change: &ChangeResult) -> Result<(), CommandError> {
+/// Prints the warnings and the differences of a change, its effect, and how to undo it. `outcome` says what was done.
+pub(super) fn report(client: &OperatorArgs, change: &ChangeResult, outcome: &str) -> Result<(), CommandError> {
     for warning in &change.warnings {
         print::note(format_args!("warning: {warning}"));
     }
@@ -180,10 +180,10 @@ pub(super) fn report(client: &OperatorArgs, change: &ChangeResult) -> Result<(),
     for write in &change.writes {
         print::diff(&format!("--- {}\n{}", write.name.key, write.diff))?;
     }
-    print::text(&describe(change))
+    print::text(&describe(change, outcome))
 }
 
-fn describe(change: &ChangeResult) -> String {
+fn describe(change: &ChangeResult, outcome: &str) -> String {
     let mut lines = Vec::new();
     if let Some(effect) = &change.effect {
         let consumers = &effect.consumers;
@@ -203,7 +203,7 @@ fn describe(change: &ChangeResult) -> String {
         }
     }
     lines.push(match &change.id {
-        Some(id) => format!("published; undo it with `orana undo {id}`"),
+        Some(id) => format!("{outcome}; undo it with `orana undo {id}`"),
         None => "nothing was written".to_owned(),
     });
     lines.join("\n")

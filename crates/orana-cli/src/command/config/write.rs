@@ -99,16 +99,17 @@ impl ChangeArgs {
     fn apply(
         &self,
         scope: &TextScope<'_>,
+        outcome: &str,
         send: impl Fn(bool) -> Result<ChangeResult, CommandError>,
     ) -> Result<(), CommandError> {
         if !self.dry_run {
             self.confirmation.ask_if_risky(|| send(true))?;
         }
-        report(scope.client, &send(self.dry_run)?)
+        report(scope.client, &send(self.dry_run)?, outcome)
     }
 
     fn publish(&self, scope: &TextScope<'_>, write: &PutConfig) -> Result<(), CommandError> {
-        self.apply(scope, |dry_run| {
+        self.apply(scope, "published", |dry_run| {
             let request = PutConfig {
                 dry_run,
                 reason: self.reason.clone(),
@@ -197,7 +198,7 @@ impl EditArgs {
 impl RollbackArgs {
     pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
         let config = scope.find(&self.name)?;
-        self.change.apply(scope, |dry_run| {
+        self.change.apply(scope, "published", |dry_run| {
             scope.client.send(&RestoreVersion {
                 config: config.clone(),
                 number: self.version,
@@ -220,7 +221,7 @@ impl DeleteArgs {
             };
             self.change.confirmation.ask(&risk)?;
         }
-        self.change.apply(scope, |dry_run| {
+        self.change.apply(scope, "deleted", |dry_run| {
             scope.client.send(&DeleteConfig {
                 config: config.clone(),
                 if_match: Some(stored.etag.clone()),

@@ -144,3 +144,4 @@ changes-id = ID
 changes-did-enable-rule = <b>{ $user }</b> switched on { $subject }
 changes-did-disable-rule = <b>{ $user }</b> switched off { $subject }
 changes-did-create-config = <b>{ $user }</b> created { $subject }
+message-undo-already-undone = This change is already undone.

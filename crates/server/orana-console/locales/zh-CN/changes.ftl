@@ -126,3 +126,4 @@ changes-id = ID
 changes-did-enable-rule = <b>{ $user }</b> 启用了 { $subject }
 changes-did-disable-rule = <b>{ $user }</b> 停用了 { $subject }
 changes-did-create-config = <b>{ $user }</b> 创建了 { $subject }
+message-undo-already-undone = 此变更已被撤销。

@@ -24,13 +24,26 @@ pub(super) fn find_change(state: &State, id: Zxid) -> OperationResult<AuditEntry
     state.audit_entry(id).ok_or_else(|| unknown_change(id.0))
 }
 
+fn is_same(one: Option<&Version>, other: Option<&Version>) -> bool {
+    match (one, other) {
+        (Some(one), Some(other)) => one.has_same_content(other),
+        (one, other) => one.is_none() && other.is_none(),
+    }
+}
+
+/// Whether each configuration is as it was before the change.
+fn is_undone(state: &State, recorded: &[RecordedWrite]) -> OperationResult<bool> {
+    for made in recorded {
+        if !is_same(Config::read(state, &made.id)?.version(), made.before.as_ref()) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
 /// The version that undoes `made`: the whole previous one, or else the present rule without the items of `made`.
 fn reverse(made: &RecordedWrite, present: Option<&Version>) -> Result<Option<Version>, ChangedAgain> {
-    let is_unchanged = match (present, &made.after) {
-        (Some(present), Some(after)) => present.has_same_content(after),
-        (present, after) => present.is_none() && after.is_none(),
-    };
-    if is_unchanged {
+    if is_same(present, made.after.as_ref()) {
         return Ok(made.before.clone());
     }
     if !made.id.is_rule() {
@@ -66,6 +79,12 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
         }
         let present = Config::read(state, &made.id)?;
         let Ok(after) = reverse(made, present.version()) else {
+            if is_undone(state, &recorded)? {
+                return Err(OperationError::conflict(message!(
+                    "undo-already-undone",
+                    "this change is already undone"
+                )));
+            }
             return Err(OperationError::conflict(message!(
                 "undo-changed-again",
                 "`{key}` was changed again; undo the later changes first, or edit the text",
