@@ -356,11 +356,17 @@ impl Catalog {
 
     /// The clients of all members that follow a configuration. Leaves out members that do not answer.
     pub async fn config_listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
-        let (mut listeners, _) = self
+        let (listeners, _) = self.ask_for_listeners(config).await;
+        listeners
+    }
+
+    /// [`Catalog::config_listeners`], and the addresses of the members that did not answer.
+    pub async fn ask_for_listeners(&self, config: &ConfigId) -> (Vec<ConfigListener>, Vec<String>) {
+        let (mut listeners, silent) = self
             .ask_members::<ConfigListener>(&Question::Listeners(config.clone()))
             .await;
         listeners.sort_by_key(|listener| (listener.frontend, listener.address));
-        listeners
+        (listeners, silent)
     }
 
     /// The rows of all members, and the addresses of the members that did not answer.

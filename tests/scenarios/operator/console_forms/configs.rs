@@ -1,8 +1,11 @@
 //! The pages of configurations and changes without JavaScript, compared with what Nacos clients get.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
 use orana_tests::frontends::FrontendCluster;
+use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
 
@@ -251,5 +254,26 @@ fn an_operator_is_offered_no_change_in_a_namespace_that_it_may_only_read() {
             }
         }
         Ok(())
+    });
+}
+
+#[tier(quick)]
+fn pages_say_that_the_listeners_of_a_silent_member_are_missing() {
+    run_scenario("console-config-silent", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let etag = write(&api, "a: 1")?;
+        let mut browser = Browser::new(api.port);
+        let tab = format!("{PAGE}/listeners");
+        browser.open(&tab)?.shows(&["No client listens to the data ID"])?;
+
+        cluster.members.kill(&[2])?;
+        // The others may have to elect a leader first.
+        eventually(Duration::from_secs(60), || api.get(&PAGE[1..]).map(drop))?;
+        browser.open(&tab)?.shows(&["The list of listeners is incomplete"])?;
+        ensure!(!browser.html.contains("No client listens to the data ID"));
+        browser
+            .review_text("a: 2", &etag)?
+            .shows(&["It is not known who will receive this"])
     });
 }

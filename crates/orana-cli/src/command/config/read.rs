@@ -142,6 +142,9 @@ pub(super) fn history(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), Comm
 pub(super) fn listeners(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     let config = scope.find(name)?;
     let list = scope.client.send(&ListListeners { config })?;
+    if list.incomplete {
+        print::note("warning: the list is incomplete, because a member of the cluster does not answer");
+    }
     let rows = list.listeners.iter().map(|listener| {
         let state = match (listener.current, listener.gray) {
             (false, _) => "behind",

@@ -145,3 +145,4 @@ changes-did-enable-rule = <b>{ $user }</b> switched on { $subject }
 changes-did-disable-rule = <b>{ $user }</b> switched off { $subject }
 changes-did-create-config = <b>{ $user }</b> created { $subject }
 message-undo-already-undone = This change is already undone.
+changes-unknown-receivers = It is not known who will receive this

@@ -272,3 +272,4 @@ configs-gray-stop-hint = Its clients get the live version again. The gray text i
 message-ends-gray-release = This ends the gray release of <code>{ $key }</code>. An undo does not bring it back.
 message-gray-release-stays = The gray release of <code>{ $key }</code> stays, so its clients do not get this change.
 message-adds-mask = Line { $line } of <code>{ $key }</code> has the mask that viewers see in place of a secret. Clients would get the mask.
+configs-listeners-incomplete = The list of listeners is incomplete, because a member of the cluster does not answer.

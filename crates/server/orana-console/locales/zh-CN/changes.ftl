@@ -127,3 +127,4 @@ changes-did-enable-rule = <b>{ $user }</b> 启用了 { $subject }
 changes-did-disable-rule = <b>{ $user }</b> 停用了 { $subject }
 changes-did-create-config = <b>{ $user }</b> 创建了 { $subject }
 message-undo-already-undone = 此变更已被撤销。
+changes-unknown-receivers = 无法确定哪些客户端会收到

@@ -227,6 +227,29 @@ fn unmatched_selectors(audience: &Audience, receivers: &[ConfigListener]) -> Opt
     })
 }
 
+fn describe_each(config: &Config, listeners: Vec<orana_catalog::ConfigListener>) -> Vec<ConfigListener> {
+    let mut described = Vec::new();
+    for listener in listeners {
+        let client = listener.client.as_ref();
+        let audience = client.and_then(|client| config.release_for(client)?.audience);
+        described.push(ConfigListener {
+            frontend: describe_frontend(listener.frontend),
+            address: listener.address,
+            reported_address: client.map(|client| client.address.clone()),
+            labels: client.map(|client| client.labels.to_vec()).unwrap_or_default(),
+            current: listener.is_current,
+            gray: audience.is_some_and(is_gray),
+            tag: match audience {
+                Some(Audience::Tag(tag)) => Some(tag.clone()),
+                _ => None,
+            },
+            application: listener.label.application,
+            client_version: listener.label.version,
+        });
+    }
+    described
+}
+
 impl Operations {
     /// Lists the clients of all members that follow a configuration.
     pub async fn list_listeners(
@@ -238,33 +261,16 @@ impl Operations {
         let config = Config::read(&snapshot.state, &id)?;
         let latest = describe_current(&snapshot.state, &config)?;
         drop(snapshot);
+        let (listeners, silent_members) = self.catalog.ask_for_listeners(&id).await;
         Ok(ListenerList {
             latest,
-            listeners: self.describe_listeners(&config).await,
+            listeners: describe_each(&config, listeners),
+            incomplete: !silent_members.is_empty(),
         })
     }
 
     pub(super) async fn describe_listeners(&self, config: &Config) -> Vec<ConfigListener> {
-        let mut described = Vec::new();
-        for listener in self.catalog.config_listeners(&config.id).await {
-            let client = listener.client.as_ref();
-            let audience = client.and_then(|client| config.release_for(client)?.audience);
-            described.push(ConfigListener {
-                frontend: describe_frontend(listener.frontend),
-                address: listener.address,
-                reported_address: client.map(|client| client.address.clone()),
-                labels: client.map(|client| client.labels.to_vec()).unwrap_or_default(),
-                current: listener.is_current,
-                gray: audience.is_some_and(is_gray),
-                tag: match audience {
-                    Some(Audience::Tag(tag)) => Some(tag.clone()),
-                    _ => None,
-                },
-                application: listener.label.application,
-                client_version: listener.label.version,
-            });
-        }
-        described
+        describe_each(config, self.catalog.config_listeners(&config.id).await)
     }
 
     /// Shows a text to some Nacos clients first.

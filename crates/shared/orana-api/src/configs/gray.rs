@@ -57,6 +57,9 @@ pub struct ListenerList {
     pub latest: VersionSummary,
     /// Sorted by protocol and address.
     pub listeners: Vec<ConfigListener>,
+    /// Whether a member did not answer, so that its listeners are missing.
+    #[serde(default)]
+    pub incomplete: bool,
 }
 
 /// The listeners of a configuration by the text that they have.

@@ -35,6 +35,8 @@ pub(in crate::pages) struct Preview {
     checks: Vec<Check>,
     /// The number of configurations that are neither shown nor counted.
     hidden_writes: usize,
+    /// Whether a member did not name its listeners.
+    lacks_receivers: bool,
     effect: Html,
     cuts_off_consumers: bool,
 }
@@ -125,6 +127,10 @@ impl Preview {
                 !write.diff.is_empty() && listener.tag.is_none() && !is_known
             });
             preview.receivers.append(&mut list.listeners);
+            preview.lacks_receivers |= list.incomplete;
+        }
+        if preview.lacks_receivers {
+            preview.add_check(Level::Warn, request.say("configs-listeners-incomplete"));
         }
         preview.add_findings(request, &change.findings);
         if let Some(effect) = &change.effect {

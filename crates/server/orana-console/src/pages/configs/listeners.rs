@@ -21,6 +21,7 @@ struct ListenersTemplate<'a> {
     header: Html,
     listeners: Vec<ConfigListener>,
     hidden: usize,
+    is_incomplete: bool,
 }
 
 /// The address by which a gray release selects the client, or else that of its connection.
@@ -62,7 +63,8 @@ impl OpenConfig<'_> {
 
 pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
-    let mut listeners = request.call(&ListListeners { config: config.path() }).await?.listeners;
+    let list = request.call(&ListListeners { config: config.path() }).await?;
+    let mut listeners = list.listeners;
     // Those that are behind must not be cut off.
     listeners.sort_by_key(|listener| listener.current);
     let hidden = listeners.len().saturating_sub(MAX_ROWS);
@@ -73,6 +75,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
         header: config.header("listeners", Html::default()),
         listeners,
         hidden,
+        is_incomplete: list.incomplete,
     };
     config.page(&template).show()
 }
