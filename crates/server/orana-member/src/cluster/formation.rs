@@ -112,6 +112,9 @@ impl ClusterMember {
         if self.raft.has_member(self.member) && !self.has_joined() {
             self.links.set_cluster(None);
         }
+        // One id for all attempts. A busy member can try again before its engine reports that the last attempt has
+        // succeeded, and another member would then adopt an id that the cluster does not have.
+        let new_cluster = ClusterId(getrandom::u64().map_err(|error| StartError::Raft(error.to_string()))?);
         let mut last_reason = String::new();
         let mut logged = Instant::now();
         while !self.has_joined() && self.removal().is_none() {
@@ -121,7 +124,7 @@ impl ClusterMember {
                     Err("this member belongs to no cluster; set `--peers` or `--join`".to_owned())
                 }
                 (None, peers) => match decide_formation(self.member, &peers) {
-                    FormationDecision::Form(members) => self.form(members, &peers).await,
+                    FormationDecision::Form(members) => self.form(new_cluster, members, &peers).await,
                     FormationDecision::Join { addresses, .. } => self.join_any(&addresses).await,
                     FormationDecision::Wait(reason) => Err(reason.to_string()),
                 },
@@ -187,8 +190,12 @@ impl ClusterMember {
     }
 
     /// Forms a cluster after all other members have agreed.
-    async fn form(&self, members: BTreeSet<MemberId>, peers: &[ExpectedPeer]) -> Result<(), String> {
-        let cluster = ClusterId(getrandom::u64().map_err(|error| error.to_string())?);
+    async fn form(
+        &self,
+        cluster: ClusterId,
+        members: BTreeSet<MemberId>,
+        peers: &[ExpectedPeer],
+    ) -> Result<(), String> {
         let mut addresses = BTreeMap::from([(self.member, self.formation.lock().addresses.clone())]);
         let new = NewCluster {
             cluster,
