@@ -24,8 +24,8 @@ async function main(browser) {
   await page.keyboard.type('gc');
   await page.waitForURL(`${base}/configs`);
 
-  await page.goto(`${base}/configs/public/dubbo/by-nginx`);
-  await Promise.all([answered('/v1/configs/public/dubbo/by-nginx/draft'), page.fill('.editor textarea', 'a=2')]);
+  await page.goto(`${base}/configs/public/dubbo/by-nginx/edit`);
+  await Promise.all([answered('/configs/public/dubbo/by-nginx/check'), page.fill('.editor textarea', 'a=2')]);
   assert.deepEqual(problems, []);
   console.log('passed');
 }
