@@ -26,6 +26,7 @@ const PAGES = {
   access: '/access', search: '/search?q=stock', login: '/login',
 };
 const SCREENSHOTS = ['overview', 'services', 'service', 'configuration', 'cluster', 'monitor'];
+const SCREENSHOT_DELAY = 270000;
 const VARIANTS = [1440, 390].flatMap(width =>
   ['light', 'dark'].flatMap(theme => ['en', 'zh'].map(lang => ({ width, theme, lang }))));
 const failures = [];
@@ -98,6 +99,8 @@ async function main() {
   const page = await context.newPage();
   page.on('pageerror', error => step('scripts of the page', () => Promise.reject(error)));
   page.on('dialog', dialog => dialog.accept());
+  // The charts need some minutes of calls.
+  if (options.screenshots) await page.waitForTimeout(SCREENSHOT_DELAY);
   for (const name of options.screenshots ? SCREENSHOTS : []) {
     await show(page, PAGES[name], VARIANTS[name === 'monitor' ? 3 : 0]);
     await page.screenshot({ path: `${options.screenshots}/${name}.png` });
