@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A page is a function and a template. Its sentences are in `locales/`, and the parts that pages share in `ui/`.
-//! A form posts to its own page, with the action in the field `do`. A change has a [`page::Review`] first.
+//! A form posts to its own page, with the action in the field `do`. A change has a `Review` first.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
