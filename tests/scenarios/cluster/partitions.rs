@@ -210,13 +210,18 @@ fn real_clients_follow_the_majority() {
         let runtime = Runtime::new()?;
         let ports = cluster.ports[member];
         let mut watches = Vec::new();
+        // A client is sent away once, so its next address must be another member.
+        let others = |port_of: fn(&FrontendPorts) -> u16| {
+            let others = cluster.ports.iter().filter(|other| other.http != ports.http);
+            Vec::from_iter(others.map(|other| format!("{HOST}:{}", port_of(other)))).join(",")
+        };
         for registry in [
             format!("orana://{HOST}:{}", ports.http),
-            format!("nacos://{HOST}:{}?backup={nacos}", ports.nacos),
+            format!("nacos://{HOST}:{}?backup={}", ports.nacos, others(|ports| ports.nacos)),
             format!(
                 "zookeeper://{HOST}:{}?backup={}",
                 ports.zookeeper,
-                cluster.addresses(|ports| ports.zookeeper)
+                others(|ports| ports.zookeeper)
             ),
         ] {
             let application = Application::new("web").registry(&registry);
