@@ -4,6 +4,8 @@ use orana_access::matches_wildcards;
 
 const MAX_BYTES: usize = 500;
 const MAX_WORDS: usize = 8;
+/// An exact match of `?` can compare each letter of the word with each of the text. Beyond this, `?` is like `*`.
+const MAX_MATCH_STEPS: usize = 4 << 20;
 const WILDCARDS: [char; 2] = ['*', '?'];
 
 /// Words that must all occur, in any case. Only `*` and `?` are special.
@@ -34,12 +36,24 @@ impl SearchWords {
     }
 
     fn occur_in_lowercase(&self, text: &str) -> bool {
-        self.0.iter().all(|word| {
-            // The search for the parts is much faster, and excludes most texts.
-            let has_parts = word.split(WILDCARDS).all(|part| text.contains(part));
-            has_parts && (!word.starts_with('*') || matches_wildcards(word, text))
-        })
+        self.0.iter().all(|word| occurs(word, text))
     }
+}
+
+/// Takes a time that is linear in the text, or at most [`MAX_MATCH_STEPS`] more.
+fn occurs(word: &str, text: &str) -> bool {
+    let mut rest = text;
+    for part in word.split(WILDCARDS) {
+        let Some((_, after)) = rest.split_once(part) else {
+            return false;
+        };
+        rest = after;
+    }
+    let is_affordable = word.len().saturating_mul(text.len()) <= MAX_MATCH_STEPS;
+    if word.contains('?') && is_affordable {
+        return matches_wildcards(word, text);
+    }
+    true
 }
 
 #[cfg(test)]
@@ -55,6 +69,7 @@ mod tests {
             ("org*stock", true),
             ("stock*org", false),
             ("st?ck", true),
+            ("s?ck", false),
             ("org.+", false),
         ] {
             assert_eq!(
@@ -63,5 +78,13 @@ mod tests {
                 "{words}"
             );
         }
+    }
+
+    #[test]
+    fn a_question_mark_is_not_matched_letter_by_letter_in_a_huge_text() {
+        let words = SearchWords::new(Some("a?z"));
+        assert!(!words.occur_in("a--z"));
+        assert!(words.occur_in(&format!("a{}z", "-".repeat(MAX_MATCH_STEPS))));
+        assert!(!words.occur_in(&format!("z{}a", "-".repeat(MAX_MATCH_STEPS))));
     }
 }
