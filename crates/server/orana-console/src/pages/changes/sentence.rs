@@ -1,5 +1,6 @@
 //! Says what an entry of the audit log means. Each action has the message `changes-did-ACTION`.
 
+use orana_api::MASK;
 use orana_api::Message;
 use orana_api::changes::{AuditEntry, AuditResult};
 use orana_api::configs::ConfigName;
@@ -15,8 +16,6 @@ use crate::words::Sentence;
 
 /// In a summary, the side that has no line.
 const NO_LINES: &str = "(none)";
-/// In a summary, a secret.
-const MASK: &str = "******";
 
 /// The meaning of a summary of the API, which has the form `OLD -> NEW`.
 #[derive(Debug, PartialEq)]
