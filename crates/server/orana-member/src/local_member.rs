@@ -156,11 +156,11 @@ pub(crate) struct LocalMember {
 }
 
 /// The newest format of log entries that this version can read.
-const LOG_FORMAT: u32 = 4;
+const LOG_FORMAT: u32 = 5;
 /// The oldest format that this version can write. A member that cannot read it is refused from the start.
 pub(crate) const MIN_LOG_FORMAT: u32 = 3;
-/// Only imports need this format, so the first import chooses it. Until then, members can return to a version that
-/// cannot read it.
+/// Only imports and sites need this format and later ones, so their first use chooses them. Until then, members can
+/// return to a version that cannot read them.
 pub(crate) const ON_DEMAND_LOG_FORMAT: u32 = orana_state::stat_import::LOG_FORMAT;
 
 /// Id of a member whose data directory is older than random ids.

@@ -65,7 +65,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         fail_late_commands(&member, config.write_timeout, now);
         member.state_guard.review(&member, Instant::now());
         let next_log_format = member.cluster.next_log_format();
-        let next_log_format = next_log_format.filter(|format| *format != crate::local_member::ON_DEMAND_LOG_FORMAT);
+        let next_log_format = next_log_format.filter(|format| *format < crate::local_member::ON_DEMAND_LOG_FORMAT);
         if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_majority()) {
             tracing::info!(format, "all members can read this log format: it is used from now on");
             submit(&member, CommandAction::UseLogFormat(format), Arc::new(IgnoreOutcome));

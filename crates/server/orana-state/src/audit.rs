@@ -13,6 +13,7 @@ use crate::acl::ClientIdentity;
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction, WriteOp};
 use crate::drain;
+use crate::fork::CLIENT_TIME_SCHEME;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RefusalReason};
 use crate::state::State;
@@ -99,7 +100,8 @@ pub struct AuditEntry {
 /// User, front-end and IP address of a client; empty if unknown. The first identity has the address.
 pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
     let user = identities.iter().rfind(|identity| *identity.scheme == *USER_SCHEME);
-    let (frontend, address) = identities.first().map_or(("", ""), |first| (&first.scheme, &first.id));
+    let first = identities.first().filter(|first| *first.scheme != *CLIENT_TIME_SCHEME);
+    let (frontend, address) = first.map_or(("", ""), |first| (&first.scheme, &first.id));
     [
         user.map_or("", |user| &user.id),
         if frontend == "ip" { "zookeeper" } else { frontend },

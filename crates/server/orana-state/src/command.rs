@@ -7,11 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::acl::{AclEntry, ClientIdentities};
 use crate::audit::AuditedChange;
+use crate::drain;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::RefusalReason;
 use crate::registration::{Registration, RegistrationKey};
 use crate::setting::SettingWrite;
 use crate::shared_text;
+use crate::site::{self, CopyWrite};
 use crate::stat_import::{self, StatImport};
 use crate::suspect::ServiceDirectory;
 use crate::system::RecordWrite;
@@ -54,7 +56,14 @@ impl Command {
     /// The log format that a cluster must have chosen before the command is proposed. `None` if each member
     /// that can join a cluster reads the command.
     pub fn needed_log_format(&self) -> Option<u32> {
-        matches!(self.action, CommandAction::ImportStats(_)).then_some(stat_import::LOG_FORMAT)
+        match &self.action {
+            CommandAction::ImportStats(_) => Some(stat_import::LOG_FORMAT),
+            CommandAction::WriteSiteCopies(_) => Some(site::LOG_FORMAT),
+            CommandAction::Audited(change) if change.records.iter().any(drain::concerns_whole_site) => {
+                Some(site::LOG_FORMAT)
+            }
+            _ => None,
+        }
     }
 
     /// The size of the names and data that the command writes.
@@ -68,6 +77,7 @@ impl Command {
             CommandAction::Audited(change) => change.data_len(),
             CommandAction::Hide { directories, .. } => directories.iter().map(|directory| directory.path.len()).sum(),
             CommandAction::ImportStats(import) => import.stats.iter().map(|stat| stat.path.len()).sum(),
+            CommandAction::WriteSiteCopies(write) => write.data_len(),
             CommandAction::SetInstance(write) => {
                 let metadata = write.setting.metadata.iter();
                 metadata.map(|(key, value)| key.len() + value.len()).sum()
@@ -187,6 +197,8 @@ pub enum CommandAction {
     ForgetDeletedText(Arc<str>),
     /// Gives copied nodes the counters, versions and times of their originals. Since log format 4.
     ImportStats(Box<StatImport>),
+    /// Writes copies of the instances of another site. Since log format 5.
+    WriteSiteCopies(Box<CopyWrite>),
 }
 
 /// A write operation on the tree.

@@ -3,7 +3,8 @@
 //!
 //! A drain is a record below [`AREA`], named `HOST` or `HOST:PORT` and written by an
 //! [`AuditedChange`](crate::audit::AuditedChange). It also hides instances that register later. It holds in all
-//! namespaces, unless its name ends with `@NAMESPACE`.
+//! namespaces, unless its name ends with `@NAMESPACE`. The drain [`WHOLE_SITE`] hides all instances except those of
+//! other sites.
 
 use std::collections::BTreeSet;
 
@@ -12,17 +13,19 @@ use serde::{Deserialize, Serialize};
 use crate::change::{ChangeKind, TreeChange};
 use crate::command::{Command, CommandAction};
 use crate::id::Zxid;
-use crate::instance::{InstanceAddress, has_two_levels};
+use crate::instance::{InstanceAddress, InstanceRef, has_two_levels};
 use crate::node::NodeSlot;
 use crate::path;
 use crate::query::NodeRef;
-use crate::registration::PUBLIC_NAMESPACE;
+use crate::registration::{ClientProtocol, PUBLIC_NAMESPACE};
 use crate::state::State;
 use crate::suspect::ServiceDirectory;
 use crate::system::{RecordRef, RecordWrite};
 
 /// The area of the system part that contains the drains.
 pub const AREA: &str = "drains";
+/// In place of an address: all instances that were registered at this site. Since log format 5.
+pub const WHOLE_SITE: &str = "*";
 
 /// The result of a search for the instances at an address. With it, the command reads only a few directories
 /// while the state is locked. By default, it reads all of them. A part of the log format.
@@ -68,6 +71,11 @@ pub(crate) fn target(write: &RecordWrite) -> Option<&str> {
     }
 }
 
+/// Whether a write starts or ends a drain of the whole site.
+pub(crate) fn concerns_whole_site(write: &RecordWrite) -> bool {
+    target(write).is_some_and(|name| split_name(name).0 == WHOLE_SITE)
+}
+
 /// How clients see the instances of a command that starts or ends a drain.
 pub(crate) fn change_for_clients(command: &Command) -> Option<ChangeKind> {
     let CommandAction::Audited(change) = &command.action else {
@@ -88,8 +96,14 @@ impl State {
             .is_some_and(|area| self.tree.node(area).children > 0)
     }
 
-    /// The drain of an address or of its host that holds in the namespace of a directory.
-    pub fn drain_of(&self, namespace: &str, address: &InstanceAddress<'_>) -> Option<RecordRef<'_>> {
+    /// The drain that holds for an entry in the namespace of a directory: that of its host, of its address, or of
+    /// the whole site. `protocol` is that of the entry.
+    pub fn drain_of_entry(
+        &self,
+        namespace: &str,
+        address: &InstanceAddress<'_>,
+        protocol: Option<ClientProtocol>,
+    ) -> Option<RecordRef<'_>> {
         let area = self
             .system_node(&[AREA])
             .filter(|area| self.tree.node(*area).children > 0)?;
@@ -100,7 +114,11 @@ impl State {
                     .child(area, name(address, Some(client_namespace(namespace))).as_bytes())
             })
         };
-        self.record_ref(find(&address.host).or_else(|| find(&address.to_string()))?)
+        let of_address = find(&address.host).or_else(|| find(&address.to_string()));
+        if of_address.is_some() || protocol == Some(ClientProtocol::Site) {
+            return self.record_ref(of_address?);
+        }
+        self.record_ref(find(WHOLE_SITE)?)
     }
 
     /// Whether lists leave the node out, because it is drained or its setting says so.
@@ -114,14 +132,16 @@ impl State {
         let Some(address) = address else {
             return false;
         };
+        let protocol = registration.as_ref().map(|registration| registration.protocol);
         // A registration with such a setting is no node at all.
-        self.drain_of(PUBLIC_NAMESPACE, &address).is_some()
+        self.drain_of_entry(PUBLIC_NAMESPACE, &address, protocol).is_some()
             || (registration.is_none() && self.is_node_switched_off(directory, node, &address))
     }
 
     /// Reports a change of the listed instances at `target`: called before a drain starts, and after its end.
     pub(crate) fn touch_listed(&mut self, target: &str, scope: &DrainScope, changes: &mut Vec<TreeChange>) {
         let (target, namespace) = split_name(target);
+        let is_whole_site = target == WHOLE_SITE;
         let target = InstanceAddress::parse(target);
         let is_newer = |directory: &ServiceDirectory| {
             let in_tree = self.tree.find(&directory.path).map(|slot| {
@@ -137,12 +157,18 @@ impl State {
         directories.retain(|one| namespace.is_none_or(|namespace| client_namespace(&one.namespace) == namespace));
         directories.retain(|one| applies_to(&one.path) && (scope.directories.contains(one) || is_newer(one)));
         for directory in directories {
-            let is_affected = |address: InstanceAddress<'_>| {
-                target.covers(&address) && self.drain_of(&directory.namespace, &address).is_none()
+            let is_affected = |entry: &InstanceRef<'_>| {
+                let Some(address) = entry.address(&directory.path) else {
+                    return false;
+                };
+                let is_local = entry.protocol != Some(ClientProtocol::Site);
+                let is_covered = (is_whole_site && is_local) || target.covers(&address);
+                is_covered
+                    && self
+                        .drain_of_entry(&directory.namespace, &address, entry.protocol)
+                        .is_none()
             };
-            let instances = self
-                .instances(&directory)
-                .filter(|instance| instance.address(&directory.path).is_some_and(is_affected));
+            let instances = self.instances(&directory).filter(is_affected);
             for slot in instances
                 .map(|instance| instance.version.slot)
                 .collect::<Vec<NodeSlot>>()

@@ -12,7 +12,7 @@ use crate::node::NodeSlot;
 use crate::registration::{PUBLIC_NAMESPACE, RegistrationOwner};
 use crate::state::State;
 use crate::system::RecordWrite;
-use crate::{history, path};
+use crate::{history, path, site};
 
 /// The memory of a node besides its path and data: its place in the tree and in the indexes.
 const NODE_BYTES: u64 = 200;
@@ -24,7 +24,9 @@ const MAX_METADATA_BYTES: usize = 256 << 10;
 pub const MAX_CREATED_DEPTH: usize = 32;
 
 /// The areas of the system part whose next name is a namespace.
-const NAMESPACE_AREAS: [&str; 5] = [
+const NAMESPACE_AREAS: [&str; 7] = [
+    site::COPY_AREA,
+    site::POLICY_AREA,
     "registrations",
     CONFIG_AREA,
     "nacos-config-releases",
@@ -133,6 +135,9 @@ impl Command {
         if let CommandAction::Register(registration) = &self.action {
             return depth(&registration.key.directory) > MAX_CREATED_DEPTH;
         }
+        if let CommandAction::WriteSiteCopies(write) = &self.action {
+            return depth(&write.directory.path) > MAX_CREATED_DEPTH;
+        }
         let is_too_deep = |write: &WriteOp| match write {
             WriteOp::CreateWithParents { path, .. } => depth(path::parent(path)) > MAX_CREATED_DEPTH,
             _ => false,
@@ -143,6 +148,11 @@ impl Command {
     /// An estimate of the memory that the writes of the command take besides their own size: nodes, the paths of
     /// new directories, and versions of texts.
     pub fn overhead_bytes(&self) -> usize {
+        if let CommandAction::WriteSiteCopies(write) = &self.action {
+            // A copy that is shown has a second node.
+            let of_nodes = 2 * write.copies.len() * (NODE_BYTES as usize + write.directory.path.len());
+            return of_nodes + write.data_len();
+        }
         let of_write = |write: &WriteOp| {
             let (path, directories) = match write {
                 WriteOp::CreateWithParents { path, .. } => (path, depth(path).saturating_sub(USUAL_DEPTH + 1)),
@@ -205,6 +215,10 @@ impl Command {
                     _ => GrowthKind::Leased,
                 };
                 return Growth::new(kind, Some(&registration.key.namespace));
+            }
+            // Local instances are more important, so copies cannot use their reserve.
+            CommandAction::WriteSiteCopies(write) if !write.copies.is_empty() => {
+                return Growth::new(GrowthKind::Data, Some(&write.directory.namespace));
             }
             CommandAction::SetInstance(write) if !write.setting.is_empty() => {
                 return Growth::new(GrowthKind::Leased, Some(&write.directory.namespace));

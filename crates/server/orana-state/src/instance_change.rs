@@ -12,7 +12,7 @@ use crate::id::Zxid;
 use crate::instance::InstanceAddress;
 use crate::outcome::CommandEffect;
 use crate::path;
-use crate::registration::{PUBLIC_NAMESPACE, directory_of_change};
+use crate::registration::{ClientProtocol, PUBLIC_NAMESPACE, RegistrationName, directory_of_change};
 use crate::state::State;
 
 /// The reason of a change. Stored by position: add new variants at the end.
@@ -45,6 +45,18 @@ pub enum InstanceEvent {
     Hidden,
 }
 
+/// Where a change comes from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ChangeOrigin {
+    /// A command of the log, for an instance of this site.
+    #[default]
+    Log,
+    /// A command of a fork. Only this member has seen it, and its zxid is none of the log.
+    Provisional,
+    /// A copy from another site has entered the lists, has changed, or has left them.
+    OtherSite,
+}
+
 /// One change of one instance.
 pub struct InstanceChange<'a> {
     /// The command.
@@ -59,6 +71,8 @@ pub struct InstanceChange<'a> {
     pub address: InstanceAddress<'a>,
     /// The reason.
     pub event: InstanceEvent,
+    /// Where it comes from.
+    pub origin: ChangeOrigin,
     /// The client that has sent the command.
     pub identities: &'a [ClientIdentity],
 }
@@ -71,6 +85,8 @@ pub trait InstanceObserver: Send + Sync {
     fn path_changed(&self, _path: &str) {}
     /// A snapshot has replaced the whole state.
     fn state_replaced(&self) {}
+    /// The member has made its fork again, or has dropped it. Any list can differ from the reported changes.
+    fn fork_replaced(&self) {}
 }
 
 impl State {
@@ -81,7 +97,7 @@ impl State {
         changes: &[TreeChange],
         observers: &[Arc<dyn InstanceObserver>],
     ) {
-        let report = |namespace: &str, directory: &str, address: InstanceAddress<'_>, event| {
+        let report = |namespace: &str, directory: &str, address: InstanceAddress<'_>, event, origin| {
             let change = InstanceChange {
                 zxid: self.zxid,
                 at: self.at,
@@ -89,6 +105,11 @@ impl State {
                 directory,
                 address,
                 event,
+                origin: if self.is_fork() {
+                    ChangeOrigin::Provisional
+                } else {
+                    origin
+                },
                 identities: &command.identities,
             };
             observers.iter().for_each(|observer| observer.instance_changed(&change));
@@ -117,7 +138,13 @@ impl State {
                 if self.has_instance(&write.directory, &write.instance) {
                     let directory = &write.directory;
                     let address = write.instance.address();
-                    report(&directory.namespace, &directory.path, address, InstanceEvent::Changed);
+                    report(
+                        &directory.namespace,
+                        &directory.path,
+                        address,
+                        InstanceEvent::Changed,
+                        ChangeOrigin::Log,
+                    );
                 }
                 return;
             }
@@ -126,7 +153,13 @@ impl State {
         for change in changes {
             match locate(change) {
                 Some((namespace, directory, address)) => {
-                    report(namespace, directory, address, event_of(command, change.kind));
+                    report(
+                        namespace,
+                        directory,
+                        address,
+                        event_of(command, change.kind),
+                        origin_of(change),
+                    );
                 }
                 None => report_path(&change.path),
             }
@@ -146,6 +179,16 @@ pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress
     }
     let (namespace, directory) = directory_of_change(parent)?;
     Some((namespace, directory, InstanceAddress::of_record(change.data())?))
+}
+
+fn origin_of(change: &TreeChange) -> ChangeOrigin {
+    let node = path::split(&change.path).filter(|(parent, _)| !parent.starts_with('/'));
+    let name = node.and_then(|(_, name)| RegistrationName::parse(name.into()));
+    if name.is_some_and(|name| name.protocol == ClientProtocol::Site) {
+        ChangeOrigin::OtherSite
+    } else {
+        ChangeOrigin::Log
+    }
 }
 
 fn event_of(command: &Command, kind: ChangeKind) -> InstanceEvent {

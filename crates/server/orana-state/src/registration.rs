@@ -52,6 +52,8 @@ pub enum ClientProtocol {
     /// None: the registration is a copy from another registry. Any other registration of the instance
     /// replaces it.
     Import,
+    /// None: the registration is a copy from another site, which its service needs now; see [`crate::site`].
+    Site,
 }
 
 /// The clients that can call an instance.
@@ -73,7 +75,13 @@ impl ClientProtocol {
             ClientProtocol::Nacos => "nacos",
             ClientProtocol::Eureka => "eureka",
             ClientProtocol::Import => "import",
+            ClientProtocol::Site => "site",
         }
+    }
+
+    /// Whether the client of the instance has registered it somewhere else.
+    pub fn is_copy(self) -> bool {
+        matches!(self, ClientProtocol::Import | ClientProtocol::Site)
     }
 }
 
@@ -141,7 +149,7 @@ pub struct Registration {
 }
 
 /// Identifies a registration.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "node_name::LoggedKey", into = "node_name::LoggedKey")]
 pub struct RegistrationKey {
     /// [`PUBLIC_NAMESPACE`], or the id of a namespace that only its own clients see.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::acl::{AclEntry, AclTable, AclVerdicts, Permission};
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction, LogEntry};
+use crate::fork::Fork;
 use crate::id::{LeaseId, Zxid};
 use crate::instance_change::InstanceObserver;
 use crate::lease::Lease;
@@ -46,6 +47,8 @@ pub struct State {
     pub(crate) log_format: u32,
     /// The root of the system part; `NONE` as long as it is empty.
     pub(crate) system_root: NodeSlot,
+    /// `None` for the replicated state. Not part of a snapshot.
+    pub(crate) fork: Option<Fork>,
 }
 
 /// The format of the first version, which never had to be chosen.
@@ -102,6 +105,7 @@ impl State {
             reapable_nodes: OwnerList::NONE,
             log_format: FIRST_LOG_FORMAT,
             system_root: NodeSlot::NONE,
+            fork: None,
         }
     }
 
@@ -160,6 +164,7 @@ impl State {
                 self.report_instances(command, effect, &changes[start..], observers);
             }
         }
+        let with_copies = self.touched_copy_directories(command, &result, &changes[start..]);
         // The changes of a setting are those that clients see already.
         if self.system_root != NodeSlot::NONE && !matches!(command.action, CommandAction::SetInstance(_)) {
             let departures = if self.has_settings() {
@@ -172,6 +177,9 @@ impl State {
             self.follow_departures(departures, changes);
         }
         self.drop_hidden_changes(command, changes, start);
+        if !with_copies.is_empty() {
+            self.align_site_copies(&with_copies, changes, start, observers);
+        }
         CommandOutcome {
             zxid: self.zxid,
             result,
@@ -219,6 +227,7 @@ impl State {
             CommandAction::HoldBack { lease, .. } => self.hold_back(*lease, changes),
             CommandAction::ForgetDeletedText(path) => self.forget_deleted_text(path),
             CommandAction::ImportStats(import) => Ok(self.import_stats(import, changes)),
+            CommandAction::WriteSiteCopies(write) => self.write_site_copies(write, changes),
             CommandAction::ReportDisconnection => self.report_disconnection(command.issuer),
             CommandAction::Hide { lease, directories } => self.hide(*lease, directories, changes),
             CommandAction::UpdateRegistration { key, record, expected } => {

@@ -19,7 +19,7 @@ use crate::change::{ChangeKind, TreeChange};
 use crate::id::LeaseId;
 use crate::node::{NodeOwner, NodeSlot};
 use crate::outcome::{CommandEffect, RefusalReason};
-use crate::registration::{self, ClientProtocol, PUBLIC_NAMESPACE, RegistrationKey, RegistrationRef};
+use crate::registration::{self, PUBLIC_NAMESPACE, RegistrationKey, RegistrationRef};
 use crate::state::State;
 use crate::tree::PathBuilder;
 
@@ -85,7 +85,7 @@ impl State {
         self.suspicions.iter().map(|(lease, suspicion)| (*lease, *suspicion))
     }
 
-    /// The service of each registration that a lease owns. Locks and imported copies are no registrations.
+    /// The service of each registration that a lease owns. Locks and copies are no registrations.
     pub fn registered_services(&self, lease: LeaseId) -> impl Iterator<Item = ServiceDirectory> + '_ {
         self.owned_slots(lease).filter_map(|slot| self.service_of(slot))
     }
@@ -230,7 +230,7 @@ impl State {
     fn service_of(&self, slot: NodeSlot) -> Option<ServiceDirectory> {
         let node = self.tree.node(slot);
         if let Some(namespace) = self.namespace_of(slot) {
-            return (self.registration_ref(slot)?.protocol != ClientProtocol::Import).then(|| ServiceDirectory {
+            return (!self.registration_ref(slot)?.protocol.is_copy()).then(|| ServiceDirectory {
                 namespace: namespace.into(),
                 path: format!("/{}", self.tree.node(node.parent).system_name()).into(),
             });

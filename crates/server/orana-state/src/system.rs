@@ -185,9 +185,9 @@ impl State {
         data: &[u8],
         owner: NodeOwner,
         changes: &mut Vec<TreeChange>,
-    ) {
+    ) -> NodeSlot {
         let node = system_tree_node(name, data, owner, self.zxid, self.at);
-        self.attach_system_node(parent, name, node, changes);
+        self.attach_system_node(parent, name, node, changes)
     }
 
     /// `name` is the whole name of `node`.
@@ -197,7 +197,7 @@ impl State {
         name: &str,
         node: TreeNode,
         changes: &mut Vec<TreeChange>,
-    ) {
+    ) -> NodeSlot {
         let data_bytes = node.data().map_or(0, <[u8]>::len);
         let slot = self.tree.insert(self.tree.index_key(parent, name.as_bytes()), node);
         self.tree.node_mut(parent).pzxid = self.zxid;
@@ -205,6 +205,7 @@ impl State {
         let change = self.change_of(slot, ChangeKind::Created);
         self.bytes += (change.path.len() + data_bytes) as u64;
         changes.push(change);
+        slot
     }
 
     pub(crate) fn set_system_data(&mut self, slot: NodeSlot, data: &[u8], changes: &mut Vec<TreeChange>) {

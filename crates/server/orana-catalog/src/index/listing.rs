@@ -12,7 +12,8 @@ use orana_core::{Category, ServiceKey};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::{
-    EntryVersion, InstanceAddress, InstanceRef, Permission, ServiceDirectory, State, drain, is_service_directory,
+    ClientProtocol, EntryVersion, InstanceAddress, InstanceRef, Permission, ServiceDirectory, State, drain,
+    is_service_directory,
 };
 use smallvec::SmallVec;
 
@@ -237,7 +238,11 @@ impl<'p> ListingReader<'p> {
         for ((role, key), entries) in std::mem::take(&mut self.groups) {
             let instances = entries.into_iter().map(|(identity, registrations)| {
                 let mut instance = Instance::new(identity.address, registrations);
-                instance.is_drained = has_drains && state.drain_of(&directory.namespace, &instance.address).is_some();
+                if has_drains {
+                    let protocol = instance.is_remote().then_some(ClientProtocol::Site);
+                    let drain = state.drain_of_entry(&directory.namespace, &instance.address, protocol);
+                    instance.is_drained = drain.is_some();
+                }
                 if !settings.is_empty() {
                     instance.setting = settings.get(&instance.key()).cloned();
                 }

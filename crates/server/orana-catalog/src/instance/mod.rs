@@ -101,6 +101,12 @@ impl Instance {
         self.health(i64::MAX).takes_calls()
     }
 
+    /// Whether only other sites have it.
+    pub fn is_remote(&self) -> bool {
+        let mut registrations = self.registrations.iter();
+        registrations.all(|registration| registration.protocol == Some(ClientProtocol::Site))
+    }
+
     /// Whether no client has to renew the instance.
     pub fn is_persistent(&self) -> bool {
         self.registrations

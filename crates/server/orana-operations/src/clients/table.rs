@@ -82,7 +82,7 @@ fn unconnected_client(registration: &Registration) -> Option<(Protocol, ClientKi
         Some(ClientProtocol::Nacos) => Some((Protocol::Nacos, ClientKind::Renewal)),
         Some(ClientProtocol::Eureka) => Some((Protocol::Eureka, ClientKind::Renewal)),
         Some(ClientProtocol::Http) => Some((Protocol::Http, ClientKind::Renewal)),
-        Some(ClientProtocol::Import) => None,
+        Some(ClientProtocol::Import | ClientProtocol::Site) => None,
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) fn describe_protocol(protocol: Option<ClientProtocol>) -> Protocol {
         Some(ClientProtocol::Nacos) => Protocol::Nacos,
         Some(ClientProtocol::Eureka) => Protocol::Eureka,
         Some(ClientProtocol::Http) => Protocol::Http,
-        Some(ClientProtocol::Import) => Protocol::Import,
+        Some(ClientProtocol::Import | ClientProtocol::Site) => Protocol::Import,
     }
 }
 

@@ -293,6 +293,7 @@ mod tests {
                 directory: "/services/shop",
                 address,
                 event,
+                origin: Default::default(),
                 identities: &[],
             });
             journal.flush();

@@ -128,7 +128,7 @@ fn describe_client(registration: &RegistrationRef<'_>) -> Option<ClientDescripti
         renewal_interval: match registration.protocol {
             ClientProtocol::Nacos => nacos::beat_interval(&record),
             ClientProtocol::Eureka => eureka::renewal_interval(&record),
-            ClientProtocol::Http | ClientProtocol::Import => None,
+            ClientProtocol::Http | ClientProtocol::Import | ClientProtocol::Site => None,
         },
     })
 }

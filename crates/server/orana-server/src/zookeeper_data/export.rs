@@ -171,6 +171,7 @@ fn find_left_behind(state: &State) -> Vec<MoveWarning> {
         ClientProtocol::Eureka => (count, "instances of Eureka clients"),
         ClientProtocol::Http => (count, "instances that were registered over HTTP"),
         ClientProtocol::Import => (count, "instances that `orana import` has copied from Nacos or Eureka"),
+        ClientProtocol::Site => (count, "instances of other sites"),
     });
     let configs = ConfigId::all(state, None);
     let configs = configs.iter().filter(|id| !id.is_in_tree());

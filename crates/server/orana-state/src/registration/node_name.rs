@@ -16,11 +16,12 @@ use crate::id::LeaseId;
 const CLIENT_SEPARATOR: char = '\u{1}';
 const SYMBOL_BYTES: usize = 2;
 
-const PROTOCOLS: [(ClientProtocol, u8); 4] = [
+const PROTOCOLS: [(ClientProtocol, u8); 5] = [
     (ClientProtocol::Http, b'h'),
     (ClientProtocol::Nacos, b'n'),
     (ClientProtocol::Eureka, b'e'),
     (ClientProtocol::Import, b'i'),
+    (ClientProtocol::Site, b'@'),
 ];
 const KINDS: [(InstanceKind, u8); 3] = [
     (InstanceKind::Plain, b'p'),
@@ -46,7 +47,7 @@ pub(super) struct LoggedKey {
 }
 
 impl<'n> RegistrationName<'n> {
-    pub(super) fn encode(key: &RegistrationKey, kind: InstanceKind) -> String {
+    pub(crate) fn encode(key: &RegistrationKey, kind: InstanceKind) -> String {
         let mut node = String::with_capacity(SYMBOL_BYTES + key.name.len());
         node.push(PROTOCOLS[key.protocol as usize].1.into());
         node.push(KINDS[kind as usize].1.into());

@@ -85,7 +85,7 @@ impl State {
                 self.insert_registration(directory, &name, record, owner, changes);
             }
         }
-        if key.protocol != ClientProtocol::Import {
+        if !key.protocol.is_copy() {
             self.remove_copy(directory, &key.name, changes);
         }
         Ok(CommandEffect::Registered {
@@ -118,7 +118,7 @@ impl State {
     fn is_registered_by_client(&self, key: &RegistrationKey) -> bool {
         let is_public = *key.namespace == *PUBLIC_NAMESPACE;
         let directory = self.registration_directory(&key.namespace, &key.directory);
-        let is_own = |found: &RegistrationRef<'_>, _| found.protocol != ClientProtocol::Import;
+        let is_own = |found: &RegistrationRef<'_>, _| !found.protocol.is_copy();
         (is_public && self.tree_child(&key.directory, &key.name).is_some())
             || directory.is_some_and(|slot| self.first_registration(slot, &key.name, is_own).is_some())
     }

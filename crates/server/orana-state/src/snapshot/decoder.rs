@@ -156,6 +156,7 @@ impl SnapshotDecoder {
             index: header.index,
             at: header.at,
             term: 0,
+            fork: None,
             ephemerals: header.ephemerals,
             bytes: header.bytes,
             reapable_nodes: header.reapable_nodes,

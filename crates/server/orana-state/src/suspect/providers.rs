@@ -71,13 +71,16 @@ impl State {
         providers.map(describe).collect()
     }
 
-    fn is_counted(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>) -> bool {
+    pub(crate) fn is_counted(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>) -> bool {
         let slot = entry.version.slot;
         if entry.protocol.is_none() {
             return self.service_of(slot).is_some() && !self.is_node_hidden(&directory.path, &NodeRef::new(self, slot));
         }
         let address = entry.address(&directory.path);
         self.is_in_service(slot)
-            && address.is_none_or(|address| self.drain_of(&directory.namespace, &address).is_none())
+            && address.is_none_or(|address| {
+                self.drain_of_entry(&directory.namespace, &address, entry.protocol)
+                    .is_none()
+            })
     }
 }

@@ -305,6 +305,7 @@ fn is_covered(command: &Command) {
         | CommandAction::Hide { .. }
         | CommandAction::ForgetDeletedText(_)
         | CommandAction::ImportStats(_)
+        | CommandAction::WriteSiteCopies(_)
         | CommandAction::Audited(_)
         | CommandAction::SetInstance(_)
         | CommandAction::RemoveDirectory(_)

@@ -130,6 +130,7 @@ impl Model {
             | CommandAction::Hide { .. }
             | CommandAction::ForgetDeletedText(_)
             | CommandAction::ImportStats(_)
+            | CommandAction::WriteSiteCopies(_)
             | CommandAction::Audited(_)
             | CommandAction::SetInstance(_)
             | CommandAction::RemoveDirectory(_)

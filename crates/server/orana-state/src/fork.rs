@@ -1,0 +1,148 @@
+//! A copy of the state to which one member applies commands that are not in the log. A member without a majority
+//! keeps provisional registrations in it. A fork is never written to disk.
+
+use std::sync::Arc;
+
+use crate::acl::ClientIdentity;
+use crate::command::Command;
+use crate::id::Zxid;
+use crate::instance::InstanceRef;
+use crate::state::State;
+
+/// The commands of all forks have higher zxids than those of the log.
+const FORK_ORIGIN: i64 = 1 << 61;
+
+/// The scheme of the identity that carries [`Command::client_time`]. No access list can name it.
+pub(crate) const CLIENT_TIME_SCHEME: &str = "time";
+
+/// What distinguishes a fork from the replicated state.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Fork {
+    /// The last command of the log that it contains.
+    base: Zxid,
+    suspects_may_live: bool,
+}
+
+impl Zxid {
+    /// A zxid for [`State::fork`], made from a random number, so that the revisions of two forks differ.
+    pub fn of_new_fork(random: u64) -> Zxid {
+        let range = Zxid::ORIGIN.0.unsigned_abs() / 2;
+        Zxid(FORK_ORIGIN + (random % range).cast_signed())
+    }
+}
+
+impl State {
+    /// A copy whose next command follows `last`: a [`Zxid::of_new_fork`], or the last zxid of the previous fork.
+    #[must_use]
+    pub fn fork(&self, last: Zxid) -> State {
+        let mut fork = self.clone();
+        fork.fork = Some(Fork {
+            base: self.zxid,
+            suspects_may_live: false,
+        });
+        fork.zxid = last.max(self.zxid);
+        fork.term = 0;
+        fork
+    }
+
+    /// Whether this is a fork.
+    pub fn is_fork(&self) -> bool {
+        self.fork.is_some()
+    }
+
+    /// The last command of the log that this state contains.
+    pub fn replicated_zxid(&self) -> Zxid {
+        self.fork.map_or(self.zxid, |fork| fork.base)
+    }
+
+    /// The revision under which clients know a change. That of a provisional change is below [`Zxid::ORIGIN`], so
+    /// no client seems to have seen a command that the log does not have yet. Compare revisions for equality.
+    pub fn revision_of(&self, changed: Zxid) -> i64 {
+        if self.is_provisional(changed) {
+            changed.0 - FORK_ORIGIN
+        } else {
+            changed.0
+        }
+    }
+
+    /// Whether the suspects of this fork probably renew their leases at members that it does not reach.
+    pub fn suspects_may_live(&self) -> bool {
+        self.fork.is_some_and(|fork| fork.suspects_may_live)
+    }
+
+    /// Sets [`State::suspects_may_live`] of a fork.
+    pub fn set_suspects_may_live(&mut self, may_live: bool) {
+        if let Some(fork) = &mut self.fork {
+            fork.suspects_may_live = may_live;
+        }
+    }
+
+    fn is_provisional(&self, command: Zxid) -> bool {
+        self.fork.is_some_and(|fork| command > fork.base)
+    }
+}
+
+/// Whether a revision is one of a fork, or older than any command of a log.
+pub fn is_provisional_revision(revision: i64) -> bool {
+    (1..Zxid::ORIGIN.0).contains(&revision)
+}
+
+impl InstanceRef<'_> {
+    /// Whether only a fork has this entry.
+    pub fn is_provisional(&self) -> bool {
+        self.state.is_provisional(self.state.tree.node(self.version.slot).czxid)
+    }
+}
+
+impl Command {
+    /// Sets [`Command::client_time`]. It travels as an identity, which members of each version ignore.
+    #[must_use]
+    pub fn with_client_time(mut self, at: i64) -> Command {
+        let time = ClientIdentity {
+            scheme: Arc::from(CLIENT_TIME_SCHEME),
+            id: at.to_string().into(),
+        };
+        let others = self.identities.iter().filter(|one| *one.scheme != *CLIENT_TIME_SCHEME);
+        self.identities = others.cloned().chain([time]).collect();
+        self
+    }
+
+    /// When a member has received the request for this command, in milliseconds since 1970. An outage can lie
+    /// between this time and that of its log entry.
+    pub fn client_time(&self) -> Option<i64> {
+        let time = self
+            .identities
+            .last()
+            .filter(|one| *one.scheme == *CLIENT_TIME_SCHEME)?;
+        time.id.parse().ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::audit::describe_client;
+    use crate::{CommandAction, LeaseId};
+
+    #[test]
+    fn the_revisions_of_a_fork_are_below_those_of_the_log() {
+        let state = State::new();
+        let revoke = Command::of_server(CommandAction::Revoke(LeaseId(1)));
+        for random in [0, u64::MAX] {
+            let mut fork = state.fork(Zxid::of_new_fork(random));
+            let changed = fork.apply_command(&revoke, &mut Vec::new()).zxid;
+            assert!(is_provisional_revision(fork.revision_of(changed)));
+            assert_eq!(fork.replicated_zxid(), state.zxid());
+            assert_eq!(fork.revision_of(state.zxid()), state.zxid().0);
+        }
+    }
+
+    #[test]
+    fn the_time_of_a_client_is_no_part_of_its_description() {
+        let command = Command::of_server(CommandAction::Revoke(LeaseId(1)));
+        assert_eq!(command.client_time(), None);
+        let command = command.with_client_time(5).with_client_time(7);
+        assert_eq!(command.client_time(), Some(7));
+        assert_eq!(describe_client(&command.identities), ["", "", ""]);
+    }
+}

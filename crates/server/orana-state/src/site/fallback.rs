@@ -1,0 +1,220 @@
+//! Decides after each command whether the services that it has touched show their copies. The same command changes
+//! the lists, so no client reads an empty one in between.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceUrl};
+use serde::Deserialize;
+
+use super::write::server_command;
+use super::{COPY_AREA, POLICY_AREA, SHOWN, SitePolicy, WAITING, group_of, stored_path};
+use crate::change::TreeChange;
+use crate::command::{Command, CommandAction};
+use crate::instance::InstanceRef;
+use crate::instance_change::InstanceObserver;
+use crate::node::NodeSlot;
+use crate::outcome::{CommandEffect, RefusalReason};
+use crate::path;
+use crate::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, directory_of_change};
+use crate::state::State;
+use crate::suspect::ServiceDirectory;
+
+/// The namespace and the directory of a changed entry or copy.
+fn place_of(change: &TreeChange) -> Option<(&str, &str)> {
+    let (parent, _) = path::split(&change.path)?;
+    if parent.starts_with('/') {
+        return Some((PUBLIC_NAMESPACE, parent));
+    }
+    let Some(group) = parent.strip_prefix("\0/site-copies/") else {
+        return directory_of_change(parent);
+    };
+    let (place, _) = path::split(group)?;
+    Some(place.split_at(place.find('/')?))
+}
+
+impl State {
+    /// The directories with copies whose instances or policies a command may have changed.
+    pub(crate) fn touched_copy_directories(
+        &self,
+        command: &Command,
+        result: &Result<CommandEffect, RefusalReason>,
+        changes: &[TreeChange],
+    ) -> BTreeSet<ServiceDirectory> {
+        let mut touched = BTreeSet::new();
+        if result.is_err() || self.system_node(&[COPY_AREA]).is_none() {
+            return touched;
+        }
+        for (namespace, path) in changes.iter().filter_map(place_of) {
+            if self
+                .system_node(&[COPY_AREA, namespace, path.trim_start_matches('/')])
+                .is_some()
+            {
+                touched.insert(ServiceDirectory::new(namespace, path));
+            }
+        }
+        match (&command.action, result) {
+            (_, Ok(CommandEffect::Disconnected(lease))) | (CommandAction::ReportSilence { lease, .. }, _) => {
+                touched.extend(self.registered_services(*lease));
+            }
+            (CommandAction::WriteSiteCopies(write), _) => _ = touched.insert(write.directory.clone()),
+            (CommandAction::SetInstance(write), _) => _ = touched.insert(write.directory.clone()),
+            (CommandAction::Audited(change), _) => {
+                for write in &change.records {
+                    if let [area, namespace, path, _] = &write.names[..]
+                        && **area == *POLICY_AREA
+                    {
+                        touched.insert(ServiceDirectory::new(namespace, &format!("/{path}")));
+                    }
+                }
+            }
+            _ => {}
+        }
+        touched
+    }
+
+    /// Shows and withdraws copies. The changes of the command begin at `start`.
+    pub(crate) fn align_site_copies(
+        &mut self,
+        directories: &BTreeSet<ServiceDirectory>,
+        changes: &mut Vec<TreeChange>,
+        start: usize,
+        observers: &[Arc<dyn InstanceObserver>],
+    ) {
+        let mut arrivals = Vec::new();
+        let mut departures = Vec::new();
+        for directory in directories {
+            self.forget_empty_groups(directory);
+            for (group, is_shown) in self.wanted_visibility(directory) {
+                if is_shown == self.is_group_shown(group) {
+                    continue;
+                }
+                self.set_system_data(group, if is_shown { &SHOWN } else { &WAITING }, &mut Vec::new());
+                for copy in self.tree.children(group).collect::<Vec<_>>() {
+                    if is_shown {
+                        self.show_copy(directory, copy, &mut arrivals);
+                    } else {
+                        self.withdraw_copy(directory, copy, &mut departures);
+                    }
+                }
+            }
+        }
+        self.publish_copies(&mut arrivals, observers);
+        self.publish_copies(&mut departures, observers);
+        // A cache that follows the events gets the new instances before it loses the old ones.
+        changes.splice(start..start, arrivals);
+        changes.append(&mut departures);
+    }
+
+    /// Replaces the changes of registrations by those that clients see.
+    fn publish_copies(&mut self, changes: &mut Vec<TreeChange>, observers: &[Arc<dyn InstanceObserver>]) {
+        if changes.is_empty() {
+            return;
+        }
+        let command = server_command();
+        self.report_instances(&command, &CommandEffect::RecordWritten, changes, observers);
+        self.publish_registrations(changes, 0);
+        self.hide_drained(&command, changes, 0);
+    }
+
+    fn forget_empty_groups(&mut self, directory: &ServiceDirectory) {
+        let Some(slot) = self.copy_directory(directory) else {
+            return;
+        };
+        for group in self.tree.children(slot).collect::<Vec<_>>() {
+            self.forget_system_node(group);
+        }
+        let names = [COPY_AREA, &directory.namespace, stored_path(directory)];
+        for depth in (1..=names.len()).rev() {
+            if let Some(slot) = self.system_node(&names[..depth]) {
+                self.forget_system_node(slot);
+            }
+        }
+    }
+
+    /// Each group of a directory, and whether clients shall see it.
+    fn wanted_visibility(&self, directory: &ServiceDirectory) -> Vec<(NodeSlot, bool)> {
+        let parent = self.copy_directory(directory).into_iter();
+        let groups: Vec<NodeSlot> = parent.flat_map(|slot| self.tree.children(slot)).collect();
+        let name = |group: NodeSlot| self.tree.node(group).system_name();
+        let policy = |group: NodeSlot| self.policy_of_group(directory, name(group));
+        let with_fallback = groups.iter().filter(|group| policy(**group) == SitePolicy::Fallback);
+        let unserved = self.unserved_groups(directory, with_fallback.map(|group| name(*group)).collect());
+        let decide = |group: NodeSlot| match policy(group) {
+            SitePolicy::Fallback => (group, unserved.contains(name(group))),
+            SitePolicy::Both => (group, true),
+            SitePolicy::Local => (group, false),
+        };
+        groups.iter().copied().map(decide).collect()
+    }
+
+    /// Those of `groups` in which no local instance takes calls. Usually the first entry ends the search.
+    fn unserved_groups<'g>(&self, directory: &ServiceDirectory, mut groups: BTreeSet<&'g str>) -> BTreeSet<&'g str> {
+        let is_interface = tree::category_of_directory(&directory.path).is_some();
+        for entry in self.instances(directory) {
+            if groups.is_empty() {
+                break;
+            }
+            let kind = match entry.kind {
+                _ if entry.protocol == Some(ClientProtocol::Site) => continue,
+                _ if is_interface => InstanceKind::DubboProvider,
+                Some(kind) => kind,
+                None => InstanceKind::of_curator_data(Some(entry.data)),
+            };
+            let group = group_of(kind, &entry.name);
+            if groups.contains(&*group) && self.is_serving(directory, &entry, kind) {
+                groups.remove(&*group);
+            }
+        }
+        groups
+    }
+
+    /// Whether an entry takes calls and is known to live, as the catalog judges it.
+    fn is_serving(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>, kind: InstanceKind) -> bool {
+        let is_doubted = entry.lease.is_some_and(|lease| {
+            let is_silent = self.silence(lease).is_some_and(|silence| silence.is_silent);
+            is_silent || (self.suspicion(lease).is_some() && !self.suspects_may_live())
+        });
+        let is_enabled = match kind {
+            InstanceKind::DubboProvider => is_enabled_provider(&entry.name),
+            InstanceKind::Plain if entry.protocol.is_none() => is_spring_node_up(entry.data),
+            _ => true,
+        };
+        is_enabled && !is_doubted && !entry.is_hidden() && self.is_counted(directory, entry)
+    }
+}
+
+/// As `RegistryDirectory.toInvokers` decides.
+fn is_enabled_provider(name: &str) -> bool {
+    let Ok(url) = ServiceUrl::from_node_name(name) else {
+        return false;
+    };
+    let is_rule = matches!(url.protocol(), Some("override" | "absent" | "route" | "consumer"));
+    let is_disabled = match url.parameter("disabled") {
+        Some(_) => url.flag_or("disabled", false),
+        None => !url.flag_or("enabled", true),
+    };
+    url.category() == Some(Category::Providers) && !is_rule && !is_disabled
+}
+
+/// Spring Cloud Zookeeper keeps the status of an instance in its node.
+fn is_spring_node_up(data: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct Node {
+        payload: Payload,
+    }
+    #[derive(Deserialize)]
+    struct Payload {
+        metadata: Metadata,
+    }
+    #[derive(Deserialize)]
+    struct Metadata {
+        instance_status: String,
+    }
+    let Ok(node) = serde_json::from_slice::<Node>(data) else {
+        return true;
+    };
+    let status = node.payload.metadata.instance_status;
+    status.trim().is_empty() || status.eq_ignore_ascii_case("UP")
+}
