@@ -89,9 +89,9 @@ impl Catalog {
         &self.member
     }
 
-    /// The number of the latest command that this member has applied.
+    /// The number of the latest command of the log that the lists of this member contain.
     pub fn revision(&self) -> i64 {
-        self.member.read(|state| state.zxid().0)
+        self.member.read_instances(|state| state.replicated_zxid().0)
     }
 
     /// Tells subscribers and listeners of changes, checks persistent instances, and removes what has outlived
@@ -155,8 +155,7 @@ impl Catalog {
             Author::Client(caller) => caller.command(action),
             Author::Server => Command::of_server(action),
         };
-        self.member.wait_for_capacity().await;
-        let outcome = self.member.propose(command).await?;
+        let outcome = self.member.propose_for_instance(command).await?;
         match outcome.result {
             Ok(effect) => Ok(Applied {
                 zxid: outcome.zxid,

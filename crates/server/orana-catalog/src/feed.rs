@@ -141,9 +141,13 @@ impl InstanceObserver for ChangeFeed {
     }
 
     fn state_replaced(&self) {
+        self.fork_replaced();
+        self.configs.mark_all();
+    }
+
+    fn fork_replaced(&self) {
         self.marks.lock().has_all = true;
         self.has_marks.notify_one();
-        self.configs.mark_all();
     }
 }
 

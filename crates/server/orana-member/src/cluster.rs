@@ -218,7 +218,7 @@ impl ClusterMember {
         for lease in leases {
             let deadline = self.replica.lease_deadlines.get(*lease);
             if let Some(deadline) = &deadline {
-                deadline.touch(now);
+                deadline.assume_renewal(now);
             }
             if deadline.is_none_or(|deadline| deadline.is_revoking()) {
                 ended.push(*lease);

@@ -6,8 +6,7 @@
 //!  the majority returns ─▶ each connection with a refused write is closed, so that its client registers again
 //! ```
 //!
-//! A member cannot tell a firewall that rejects its packets from members that do not run. So it sends its clients
-//! away in both cases. This file reads no clock.
+//! No client is sent away while too many other members are known to be down for a majority. This file reads no clock.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;

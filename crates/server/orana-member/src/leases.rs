@@ -173,6 +173,24 @@ impl LeaseDeadlines {
         renewed.map(|(id, _)| *id).collect()
     }
 
+    /// The leases whose clients have a connection to this member and were heard since `since`, with the time since.
+    pub(crate) fn connected_heard_since(&self, since: Instant, now: Instant) -> Vec<(LeaseId, Duration)> {
+        // Times are rounded to milliseconds.
+        let window = now - since + Duration::from_millis(1);
+        let deadlines = self.deadlines.lock();
+        let heard = deadlines.iter().filter_map(|(id, deadline)| {
+            let unheard = deadline.unheard_for(now);
+            (unheard <= window && deadline.is_connected()).then_some((*id, unheard))
+        });
+        heard.collect()
+    }
+
+    /// Whether this member has heard the client of a lease within its period.
+    pub(crate) fn is_heard(&self, id: LeaseId, now: Instant) -> bool {
+        self.get(id)
+            .is_some_and(|deadline| deadline.unheard_for(now) < deadline.period())
+    }
+
     /// A follower does not see renewals at other members. When it becomes the leader, it assumes them for the
     /// leases that are older than the usual renewal interval, a third of the period.
     pub(crate) fn assume_renewals(&self, now: Instant) {

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::Command;
@@ -17,7 +17,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::cluster::{ClusterConfig, ClusterMember};
+use crate::cluster::{ClusterConfig, ClusterMember, MemberQueryHandler};
 use crate::disk_recovery::DiskRecovery;
 use crate::disk_reserve::DiskReserve;
 use crate::error::{MemberError, StartError};
@@ -32,6 +32,7 @@ use crate::peer::{
     self, ClusterId, HandshakeRefusal, MemberId, PROTOCOL_VERSION, PeerHello, PeerLinks, PeerTransport, TcpTransport,
 };
 use crate::proposer::{MAX_COMMAND_BYTES, Proposer, encoded_bytes, lease_in_use};
+use crate::provisional::{self, ProvisionalRegistry};
 use crate::raft::RaftEngine;
 use crate::replica::Replica;
 use crate::restore::{self, StartProgress};
@@ -72,6 +73,8 @@ pub struct MemberConfig {
     pub mass_expiry: MassExpiryConfig,
     /// Time after which the providers of a lost connection may be hidden. Zero means that they stay listed.
     pub lost_connection_grace: Duration,
+    /// Whether leased instances are registered in memory while there is no majority.
+    pub provisional_registrations: bool,
     /// Runs the searches for expired leases and nodes, which must not delay the heartbeats of a cluster.
     /// `None` is the runtime that starts the member.
     pub maintenance_runtime: Option<Handle>,
@@ -95,6 +98,7 @@ impl MemberConfig {
             max_subscription_bytes: usize::MAX,
             mass_expiry: MassExpiryConfig::default(),
             lost_connection_grace: Duration::from_secs(3),
+            provisional_registrations: true,
             maintenance_runtime: None,
         }
     }
@@ -146,6 +150,7 @@ pub(crate) struct LocalMember {
     pub(crate) cluster: Arc<ClusterMember>,
     pub(crate) synchronizer: Arc<Synchronizer>,
     pub(crate) lost_connections: LostConnections,
+    pub(crate) provisional: ProvisionalRegistry,
     pub(crate) state_guard: StateGuard,
     pub(crate) subscriptions: Arc<SubscriptionBudget>,
     started: Instant,
@@ -273,6 +278,10 @@ impl LocalMember {
             disk,
             cluster: cluster_member,
             lost_connections: LostConnections::default(),
+            provisional: ProvisionalRegistry::new(
+                config.provisional_registrations,
+                config.mass_expiry.min_remaining_percent,
+            ),
             state_guard: StateGuard::new(config.state_limits.clone(), started),
             subscriptions: SubscriptionBudget::new(config.max_subscription_bytes),
             started,
@@ -291,6 +300,13 @@ impl LocalMember {
             .tasks
             .lock()
             .extend([proposer_task, maintenance_task, recovery_task]);
+        if !is_alone {
+            let handler = Arc::downgrade(&local) as Weak<dyn MemberQueryHandler>;
+            local.cluster.query_handlers.lock().insert(provisional::TOPIC, handler);
+            let task = runtime.spawn(provisional::run(Arc::downgrade(&local)));
+            local.tasks.lock().push(task);
+            provisional::wait_for_merges(&local).await;
+        }
         Ok(MemberHandle::new(local))
     }
 
@@ -329,6 +345,12 @@ impl LocalMember {
         {
             return Err(MemberError::OldLogFormat(format));
         }
+        let used = self.replica.memory_bytes() + self.proposer.outstanding_bytes() as u64;
+        self.admit_size(command, used)
+    }
+
+    /// Refuses a command that is too large by itself, or for a state of `used` bytes.
+    pub(crate) fn admit_size(&self, command: &Command, used: u64) -> Result<usize, MemberError> {
         let bytes = encoded_bytes(command);
         if bytes > MAX_COMMAND_BYTES {
             let reason = format!("it has {bytes} bytes, and the limit is {MAX_COMMAND_BYTES}; split it");
@@ -339,7 +361,6 @@ impl LocalMember {
             return Err(MemberError::TooLarge(reason));
         }
         let bytes = bytes + command.overhead_bytes();
-        let used = self.replica.memory_bytes() + self.proposer.outstanding_bytes() as u64;
         if self.state_guard.has_room(used + bytes as u64) {
             return Ok(bytes);
         }

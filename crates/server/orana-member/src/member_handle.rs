@@ -66,25 +66,14 @@ impl MemberHandle {
     /// [`MemberError`] if the member could not process the command. A refusal by the state machine is part of
     /// the outcome.
     pub async fn propose(&self, command: Command) -> Result<CommandOutcome, MemberError> {
-        let (sender, outcome) = oneshot::channel();
-        let completion = Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender))));
-        let bytes = 256 + command.data_len();
-        self.submit(command, bytes, completion, 0);
-        outcome.await.unwrap_or(Err(MemberError::Stopping))
+        self.local.propose(command).await
     }
 
     /// Submits a command without waiting. `completion` is called with `tag` when the outcome is known.
     /// Commands of one caller take effect in the order of submission. `bytes` is the approximate size of
     /// the command.
     pub fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
-        match self.local.admit(&command) {
-            Ok(needed) => self.local.proposer.submit(command, bytes.max(needed), completion, tag),
-            Err(error) => {
-                let mut wakeups = PendingWakeups::default();
-                completion.failed(tag, &error, &mut wakeups);
-                wakeups.wake_all();
-            }
-        }
+        self.local.submit(command, bytes, completion, tag);
     }
 
     /// Checks a command as [`MemberHandle::submit`] does, for a caller that must write something else first.
@@ -225,12 +214,17 @@ impl MemberHandle {
         }
     }
 
-    /// For a client that keeps asking one member until it fails. Without a majority, every second call fails.
+    /// For a client that keeps asking one member until it fails. Without a majority, every second call fails,
+    /// unless the other members are known to be down.
     ///
     /// # Errors
     /// The client must try another member. It is served if it comes back.
     pub fn admit_poll(&self, client: impl Hash) -> Result<(), MemberError> {
-        if self.has_lost_majority() && self.local.cluster.stays.diverts_poll(client, Instant::now()) {
+        let cluster = &self.local.cluster;
+        if cluster.has_lost_majority()
+            && cluster.can_others_lead()
+            && cluster.stays.diverts_poll(client, Instant::now())
+        {
             return Err(self.local.explain_missing_majority());
         }
         Ok(())
@@ -280,19 +274,12 @@ impl MemberHandle {
         }
     }
 
-    /// Renews a lease in memory; nothing is written to the log. Returns false if the lease does not
-    /// exist.
-    ///
-    /// # Errors
-    /// As [`MemberHandle::check_majority`]: the cluster would not honour the renewal.
-    pub fn renew_lease(&self, id: LeaseId, now: Instant) -> Result<bool, MemberError> {
-        self.check_majority()?;
-        Ok(self.lease_deadline(id).map(|deadline| deadline.touch(now)).is_some())
-    }
-
     /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member,
     /// so that this one does not know.
     pub fn lease_remaining(&self, id: LeaseId, now: Instant) -> Option<Duration> {
+        if self.is_provisional() {
+            return self.provisional_lease_remaining(id);
+        }
         let remaining = self.lease_deadline(id)?.remaining(now);
         (!remaining.is_zero() || self.local.raft.leader().is_own()).then_some(remaining)
     }
@@ -401,6 +388,28 @@ impl MemberHandle {
     /// Refuses new commands, waits up to `timeout` for the submitted commands, and closes the store.
     pub async fn stop(&self, timeout: Duration) {
         self.local.stop(timeout).await;
+    }
+}
+
+impl LocalMember {
+    /// As [`MemberHandle::propose`].
+    pub(crate) async fn propose(&self, command: Command) -> Result<CommandOutcome, MemberError> {
+        let (sender, outcome) = oneshot::channel();
+        let completion = Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender))));
+        let bytes = 256 + command.data_len();
+        self.submit(command, bytes, completion, 0);
+        outcome.await.unwrap_or(Err(MemberError::Stopping))
+    }
+
+    fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
+        match self.admit(&command) {
+            Ok(needed) => self.proposer.submit(command, bytes.max(needed), completion, tag),
+            Err(error) => {
+                let mut wakeups = PendingWakeups::default();
+                completion.failed(tag, &error, &mut wakeups);
+                wakeups.wake_all();
+            }
+        }
     }
 }
 

@@ -26,6 +26,7 @@ use crate::blocking::block_in_place;
 use crate::error::MemberError;
 use crate::fan_out::FanOutPool;
 use crate::leases::LeaseDeadlines;
+use crate::provisional::RecentActions;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry};
 use crate::skipped_commands::CommandPosition;
 use crate::timings::WriteTimings;
@@ -78,6 +79,7 @@ pub(crate) struct Replica {
     pub(crate) state: RwLock<State>,
     pub(crate) watches: Arc<WatchRegistry>,
     pub(crate) lease_deadlines: LeaseDeadlines,
+    pub(crate) recent_actions: RecentActions,
     /// Locked after `state`.
     pub(crate) instance_observers: RwLock<Vec<Arc<dyn orana_state::InstanceObserver>>>,
     pub(crate) timings: Arc<WriteTimings>,
@@ -119,6 +121,7 @@ impl Replica {
             skipped: BTreeSet::new(),
             applying: None,
             state: RwLock::new(state),
+            recent_actions: RecentActions::default(),
             instance_observers: Default::default(),
             timings: Arc::default(),
             watches,
@@ -221,6 +224,7 @@ impl Replica {
             let mut current = self.state.write();
             let previous = std::mem::replace(&mut *current, state);
             self.memory_bytes.store(current.memory_bytes(), Ordering::Relaxed);
+            self.recent_actions.clear();
             // The missing log entries may have granted a lease and ended it again.
             for lease in applied.iter().filter_map(|waiter| waiter.lease) {
                 if current.lease(lease).is_none() {
@@ -318,7 +322,7 @@ impl Replica {
                 let deadline = self.lease_deadlines.insert(*id, *period_ms, now);
                 deadline.follow(state, *id, now);
                 if !is_new {
-                    deadline.touch(now);
+                    deadline.assume_renewal(now);
                 }
             }
             (_, Ok(CommandEffect::HeldBack(id))) => {
@@ -387,6 +391,7 @@ impl EntryApplier<'_> {
             };
             let outcome = if is_long { block_in_place(apply) } else { apply() };
             replica.track_lease(&state, command, &outcome, now);
+            replica.recent_actions.record(command, &outcome);
             let is_revoked = outcome.result == Ok(CommandEffect::Revoked);
             let is_attached = outcome.result == Ok(CommandEffect::Attached);
             let ended_registration = match outcome.result {

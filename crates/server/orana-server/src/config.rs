@@ -135,6 +135,8 @@ pub struct ServerConfig {
     pub mass_expiry_hold: Duration,
     /// Time after which the instances of a lost connection are hidden; zero if they stay until their lease ends.
     pub lost_connection_grace: Duration,
+    /// Whether a member without a majority registers leased instances in its memory.
+    pub provisional_registrations: bool,
     /// Size of the state from which new data are refused; zero for a quarter of the memory.
     pub max_state_bytes: usize,
     /// The same for single namespaces, by their ids. `*` stands for each other one.
@@ -430,6 +432,7 @@ impl Default for ServerConfig {
             list_cache_bytes: 32 << 20,
             mass_expiry_hold: mass_expiry.hold,
             lost_connection_grace: Duration::from_secs(3),
+            provisional_registrations: true,
             max_state_bytes: 0,
             namespace_quotas: BTreeMap::new(),
             max_subscription_bytes: 0,

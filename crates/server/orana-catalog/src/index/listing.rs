@@ -32,7 +32,8 @@ static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
 pub struct Listing {
     /// The directory.
     pub directory: ServiceDirectory,
-    /// Grows with each change of the instances. The same on every member.
+    /// Grows with each change of the instances. The same on every member. That of a list with provisional changes
+    /// is neither: see [`State::revision_of`].
     pub revision: i64,
     /// Differs from that of any other listing on this member.
     pub serial: u64,
@@ -128,7 +129,7 @@ impl Listing {
         };
         Listing {
             directory: directory.clone(),
-            revision: revision.0,
+            revision: state.revision_of(revision),
             serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
             read_at: state.at(),
             is_known: changed.is_some(),

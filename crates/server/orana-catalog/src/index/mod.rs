@@ -123,7 +123,7 @@ impl Catalog {
         self.index.synchronized().generation
     }
 
-    /// Counts how often a snapshot has replaced the state of this member, which then misses single changes.
+    /// Counts how often a snapshot or a fork has replaced the state of this member, which then misses single changes.
     pub fn replacements(&self) -> u64 {
         self.index.synchronized().replacements
     }
@@ -285,7 +285,7 @@ impl DirectoryIndex {
             return table;
         }
         drop(table);
-        let directories = service_directories(&self.member.clone_state());
+        let directories = service_directories(&self.member.read_instances(State::clone));
         let mut table = self.synchronized();
         for directory in directories {
             match table.get(&directory.namespace, &directory.path) {
@@ -398,8 +398,12 @@ impl IndexEntry {
 
 fn read_listing(member: &MemberHandle, directory: &ServiceDirectory, previous: Option<&Listing>) -> Listing {
     let read = |state: &State| Listing::read(state, directory, previous);
-    let of_small = member.read(|state| (state.entry_count(directory) <= MAX_LOCKED_ENTRIES).then(|| read(state)));
-    of_small.unwrap_or_else(|| read(&member.clone_state()))
+    let of_small =
+        member.read_instances(|state| (state.entry_count(directory) <= MAX_LOCKED_ENTRIES).then(|| read(state)));
+    let mut listing = of_small.unwrap_or_else(|| read(&member.read_instances(State::clone)));
+    // Nacos clients ignore a list that is older than the one they have.
+    listing.read_at = listing.read_at.max(member.last_fork_at());
+    listing
 }
 
 /// The directories that have instances, settings of a service, or a mapping of Dubbo 3.

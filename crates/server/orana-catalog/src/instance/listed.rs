@@ -142,7 +142,8 @@ impl ListedEntry<'_> {
 
     /// Whether the instance works, as far as this reader shall know.
     pub fn is_healthy(&self) -> bool {
-        let is_heard = self.reader != ListReader::Nacos || self.registration.is_heard();
+        let is_heard =
+            self.reader != ListReader::Nacos || self.registration.is_heard() || self.registration.may_renew_elsewhere;
         is_heard && health::is_healthy(self.instance, self.registration)
     }
 

@@ -116,12 +116,12 @@ impl Catalog {
         !caller.may_write(&key.namespace, &key.directory)
             && self
                 .member
-                .read(|state| state.registration(key).is_some_and(|stored| stored.lease.is_none()))
+                .read_instances(|state| state.registration(key).is_some_and(|stored| stored.lease.is_none()))
     }
 
     /// The keys of the registrations of all clients that have the name and the protocol of `key`.
     pub fn registrations_like(&self, key: &RegistrationKey) -> Vec<RegistrationKey> {
-        self.member.read(|state| {
+        self.member.read_instances(|state| {
             let found = state.registrations_like(key).into_iter();
             let keys = found.map(|registration| RegistrationKey {
                 client: registration.client,
@@ -134,9 +134,9 @@ impl Catalog {
     /// Renews the lease of a registration in memory. Returns false if the client must register again.
     ///
     /// # Errors
-    /// If the leader would not learn of the renewal.
+    /// If the renewal would not count.
     pub fn renew(&self, key: &RegistrationKey, now: Instant) -> Result<bool, CatalogError> {
-        let lease: Option<LeaseId> = self.member.read(|state| state.registration(key)?.lease);
+        let lease: Option<LeaseId> = self.member.read_instances(|state| state.registration(key)?.lease);
         match lease {
             Some(lease) => Ok(self.member.renew_lease(lease, now)?),
             None => Ok(false),

@@ -37,6 +37,8 @@ pub struct Registration {
     pub started_at: i64,
     /// Differs after each change of its data, or of the setting that is laid over them.
     pub version: EntryVersion,
+    /// Whether only members without a majority have it.
+    pub is_provisional: bool,
     pub(crate) is_enabled: bool,
     pub(crate) is_healthy: bool,
     pub(crate) is_starting: bool,
@@ -46,6 +48,8 @@ pub struct Registration {
     pub(crate) is_silent: bool,
     /// Whether the expiry of its lease is held back.
     pub(crate) is_suspect: bool,
+    /// Whether it is a suspect only because this member is cut off from those at which it probably renews.
+    pub(crate) may_renew_elsewhere: bool,
     /// Whether its client has lost its connection, and has not returned.
     pub(crate) is_disconnected: bool,
     /// Whether lists leave it out, because its client may have ended.
@@ -155,6 +159,8 @@ impl Registration {
             is_disabled_in_url: false,
             is_silent: false,
             is_suspect: false,
+            may_renew_elsewhere: false,
+            is_provisional: entry.is_provisional(),
             is_disconnected: false,
             is_hidden: false,
             is_protected: false,
@@ -170,6 +176,7 @@ impl Registration {
         let suspicion = entry.lease.and_then(|lease| state.suspicion(lease));
         let cause = suspicion.map(|suspicion| suspicion.cause);
         self.is_suspect = cause == Some(SuspicionCause::Silence);
+        self.may_renew_elsewhere = self.is_suspect && state.suspects_may_live();
         self.is_disconnected = cause == Some(SuspicionCause::LostConnection);
         self.is_hidden = entry.is_hidden();
         let silence = entry.protocol.and(entry.lease).and_then(|lease| state.silence(lease));

@@ -185,12 +185,20 @@ impl ClusterMember {
         }
     }
 
-    /// Whether the other voters are enough for a majority.
-    fn can_others_lead(&self) -> bool {
+    /// Whether the other voters that are not known to be down are enough for a majority.
+    pub(crate) fn can_others_lead(&self) -> bool {
+        self.is_majority(|voter| voter != self.member && !self.links.is_down(voter))
+    }
+
+    /// False if too many voters are known to be down for an election.
+    pub(crate) fn can_majority_form(&self) -> bool {
+        self.is_majority(|voter| !self.links.is_down(voter))
+    }
+
+    fn is_majority(&self, counts: impl Fn(MemberId) -> bool) -> bool {
         let members = self.raft.members();
         let voters = || members.iter().filter(|(one, _)| one.role != MemberRole::Learner);
-        let others = voters().filter(|(one, _)| one.member != self.member);
-        others.count() > voters().count() / 2
+        voters().filter(|(one, _)| counts(one.member)).count() > voters().count() / 2
     }
 }
 

@@ -110,6 +110,17 @@ impl ClusterMember {
         std::iter::once(own).chain(others).collect()
     }
 
+    /// Asks one other member. Fails at once if it is not connected.
+    pub(crate) async fn query(&self, member: MemberId, topic: &str, question: &[u8]) -> Result<Vec<u8>, String> {
+        let message = [topic.as_bytes(), b" ", question].concat();
+        self.query_member(member, String::new(), &message).await.result
+    }
+
+    pub(crate) fn other_members(&self) -> Vec<MemberId> {
+        let members = self.raft.members().into_iter().map(|(report, _)| report.member);
+        members.filter(|member| *member != self.member).collect()
+    }
+
     async fn query_member(&self, member: MemberId, address: String, question: &[u8]) -> MemberAnswer {
         let purpose = ConnectionPurpose::Control;
         let call = self

@@ -1,4 +1,4 @@
-//! The deadline of one lease. A renewal writes two numbers and takes no lock.
+//! The deadline of one lease. A renewal writes three numbers and takes no lock.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -12,6 +12,8 @@ use crate::panic_policy::Mutex;
 /// The deadline of one lease. Its holder keeps a reference, so a renewal needs no lookup.
 pub struct LeaseDeadline {
     pub(super) renewed_ms: AtomicI64,
+    /// When this member has itself last heard the client.
+    heard_ms: AtomicI64,
     /// The leader is known to have all renewals before this time; see `lock_fence.rs`.
     pub(super) confirmed_ms: AtomicI64,
     pub(super) period_ms: AtomicU32,
@@ -37,6 +39,7 @@ impl LeaseDeadline {
     pub(super) fn new(period_ms: u32, now: Instant) -> LeaseDeadline {
         LeaseDeadline {
             renewed_ms: AtomicI64::new(millis(now)),
+            heard_ms: AtomicI64::new(NEVER_CONFIRMED_MS),
             confirmed_ms: AtomicI64::new(millis(now)),
             period_ms: AtomicU32::new(period_ms),
             silence_ms: AtomicU32::new(0),
@@ -53,6 +56,18 @@ impl LeaseDeadline {
 
     /// Renews the lease.
     pub fn touch(&self, now: Instant) {
+        self.heard_ms.store(millis(now), Ordering::Relaxed);
+        self.assume_renewal(now);
+    }
+
+    /// The time since this member has last heard the client. Very long if it never has.
+    pub(super) fn unheard_for(&self, now: Instant) -> Duration {
+        let unheard_ms = millis(now) - self.heard_ms.load(Ordering::Relaxed);
+        Duration::from_millis(u64::try_from(unheard_ms).unwrap_or(0))
+    }
+
+    /// Renews the lease, because another member or the log tells of its client.
+    pub(crate) fn assume_renewal(&self, now: Instant) {
         self.postpone(now);
         self.was_renewed.store(true, Ordering::Relaxed);
     }

@@ -68,6 +68,19 @@ pub enum ConnectionEnd {
     Broken(String),
 }
 
+/// The reason of a connection that the other side has closed in an orderly way.
+const CLOSED: &str = "closed";
+
+impl ConnectionEnd {
+    /// Whether the other machine has ended the connection. After a time-out or a reset, the network may have.
+    pub(super) fn is_orderly(&self) -> bool {
+        match self {
+            ConnectionEnd::Goodbye => true,
+            ConnectionEnd::Broken(reason) => reason == CLOSED,
+        }
+    }
+}
+
 /// A connection to another member. Dropping it closes it.
 pub struct PeerConnection {
     peer: PeerHello,
@@ -234,10 +247,10 @@ async fn read_responses(reader: ReadHalf<Box<dyn PeerStream>>, pending: &Pending
     loop {
         let frame = match Frame::read(&mut reader, MAX_MESSAGE_BYTES).await {
             Ok(Some(frame)) => frame,
-            Ok(None) => return ConnectionEnd::Broken("closed".to_owned()),
+            Ok(None) => return ConnectionEnd::Broken(CLOSED.to_owned()),
             // With TLS, a process that was killed ends its connections without the usual message.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
-                return ConnectionEnd::Broken("closed".to_owned());
+                return ConnectionEnd::Broken(CLOSED.to_owned());
             }
             Err(error) => return ConnectionEnd::Broken(error.to_string()),
         };

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -63,6 +64,8 @@ struct MemberLinks {
 
 struct Link {
     state: watch::Receiver<LinkState>,
+    /// Whether the last connection has timed out or was reset.
+    was_interrupted: Arc<AtomicBool>,
     task: JoinHandle<()>,
 }
 
@@ -165,6 +168,20 @@ impl PeerLinks {
         Some(members.get(&member)?.links.get(at)?.state.clone())
     }
 
+    /// Whether the process of a member does not run, as far as this one can know: its machine refuses connections. A
+    /// firewall can do that, too, but it does not close the connections that were open.
+    pub(crate) fn is_down(&self, member: MemberId) -> bool {
+        let members = self.members.lock();
+        let Some(MemberLinks { links, .. }) = members.get(&member) else {
+            return false;
+        };
+        let is_refused =
+            |link: &Link| matches!(&*link.state.borrow(), LinkState::Connecting(error) if error.is_refused_by_system());
+        // A process that is killed resets each connection with unread data.
+        let is_interrupted = |link: &Link| link.was_interrupted.load(Ordering::Relaxed);
+        links.iter().all(is_refused) && !links.iter().all(is_interrupted)
+    }
+
     /// Calls a method over a permanent connection. Fails at once if the member is not connected.
     ///
     /// # Errors
@@ -207,9 +224,18 @@ impl MemberLinks {
         let (address, addresses) = watch::channel(address);
         let links = PERMANENT.map(|purpose| {
             let (state, current) = watch::channel(LinkState::Connecting(not_connected(member, "no connection yet")));
-            let keeping = keep_connected(shared.clone(), member, purpose, addresses.clone(), state);
+            let was_interrupted = Arc::<AtomicBool>::default();
+            let keeping = keep_connected(
+                shared.clone(),
+                member,
+                purpose,
+                addresses.clone(),
+                state,
+                was_interrupted.clone(),
+            );
             Link {
                 state: current,
+                was_interrupted,
                 task: tokio::spawn(keeping),
             }
         });
@@ -248,6 +274,7 @@ async fn keep_connected(
     purpose: ConnectionPurpose,
     mut address: watch::Receiver<String>,
     state: watch::Sender<LinkState>,
+    was_interrupted: Arc<AtomicBool>,
 ) {
     let mut delay = MIN_RETRY_DELAY;
     loop {
@@ -267,6 +294,7 @@ async fn keep_connected(
                 if purpose == ConnectionPurpose::Control {
                     tracing::info!(%member, ?end, "the connection to a member has ended");
                 }
+                was_interrupted.store(!end.is_orderly(), Ordering::Relaxed);
                 state.send_replace(LinkState::Ended(end));
                 // Whether the address refuses connections now tells if the process has ended.
                 continue;

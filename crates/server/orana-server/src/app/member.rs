@@ -116,6 +116,7 @@ pub(super) fn member_config(config: &ServerConfig) -> MemberConfig {
             describe_client,
         },
         lost_connection_grace: config.lost_connection_grace,
+        provisional_registrations: config.provisional_registrations,
         maintenance_runtime: Some(tokio::runtime::Handle::current()),
     }
 }

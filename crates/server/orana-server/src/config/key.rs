@@ -34,6 +34,7 @@ pub(super) enum SettingField {
     PathPrefix(Field<String>),
     Directory(Field<PathBuf>),
     Flag(Field<bool>),
+    Switch(Field<bool>),
     Duration(Field<Duration>, RangeInclusive<Duration>),
     SessionBound(Field<SessionBound>),
     Size(Field<usize>, RangeInclusive<usize>),
@@ -96,6 +97,7 @@ impl SettingKey {
             SettingField::Frontends(_) | SettingField::LoginFrontends(_) => "FRONTEND,…",
             SettingField::HttpUrl(_) => "URL",
             SettingField::Flag(_) => "true|false",
+            SettingField::Switch(_) => "on|off",
             SettingField::Duration(..) => "TIME",
             SettingField::SessionBound(_) => "TIME|N ticks",
             SettingField::Size(..) => "BYTES",
@@ -122,6 +124,7 @@ impl SettingKey {
             SettingField::Size(field, limits) => *field(config) = parse_size(text, limits)?,
             SettingField::Quotas(field) => *field(config) = parse_quotas(text)?,
             SettingField::Count(field, least) => *field(config) = parse_count(text, *least)?,
+            SettingField::Switch(field) => *field(config) = parse_word(text, SWITCH_WORDS)?,
             SettingField::LogLevel(field) => *field(config) = parse_word(text, LOG_LEVELS)?,
             SettingField::LogFormat(field) => *field(config) = parse_word(text, LOG_FORMATS)?,
             SettingField::Frontends(field) => *field(config) = parse_frontends(text)?,
@@ -162,6 +165,7 @@ impl SettingKey {
             SettingField::Quotas(field) => format_quotas(field(config)),
             SettingField::Count(field, _) => field(config).to_string(),
             SettingField::LogLevel(field) => format_word(field(config), LOG_LEVELS),
+            SettingField::Switch(field) => format_word(field(config), SWITCH_WORDS),
             SettingField::LogFormat(field) => format_word(field(config), LOG_FORMATS),
             SettingField::HostNames(field) | SettingField::PeerAddresses(field) | SettingField::Recipients(field) => {
                 field(config).join(",")
@@ -447,6 +451,11 @@ pub const KEYS: &[SettingKey] = &[
         name: "lost-connection-grace",
         doc: "Time after which the instances of a client whose connection was closed or reset are hidden; 0 disables this",
         field: SettingField::Duration(|c| &mut c.lost_connection_grace, ANY_DURATION),
+    },
+    SettingKey {
+        name: "provisional-registrations",
+        doc: "Whether a member without a majority accepts leased instances, and keeps them until the majority returns",
+        field: SettingField::Switch(|c| &mut c.provisional_registrations),
     },
     SettingKey {
         name: "max-state-bytes",

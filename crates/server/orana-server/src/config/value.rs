@@ -63,6 +63,7 @@ pub(super) const LOG_LEVELS: &[(&str, LevelFilter)] = &[
     ("trace", LevelFilter::TRACE),
 ];
 
+pub(super) const SWITCH_WORDS: &[(&str, bool)] = &[("on", true), ("off", false)];
 pub(super) const LOG_FORMATS: &[(&str, LogFormat)] = &[("text", LogFormat::Text), ("json", LogFormat::Json)];
 
 pub(super) const TLS_MODES: &[(&str, TlsMode)] = &[

@@ -1,0 +1,287 @@
+//! Provisional registrations: the leased instances that a member accepts while it has no majority. Decision 0005
+//! explains the design.
+//!
+//! ```text
+//!  Replicated ── no majority ─▶ Provisional ── a majority ─▶ Merging ── all commands applied ─▶ Replicated
+//!
+//!  requests.rs   what front-ends call          overlay.rs   the fork with its changes and renewals
+//!  exchange.rs   shares them in a minority     liveness.rs  expiry and suspects in the fork
+//!  merge.rs      writes them to the log        plan.rs      which commands the log lacks
+//! ```
+
+mod exchange;
+mod liveness;
+mod merge;
+mod overlay;
+mod plan;
+mod recent_actions;
+mod requests;
+#[cfg(test)]
+mod tests;
+
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use orana_state::{InstanceObserver, Zxid};
+use parking_lot::RwLock;
+use tokio::sync::watch;
+
+use self::liveness::ReviewSituation;
+use self::overlay::Overlay;
+use crate::blocking::block_in_place;
+use crate::clock::unix_ms;
+use crate::local_member::LocalMember;
+use crate::wakeup::PendingWakeups;
+
+pub(crate) use exchange::{TOPIC, wait_for_merges};
+pub(crate) use recent_actions::RecentActions;
+
+/// The time between two looks at the majority, and between two questions to another member.
+const TICK: Duration = Duration::from_millis(100);
+/// A review locks the fork. The pause after it is this many times as long as the review.
+const REVIEW_PAUSE_FACTOR: u32 = 5;
+/// The shortest time between two forks. A member that only receives the log makes one after another.
+const REBASE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// What a member without a majority keeps for itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProvisionalStatus {
+    /// When it began to do so, in milliseconds since 1970.
+    pub since: i64,
+    /// Whether the majority has returned, and the member writes its changes to the log.
+    pub is_merging: bool,
+    /// Whether the other members may have a majority. Clients are sent there first.
+    pub others_may_lead: bool,
+    /// New and changed registrations.
+    pub registrations: usize,
+    /// Registrations and leases that their clients have ended.
+    pub deregistrations: usize,
+    /// Leases from before the outage that are not renewed here.
+    pub suspects: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum WriteMode {
+    /// Commands go to the log.
+    Replicated,
+    /// Commands for leased instances go to the overlay.
+    Provisional,
+    /// Commands for leased instances wait. Readers still get the overlay.
+    Merging,
+}
+
+/// The provisional registrations of one member.
+pub(crate) struct ProvisionalRegistry {
+    is_enabled: bool,
+    /// As in [`MassExpiryConfig::min_remaining_percent`](crate::MassExpiryConfig::min_remaining_percent).
+    min_remaining_percent: usize,
+    /// Locked before the state.
+    overlay: RwLock<Option<Overlay>>,
+    /// Whether there is an overlay, for readers that must not pay for its lock.
+    has_overlay: AtomicBool,
+    /// Changes only while `overlay` is locked for writing.
+    mode: watch::Sender<WriteMode>,
+    /// The time of the last fork that was dropped, in milliseconds since 1970.
+    last_fork_at: AtomicI64,
+    merged_commands: AtomicU64,
+}
+
+impl ProvisionalRegistry {
+    pub(crate) fn new(is_enabled: bool, min_remaining_percent: usize) -> ProvisionalRegistry {
+        ProvisionalRegistry {
+            is_enabled,
+            min_remaining_percent,
+            overlay: RwLock::default(),
+            has_overlay: AtomicBool::new(false),
+            mode: watch::Sender::new(WriteMode::Replicated),
+            last_fork_at: AtomicI64::new(0),
+            merged_commands: AtomicU64::new(0),
+        }
+    }
+
+    fn mode(&self) -> WriteMode {
+        *self.mode.borrow()
+    }
+
+    fn has_overlay(&self) -> bool {
+        self.has_overlay.load(Ordering::Acquire)
+    }
+
+    /// `None` if there is no overlay.
+    fn read<R>(&self, read: impl FnOnce(&Overlay) -> R) -> Option<R> {
+        if !self.has_overlay() {
+            return None;
+        }
+        self.overlay.read_recursive().as_ref().map(read)
+    }
+
+    /// `None` if there is no overlay.
+    fn change<R>(&self, change: impl FnOnce(&mut Overlay) -> R) -> Option<R> {
+        if !self.has_overlay() {
+            return None;
+        }
+        self.overlay.write().as_mut().map(change)
+    }
+}
+
+/// Runs until its member stops.
+pub(crate) async fn run(member: Weak<LocalMember>) {
+    loop {
+        tokio::time::sleep(TICK).await;
+        let Some(member) = member.upgrade() else { return };
+        if member.begin_overlay_if_due() {
+            tokio::select! {
+                biased;
+                () = follow_outage(&member) => {}
+                () = exchange::follow_others(&member) => {}
+            }
+        }
+    }
+}
+
+/// Returns when the overlay has ended.
+async fn follow_outage(member: &LocalMember) {
+    let mut next_review = Instant::now();
+    let mut next_rebase = Instant::now();
+    let mut collected_at = Instant::now();
+    loop {
+        let now = Instant::now();
+        member.collect_renewals(std::mem::replace(&mut collected_at, now), now);
+        if member.cluster.removal().is_some() {
+            return member.end_overlay();
+        }
+        if member.cluster.has_majority() {
+            if merge::run(member).await {
+                return member.end_overlay();
+            }
+        } else if now >= next_review {
+            if now >= next_rebase && block_in_place(|| member.rebase_overlay()) {
+                next_rebase = Instant::now() + REBASE_INTERVAL;
+            }
+            block_in_place(|| member.review_overlay());
+            next_review = Instant::now() + now.elapsed() * REVIEW_PAUSE_FACTOR;
+        }
+        tokio::time::sleep(TICK).await;
+    }
+}
+
+impl LocalMember {
+    /// Whether this member would make an overlay if it lost its majority.
+    fn may_have_overlay(&self) -> bool {
+        self.provisional.is_enabled && self.raft.has_other_members()
+    }
+
+    /// Makes the overlay if waiting for a majority is of no use. Returns whether there is one.
+    fn begin_overlay_if_due(&self) -> bool {
+        let registry = &self.provisional;
+        if registry.has_overlay() {
+            return true;
+        }
+        let cluster = &self.cluster;
+        if cluster.has_majority() || !self.may_have_overlay() || cluster.removal().is_some() {
+            return false;
+        }
+        if !cluster.has_lost_majority() && cluster.can_majority_form() {
+            return false;
+        }
+        let mut overlay = registry.overlay.write();
+        if overlay.is_none() {
+            let base = self.replica.state.read_recursive().clone();
+            // Without random numbers, the time tells two forks apart.
+            let random = getrandom::u64().unwrap_or_else(|_| unix_ms().unsigned_abs());
+            *overlay = Some(Overlay::new(base, Zxid::of_new_fork(random), unix_ms()));
+            registry.has_overlay.store(true, Ordering::Release);
+            registry.mode.send_replace(WriteMode::Provisional);
+            tracing::warn!(
+                "no majority of the members: leased instances are registered provisionally, in the memory of this \
+                 member, until it returns"
+            );
+        }
+        true
+    }
+
+    /// Readers get the replicated state again.
+    fn end_overlay(&self) {
+        let registry = &self.provisional;
+        let ended = {
+            let mut overlay = registry.overlay.write();
+            let ended = overlay.take();
+            if let Some(ended) = &ended {
+                registry.last_fork_at.fetch_max(ended.state.at(), Ordering::Relaxed);
+            }
+            registry.has_overlay.store(false, Ordering::Release);
+            self.report_new_fork();
+            registry.mode.send_replace(WriteMode::Replicated);
+            ended
+        };
+        self.release_deadlines(ended.iter().flat_map(|ended| &ended.drawn).copied());
+    }
+
+    /// Makes the fork again if the replicated state has changed. Returns whether it has.
+    fn rebase_overlay(&self) -> bool {
+        let base = self.replica.state.read().clone();
+        let is_rebased = self.provisional.change(|overlay| {
+            if overlay.state.replicated_zxid() == base.zxid() {
+                return false;
+            }
+            overlay.rebase(base, &self.replica.recent_actions, unix_ms());
+            self.report_new_fork();
+            true
+        });
+        is_rebased.unwrap_or(false)
+    }
+
+    fn review_overlay(&self) {
+        let situation = ReviewSituation {
+            now: unix_ms(),
+            others_may_lead: self.cluster.can_others_lead(),
+            min_remaining_percent: self.provisional.min_remaining_percent,
+        };
+        let ended = self.provisional.change(|overlay| {
+            if overlay.state.suspects_may_live() != situation.others_may_lead {
+                overlay.state.set_suspects_may_live(situation.others_may_lead);
+                if overlay.state.suspects().next().is_some() {
+                    self.report_new_fork();
+                }
+            }
+            overlay.review(situation, &self.observers());
+            overlay.take_ended_drawn()
+        });
+        self.release_deadlines(ended.into_iter().flatten());
+    }
+
+    /// Clients with a connection renew only the deadline of their lease.
+    fn collect_renewals(&self, since: Instant, now: Instant) {
+        let heard = self.replica.lease_deadlines.connected_heard_since(since, now);
+        let now_ms = unix_ms();
+        self.provisional.change(|overlay| {
+            let observers = self.observers();
+            for (lease, silence) in heard {
+                overlay.renew(lease, now_ms - silence.as_millis() as i64, &observers);
+            }
+        });
+    }
+
+    /// Disconnects the clients of provisional leases that the log does not have.
+    fn release_deadlines(&self, leases: impl Iterator<Item = orana_state::LeaseId>) {
+        let mut wakeups = PendingWakeups::default();
+        for lease in leases {
+            let state = self.replica.state.read_recursive();
+            if state.lease(lease).is_none() {
+                self.replica.lease_deadlines.remove(lease, &mut wakeups);
+            }
+        }
+        wakeups.wake_all();
+    }
+
+    fn observers(&self) -> Vec<Arc<dyn InstanceObserver>> {
+        self.replica.instance_observers.read().clone()
+    }
+
+    fn report_new_fork(&self) {
+        for observer in self.observers() {
+            observer.fork_replaced();
+        }
+    }
+}

@@ -1,0 +1,258 @@
+//! The fork of a member without a majority, with the changes and renewals that it has got since. This file reads no
+//! clock. Times are in milliseconds since 1970.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use orana_state::{
+    Command, CommandAction, CommandEffect, CommandOutcome, InstanceObserver, LeaseId, RegistrationKey,
+    RegistrationOwner, State, Zxid,
+};
+use serde::{Deserialize, Serialize};
+
+/// The memory of a change besides the names and the record in its command.
+const CHANGE_BYTES: usize = 400;
+
+pub(super) type Observers = [Arc<dyn InstanceObserver>];
+
+/// What a command for a leased instance is about.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) enum Subject {
+    Lease(LeaseId),
+    Registration(RegistrationKey),
+}
+
+/// The last command of a client for one subject.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Change {
+    pub(super) at: i64,
+    pub(super) command: Command,
+}
+
+/// An entry with its position in the order in which this member has got them.
+#[derive(Clone, Copy)]
+pub(super) struct Numbered<T> {
+    pub(super) number: u64,
+    pub(super) entry: T,
+}
+
+pub(super) struct Overlay {
+    /// What readers get.
+    pub(super) state: State,
+    /// The replicated state from which it was forked.
+    pub(super) base: State,
+    pub(super) changes: BTreeMap<Subject, Numbered<Change>>,
+    /// When a member of this minority has last heard the client of each lease of the fork.
+    pub(super) renewals: BTreeMap<LeaseId, Numbered<i64>>,
+    /// The provisional leases that have a deadline at this member.
+    pub(super) drawn: BTreeSet<LeaseId>,
+    /// The leases of `base` that have expired in the fork.
+    pub(super) lapsed: BTreeSet<LeaseId>,
+    /// Differs from that of any other overlay.
+    pub(super) id: Zxid,
+    pub(super) last_number: u64,
+    pub(super) change_bytes: usize,
+    pub(super) began_at: i64,
+    /// When `base` was current.
+    pub(super) based_at: i64,
+    pub(super) reviewed_at: i64,
+    /// The end of the last pause of this process.
+    pub(super) resumed_at: i64,
+    /// The last command of the fork when its suspects were judged.
+    pub(super) judged: Option<Zxid>,
+}
+
+impl Subject {
+    /// `None` if the command is about something else than registrations and their leases.
+    pub(super) fn of(action: &CommandAction) -> Option<Subject> {
+        match action {
+            CommandAction::GrantDrawn { lease, .. } | CommandAction::Revoke(lease) => Some(Subject::Lease(*lease)),
+            CommandAction::Register(registration) => Subject::of_key(&registration.key),
+            CommandAction::Deregister { key, .. } => Subject::of_key(key),
+            _ => None,
+        }
+    }
+
+    fn of_key(key: &RegistrationKey) -> Option<Subject> {
+        (!key.protocol.is_copy()).then(|| Subject::Registration(key.clone()))
+    }
+
+    /// What the client of a lease renews. A lease of a single registration has another id in each fork.
+    pub(super) fn renewed_by(state: &State, lease: LeaseId) -> Subject {
+        let is_own = state.sole_registration(lease).is_some_and(|sole| sole.client.is_none());
+        let key = is_own.then(|| state.registration_keys(lease, None).pop()).flatten();
+        key.map_or(Subject::Lease(lease), Subject::Registration)
+    }
+
+    /// An estimate of its memory.
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Subject::Lease(_) => size_of::<Subject>(),
+            Subject::Registration(key) => {
+                size_of::<Subject>() + key.namespace.len() + key.directory.len() + key.name.len()
+            }
+        }
+    }
+
+    /// Its lease in a state, if it exists there.
+    pub(super) fn lease_in(&self, state: &State) -> Option<LeaseId> {
+        match self {
+            Subject::Lease(lease) => state.lease(*lease).map(|_| *lease),
+            Subject::Registration(key) => state.registration(key)?.lease,
+        }
+    }
+}
+
+/// Whether a command removes its subject.
+pub(super) fn is_ending(action: &CommandAction) -> bool {
+    matches!(action, CommandAction::Revoke(_) | CommandAction::Deregister { .. })
+}
+
+/// Whether a lease owns nothing but registrations, as those of ZooKeeper clients do not.
+pub(super) fn owns_only_registrations(state: &State, lease: LeaseId) -> bool {
+    state.owned_paths(lease).next().is_none()
+}
+
+impl Change {
+    pub(super) fn bytes(&self) -> usize {
+        let of_subject = Subject::of(&self.command.action).map_or(0, |subject| subject.bytes());
+        CHANGE_BYTES + of_subject + self.command.data_len()
+    }
+}
+
+impl Overlay {
+    /// `id` is a [`Zxid::of_new_fork`].
+    pub(super) fn new(base: State, id: Zxid, now: i64) -> Overlay {
+        Overlay {
+            state: base.fork(id),
+            base,
+            changes: BTreeMap::new(),
+            renewals: BTreeMap::new(),
+            drawn: BTreeSet::new(),
+            lapsed: BTreeSet::new(),
+            id,
+            last_number: 0,
+            change_bytes: 0,
+            began_at: now,
+            based_at: now,
+            reviewed_at: now,
+            resumed_at: now,
+            judged: None,
+        }
+    }
+
+    /// An estimate that counts for the limit of the state.
+    pub(super) fn memory_bytes(&self) -> u64 {
+        self.state.memory_bytes() + self.change_bytes as u64
+    }
+
+    /// Whether the command concerns only leased instances.
+    pub(super) fn accepts(&self, action: &CommandAction) -> bool {
+        let is_persistent = |key| {
+            self.state
+                .registration(key)
+                .is_some_and(|stored| stored.lease.is_none())
+        };
+        let is_leased = match action {
+            CommandAction::Register(new) => new.owner != RegistrationOwner::Persistent && !is_persistent(&new.key),
+            CommandAction::Deregister { key, .. } => !is_persistent(key),
+            CommandAction::Revoke(lease) => owns_only_registrations(&self.state, *lease),
+            _ => true,
+        };
+        is_leased && Subject::of(action).is_some()
+    }
+
+    /// Applies the command of a client of this member, which [`Overlay::accepts`].
+    pub(super) fn write(&mut self, command: &Command, now: i64, observers: &Observers) -> CommandOutcome {
+        let previous = Subject::of(&command.action).and_then(|subject| self.changed_at(&subject));
+        let change = Change {
+            // The clock of the member that has got the previous command may be ahead.
+            at: previous.map_or(now, |previous| now.max(previous + 1)),
+            command: command.clone(),
+        };
+        self.apply(change, observers)
+    }
+
+    /// Applies a change of another member, unless this one has a later change of the subject.
+    pub(super) fn receive(&mut self, change: Change, observers: &Observers) {
+        let known = Subject::of(&change.command.action).and_then(|subject| self.changed_at(&subject));
+        if known < Some(change.at) && self.accepts(&change.command.action) {
+            self.apply(change, observers);
+        }
+    }
+
+    /// Returns false if the fork has no such lease.
+    pub(super) fn renew(&mut self, lease: LeaseId, at: i64, observers: &Observers) -> bool {
+        if self.state.lease(lease).is_none() {
+            return false;
+        }
+        if self.renewed_at(lease) >= Some(at) {
+            return true;
+        }
+        let renewal = self.number(at);
+        self.renewals.insert(lease, renewal);
+        let is_silent = self.state.silence(lease).is_some_and(|silence| silence.is_silent);
+        if is_silent || self.state.suspicion(lease).is_some() {
+            self.report_silence(lease, false, at, observers);
+        }
+        true
+    }
+
+    pub(super) fn changed_at(&self, subject: &Subject) -> Option<i64> {
+        self.changes.get(subject).map(|change| change.entry.at)
+    }
+
+    pub(super) fn renewed_at(&self, lease: LeaseId) -> Option<i64> {
+        self.renewals.get(&lease).map(|renewal| renewal.entry)
+    }
+
+    /// Those of [`Overlay::drawn`] that have ended.
+    pub(super) fn take_ended_drawn(&mut self) -> Vec<LeaseId> {
+        let state = &self.state;
+        self.drawn
+            .extract_if(.., |lease| state.lease(*lease).is_none())
+            .collect()
+    }
+
+    pub(super) fn report_silence(&mut self, lease: LeaseId, is_silent: bool, now: i64, observers: &Observers) {
+        let action = CommandAction::ReportSilence {
+            lease,
+            is_silent,
+            term: 0,
+        };
+        self.execute(&Command::of_server(action), now, observers);
+    }
+
+    /// Applies a command to the fork. The leader of a fork has the term 0.
+    pub(super) fn execute(&mut self, command: &Command, at: i64, observers: &Observers) -> CommandOutcome {
+        self.state.start_entry(0, at);
+        self.state.apply_observed(command, &mut Vec::new(), observers)
+    }
+
+    fn apply(&mut self, change: Change, observers: &Observers) -> CommandOutcome {
+        let outcome = self.execute(&change.command, change.at, observers);
+        // The majority may have what the client has ended, even if the fork has not.
+        let is_kept = outcome.result.is_ok() || is_ending(&change.command.action);
+        let at = change.at;
+        if is_kept && let Some(subject) = Subject::of(&change.command.action) {
+            self.change_bytes += change.bytes();
+            let change = self.number(change);
+            if let Some(replaced) = self.changes.insert(subject, change) {
+                self.change_bytes -= replaced.entry.bytes();
+            }
+        }
+        if let Ok(CommandEffect::Granted(lease) | CommandEffect::Registered { lease: Some(lease), .. }) = outcome.result
+        {
+            self.renew(lease, at, observers);
+        }
+        outcome
+    }
+
+    fn number<T>(&mut self, entry: T) -> Numbered<T> {
+        self.last_number += 1;
+        Numbered {
+            number: self.last_number,
+            entry,
+        }
+    }
+}

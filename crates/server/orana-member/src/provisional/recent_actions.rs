@@ -1,0 +1,74 @@
+//! When clients have last registered or ended something, according to the log. The state cannot tell whether a
+//! missing registration has expired, or whether its client has removed it.
+
+use std::collections::HashMap;
+
+use orana_state::{Command, CommandOutcome};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::overlay::{Subject, is_ending};
+
+/// At least this many subjects are remembered, and at most twice as many.
+const GENERATION_SIZE: usize = 100_000;
+
+/// The last command of a client for a subject.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct ClientAction {
+    /// As [`Command::client_time`].
+    pub(super) at: i64,
+    pub(super) is_ending: bool,
+}
+
+/// The actions in the log entries that this process has applied.
+#[derive(Default)]
+pub(crate) struct RecentActions {
+    generations: Mutex<Generations>,
+    hasher: ahash::RandomState,
+}
+
+/// By the hashes of the subjects, whose names can be long.
+#[derive(Default)]
+struct Generations {
+    current: HashMap<u64, ClientAction>,
+    previous: HashMap<u64, ClientAction>,
+}
+
+impl RecentActions {
+    /// Called for each command of the log.
+    pub(crate) fn record(&self, command: &Command, outcome: &CommandOutcome) {
+        let Some(at) = command.client_time() else {
+            return;
+        };
+        // A client can end what only a minority has.
+        let is_ending = is_ending(&command.action);
+        let Some(subject) = Subject::of(&command.action).filter(|_| is_ending || outcome.result.is_ok()) else {
+            return;
+        };
+        let hash = self.hasher.hash_one(&subject);
+        let mut generations = self.generations.lock();
+        if generations.get(hash).is_some_and(|known| known.at > at) {
+            return;
+        }
+        if generations.current.len() >= GENERATION_SIZE {
+            generations.previous = std::mem::take(&mut generations.current);
+        }
+        generations.current.insert(hash, ClientAction { at, is_ending });
+    }
+
+    /// A snapshot has replaced entries that may contain later actions.
+    pub(crate) fn clear(&self) {
+        *self.generations.lock() = Generations::default();
+    }
+
+    pub(super) fn last(&self, subject: &Subject) -> Option<ClientAction> {
+        let hash = self.hasher.hash_one(subject);
+        self.generations.lock().get(hash)
+    }
+}
+
+impl Generations {
+    fn get(&self, hash: u64) -> Option<ClientAction> {
+        self.current.get(&hash).or(self.previous.get(&hash)).copied()
+    }
+}

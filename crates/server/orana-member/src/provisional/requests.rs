@@ -1,0 +1,284 @@
+//! What front-ends use for leased instances. The same calls work with and without a majority.
+
+use std::pin::pin;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, State};
+
+use super::overlay::{Subject, is_ending};
+use super::{ProvisionalStatus, WriteMode};
+use crate::clock::unix_ms;
+use crate::error::MemberError;
+use crate::local_member::LocalMember;
+use crate::member_handle::MemberHandle;
+use crate::replica::{Completion, IgnoreOutcome};
+use crate::wakeup::PendingWakeups;
+
+/// What the overlay has made of a command.
+enum OverlayWrite {
+    Done(Result<CommandOutcome, MemberError>),
+    /// The command belongs into the log.
+    NotTaken,
+    /// The command must wait for the end of the merge.
+    Merging,
+}
+
+impl MemberHandle {
+    /// As [`MemberHandle::read`], with the provisional registrations. ZooKeeper clients must not get this state.
+    pub fn read_instances<R>(&self, read: impl FnOnce(&State) -> R) -> R {
+        let registry = &self.local.provisional;
+        if registry.has_overlay()
+            && let Some(overlay) = &*registry.overlay.read_recursive()
+        {
+            return read(&overlay.state);
+        }
+        self.read(read)
+    }
+
+    /// `None` while [`MemberHandle::read_instances`] reads the replicated state. Visits all provisional changes.
+    pub fn provisional_status(&self) -> Option<ProvisionalStatus> {
+        let registry = &self.local.provisional;
+        registry.read(|overlay| {
+            let changes = overlay.changes.values();
+            let deregistrations = changes.filter(|change| is_ending(&change.entry.command.action)).count();
+            let is_registration = |action: &CommandAction| matches!(action, CommandAction::Register(_));
+            let changes = overlay.changes.values();
+            ProvisionalStatus {
+                since: overlay.began_at,
+                is_merging: registry.mode() == WriteMode::Merging,
+                others_may_lead: overlay.state.suspects_may_live(),
+                registrations: changes
+                    .filter(|change| is_registration(&change.entry.command.action))
+                    .count(),
+                deregistrations,
+                suspects: overlay.state.suspects().count(),
+            }
+        })
+    }
+
+    /// Whether [`MemberHandle::read_instances`] reads a fork.
+    pub fn is_provisional(&self) -> bool {
+        self.local.provisional.has_overlay()
+    }
+
+    /// The number of provisional changes that this process has written to the log.
+    pub fn merged_changes(&self) -> u64 {
+        self.local.provisional.merged_commands.load(Ordering::Relaxed)
+    }
+
+    /// The latest [`State::at`] of a fork that has ended. The clock of the leader can be behind it.
+    pub fn last_fork_at(&self) -> i64 {
+        self.local.provisional.last_fork_at.load(Ordering::Relaxed)
+    }
+
+    /// Whether a minority can have registrations that the log lacks. A deregistration of something unknown must be
+    /// proposed nevertheless then, so that no later merge brings it back.
+    pub fn minorities_may_register(&self) -> bool {
+        self.local.may_have_overlay()
+    }
+
+    /// The command that creates a lease for instances. In a cluster its id is drawn, so that a minority can grant it,
+    /// and can grant it again after the majority has expired it.
+    pub fn instance_lease_grant(&self, period_ms: u32, secret: [u8; 16], random: u64) -> CommandAction {
+        if self.local.may_have_overlay() {
+            CommandAction::GrantDrawn {
+                lease: LeaseId::drawn(random),
+                period_ms,
+                secret,
+            }
+        } else {
+            CommandAction::Grant { period_ms, secret }
+        }
+    }
+
+    /// Waits for capacity and proposes a command. Without a majority, one that registers or ends a leased instance, or
+    /// its lease, is applied provisionally.
+    ///
+    /// # Errors
+    /// As [`MemberHandle::propose`].
+    pub async fn propose_for_instance(&self, command: Command) -> Result<CommandOutcome, MemberError> {
+        let local = &*self.local;
+        if !local.may_have_overlay() || Subject::of(&command.action).is_none() {
+            return local.propose_with_capacity(command).await;
+        }
+        let command = command.with_client_time(unix_ms());
+        if let Some(result) = local.write_to_overlay_when_ready(&command).await {
+            return result;
+        }
+        let mut mode = local.provisional.mode.subscribe();
+        let mut proposal = pin!(local.propose_with_capacity(command.clone()));
+        // The client must not wait until the member has given up the command.
+        let failure = tokio::select! {
+            biased;
+            result = &mut proposal => match result {
+                Ok(outcome) => return Ok(outcome),
+                Err(error) => Some(error),
+            },
+            _ = mode.changed() => None,
+        };
+        match (local.write_to_overlay_when_ready(&command).await, failure) {
+            (Some(result), _) => result,
+            (None, Some(error)) => Err(error),
+            (None, None) => proposal.await,
+        }
+    }
+
+    /// Ends the lease of a closed connection, and does not wait. If that fails, the lease expires.
+    pub fn revoke_instance_lease(&self, lease: LeaseId) {
+        let command = Command::of_server(CommandAction::Revoke(lease));
+        if !self.local.may_have_overlay() {
+            return self.submit(command, 64, Arc::new(IgnoreOutcome), 0);
+        }
+        let command = command.with_client_time(unix_ms());
+        // A merge repeats an ending that it has overtaken.
+        if !matches!(self.local.write_to_overlay(&command), OverlayWrite::Done(_)) {
+            let fallback = ProvisionalFallback {
+                member: Arc::downgrade(&self.local),
+                command: command.clone(),
+            };
+            self.submit(command, 64, Arc::new(fallback), 0);
+        }
+    }
+
+    /// Checks that a renewal at this member counts: for the leader, or provisionally.
+    ///
+    /// # Errors
+    /// The reason why it does not. The client must try another member.
+    pub fn check_renewals(&self) -> Result<(), MemberError> {
+        if self.local.begin_overlay_if_due() {
+            return Ok(());
+        }
+        self.check_majority()
+    }
+
+    /// Renews a lease of [`MemberHandle::read_instances`] in memory; nothing is written to the log. Returns false if
+    /// the lease does not exist.
+    ///
+    /// # Errors
+    /// As [`MemberHandle::check_renewals`].
+    pub fn renew_lease(&self, id: LeaseId, now: Instant) -> Result<bool, MemberError> {
+        self.check_renewals()?;
+        let is_renewed = self.lease_deadline(id).map(|deadline| deadline.touch(now)).is_some();
+        let local = &self.local;
+        let in_overlay = (local.provisional).change(|overlay| overlay.renew(id, unix_ms(), &local.observers()));
+        Ok(in_overlay.unwrap_or(is_renewed))
+    }
+
+    /// Time until a lease of the fork ends, unless its client renews it. `None` if this minority has not heard it.
+    pub(crate) fn provisional_lease_remaining(&self, id: LeaseId) -> Option<Duration> {
+        let end = self
+            .local
+            .provisional
+            .read(|overlay| Some(overlay.renewed_at(id)? + i64::from(overlay.state.lease(id)?.period_ms)));
+        Some(Duration::from_millis(u64::try_from(end?? - unix_ms()).ok()?))
+    }
+
+    /// Waits until [`MemberHandle::read_instances`] has what other members have acknowledged, as far as this member
+    /// can learn it.
+    ///
+    /// # Errors
+    /// As [`MemberHandle::catch_up`].
+    pub async fn catch_up_with_instances(&self) -> Result<(), MemberError> {
+        let local = &self.local;
+        if !self.has_other_members() {
+            return Ok(());
+        }
+        local.wait_for_merge().await;
+        let mut mode = local.provisional.mode.subscribe();
+        if local.begin_overlay_if_due() {
+            return Ok(());
+        }
+        tokio::select! {
+            biased;
+            result = self.catch_up() => result.or_else(|error| local.begin_overlay_if_due().then_some(()).ok_or(error)),
+            _ = mode.changed() => Ok(()),
+        }
+    }
+}
+
+impl LocalMember {
+    async fn propose_with_capacity(&self, command: Command) -> Result<CommandOutcome, MemberError> {
+        self.proposer.wait_for_capacity().await;
+        self.propose(command).await
+    }
+
+    async fn wait_for_merge(&self) {
+        let mut mode = self.provisional.mode.subscribe();
+        // This member owns the sender, so there is no error.
+        let _ = mode.wait_for(|mode| *mode != WriteMode::Merging).await;
+    }
+
+    /// `None` if the command belongs into the log.
+    async fn write_to_overlay_when_ready(&self, command: &Command) -> Option<Result<CommandOutcome, MemberError>> {
+        loop {
+            match self.write_to_overlay(command) {
+                OverlayWrite::Done(result) => return Some(result),
+                OverlayWrite::NotTaken => return None,
+                OverlayWrite::Merging => self.wait_for_merge().await,
+            }
+        }
+    }
+
+    fn write_to_overlay(&self, command: &Command) -> OverlayWrite {
+        if !self.begin_overlay_if_due() {
+            return OverlayWrite::NotTaken;
+        }
+        let registry = &self.provisional;
+        let written = registry.change(|overlay| {
+            if registry.mode() == WriteMode::Merging {
+                return OverlayWrite::Merging;
+            }
+            if !overlay.accepts(&command.action) {
+                return OverlayWrite::NotTaken;
+            }
+            if let Err(error) = self.admit_to_overlay(command, &overlay.state, overlay.memory_bytes()) {
+                return OverlayWrite::Done(Err(error));
+            }
+            if let CommandAction::GrantDrawn {
+                lease,
+                period_ms,
+                secret,
+            } = command.action
+            {
+                let deadlines = &self.replica.lease_deadlines;
+                if deadlines.get(lease).is_none()
+                    && !deadlines.insert_unwritten(lease, period_ms, secret, Instant::now())
+                {
+                    return OverlayWrite::Done(Err(MemberError::NoMajority));
+                }
+                overlay.drawn.insert(lease);
+            }
+            OverlayWrite::Done(Ok(overlay.write(command, unix_ms(), &self.observers())))
+        });
+        written.unwrap_or(OverlayWrite::NotTaken)
+    }
+
+    /// The limits of the state hold for its fork. An ending takes memory there, too.
+    fn admit_to_overlay(&self, command: &Command, fork: &State, used: u64) -> Result<(), MemberError> {
+        let bytes = self.admit_size(command, used)?;
+        let is_known = Subject::of(&command.action).is_some_and(|subject| subject.lease_in(fork).is_some());
+        let limit = self.state_guard.max_bytes();
+        if is_ending(&command.action) && !is_known && used + bytes as u64 > limit {
+            return Err(MemberError::StateFull { used, limit });
+        }
+        Ok(())
+    }
+}
+
+/// Applies a command provisionally if the majority was lost while it waited.
+struct ProvisionalFallback {
+    member: Weak<LocalMember>,
+    command: Command,
+}
+
+impl Completion for ProvisionalFallback {
+    fn applied(&self, _tag: u64, _state: &State, _outcome: CommandOutcome, _wakeups: &mut PendingWakeups) {}
+
+    fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {
+        if let Some(member) = self.member.upgrade() {
+            member.write_to_overlay(&self.command);
+        }
+    }
+}

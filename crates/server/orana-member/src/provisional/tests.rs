@@ -1,0 +1,268 @@
+//! The decisions about provisional registrations, without members and clocks.
+
+use orana_state::{
+    ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
+    RegistrationOwner, ServiceDirectory, State, Zxid,
+};
+
+use super::RecentActions;
+use super::exchange::Cursor;
+use super::liveness::ReviewSituation;
+use super::overlay::Overlay;
+
+const PERIOD_MS: i64 = 3000;
+/// The beginning of the outage.
+const CUT: i64 = 10_000;
+
+/// The state of the members that still have a majority.
+#[derive(Default)]
+struct Majority {
+    state: State,
+    actions: RecentActions,
+}
+
+impl Majority {
+    fn with_instances(ports: &[u16]) -> Majority {
+        let mut majority = Majority::default();
+        for port in ports {
+            majority.request(register(*port, "old"), 0);
+        }
+        majority
+    }
+
+    fn apply(&mut self, command: &Command, at: i64) {
+        self.state.start_entry(0, at);
+        let outcome = self.state.apply_command(command, &mut Vec::new());
+        self.actions.record(command, &outcome);
+    }
+
+    fn request(&mut self, command: Command, at: i64) {
+        self.apply(&command.with_client_time(at), at);
+    }
+
+    fn expire(&mut self, port: u16, at: i64) {
+        let lease = lease_of(&self.state, port);
+        self.apply(&Command::of_server(CommandAction::Expire { lease, term: 0 }), at);
+    }
+
+    fn cut_off(&self) -> Overlay {
+        Overlay::new(self.state.clone(), Zxid::of_new_fork(1), CUT)
+    }
+
+    fn merge(&mut self, overlay: &Overlay, now: i64) {
+        for step in overlay.plan(&self.state, &self.actions, now) {
+            self.apply(&step.timed_command(), now);
+        }
+        assert!(overlay.plan(&self.state, &self.actions, now).is_empty());
+    }
+}
+
+fn key(port: u16) -> RegistrationKey {
+    RegistrationKey {
+        namespace: "public".into(),
+        directory: "/services/shop".into(),
+        name: port.to_string().into(),
+        protocol: ClientProtocol::Http,
+        client: None,
+    }
+}
+
+fn register(port: u16, host: &str) -> Command {
+    Command::of_server(CommandAction::Register(Registration {
+        key: key(port),
+        kind: InstanceKind::Plain,
+        record: InstanceRecord::new(host, port, Default::default()).encode(),
+        owner: RegistrationOwner::OwnLease {
+            period_ms: PERIOD_MS as u32,
+            secret: [1; 16],
+        },
+    }))
+}
+
+fn deregister(port: u16) -> Command {
+    Command::of_server(CommandAction::Deregister {
+        key: key(port),
+        ends_lease: true,
+    })
+}
+
+fn lease_of(state: &State, port: u16) -> LeaseId {
+    state.registration(&key(port)).and_then(|found| found.lease).unwrap()
+}
+
+fn renew(overlay: &mut Overlay, port: u16, at: i64) {
+    assert!(overlay.renew(lease_of(&overlay.state, port), at, &[]));
+}
+
+fn review(overlay: &mut Overlay, now: i64, others_may_lead: bool) {
+    let situation = ReviewSituation {
+        now,
+        others_may_lead,
+        min_remaining_percent: 50,
+    };
+    overlay.review(situation, &[]);
+}
+
+fn listed(state: &State) -> Vec<String> {
+    let directory = ServiceDirectory::new("public", "/services/shop");
+    let entries = state.instances(&directory).filter(|entry| !entry.is_hidden());
+    let mut addresses: Vec<String> = entries
+        .map(|entry| entry.address(&directory.path).unwrap().to_string())
+        .collect();
+    addresses.sort();
+    addresses
+}
+
+#[test]
+fn the_later_action_of_a_client_wins() {
+    enum Place {
+        Minority,
+        Majority,
+    }
+    use Place::{Majority as AtMajority, Minority as AtMinority};
+    type Requests = Vec<(Place, Command)>;
+    let cases: [(Requests, &[&str]); 8] = [
+        (vec![(AtMinority, register(2, "new"))], &["new:2", "old:1"]),
+        (vec![(AtMinority, register(1, "new"))], &["new:1"]),
+        (vec![(AtMinority, deregister(1))], &[]),
+        (
+            vec![(AtMinority, register(2, "new")), (AtMajority, deregister(2))],
+            &["old:1"],
+        ),
+        (
+            vec![(AtMinority, register(1, "new")), (AtMajority, register(1, "old"))],
+            &["old:1"],
+        ),
+        (
+            vec![(AtMinority, deregister(1)), (AtMajority, register(1, "old"))],
+            &["old:1"],
+        ),
+        (
+            vec![(AtMajority, register(2, "new")), (AtMinority, deregister(2))],
+            &["old:1"],
+        ),
+        (
+            vec![(AtMajority, deregister(1)), (AtMinority, register(1, "new"))],
+            &["new:1"],
+        ),
+    ];
+    for (number, (requests, expected)) in cases.into_iter().enumerate() {
+        let mut majority = Majority::with_instances(&[1]);
+        let mut overlay = majority.cut_off();
+        for (at, (place, command)) in (CUT..).zip(requests) {
+            match place {
+                AtMinority => _ = overlay.write(&command, at, &[]),
+                AtMajority => majority.request(command, at),
+            }
+        }
+        majority.merge(&overlay, CUT + 100);
+        assert_eq!(listed(&majority.state), expected, "case {number}");
+    }
+}
+
+#[test]
+fn an_expired_instance_returns_only_if_it_has_renewed_at_the_minority() {
+    let mut majority = Majority::with_instances(&[1, 2, 3]);
+    let mut overlay = majority.cut_off();
+    renew(&mut overlay, 1, CUT + 2500);
+    renew(&mut overlay, 3, CUT + 2500);
+    majority.request(deregister(3), CUT + 2600);
+    majority.expire(1, CUT + PERIOD_MS);
+    majority.expire(2, CUT + PERIOD_MS);
+    majority.merge(&overlay, CUT + 4000);
+    assert_eq!(listed(&majority.state), ["old:1"]);
+}
+
+#[test]
+fn two_minorities_agree_in_either_order() {
+    for is_ending_first in [false, true] {
+        let mut majority = Majority::default();
+        let mut overlays = [majority.cut_off(), majority.cut_off()];
+        overlays[0].write(&register(1, "new"), CUT, &[]);
+        overlays[1].write(&deregister(1), CUT + 1, &[]);
+        if is_ending_first {
+            overlays.reverse();
+        }
+        for overlay in &overlays {
+            majority.merge(overlay, CUT + 100);
+        }
+        assert!(listed(&majority.state).is_empty());
+    }
+}
+
+#[test]
+fn suspects_are_listed_while_fewer_than_half_are_known_to_live() {
+    let mut overlay = Majority::with_instances(&[1, 2, 3]).cut_off();
+    renew(&mut overlay, 1, CUT + 2000);
+    review(&mut overlay, CUT + PERIOD_MS, true);
+    assert_eq!(overlay.state.suspects().count(), 2);
+    assert_eq!(listed(&overlay.state), ["old:1", "old:2", "old:3"]);
+
+    overlay.write(&register(4, "new"), CUT + 3100, &[]);
+    review(&mut overlay, CUT + 3200, true);
+    assert_eq!(listed(&overlay.state), ["new:4", "old:1"]);
+    assert_eq!(overlay.silent_leases().len(), 2);
+
+    overlay.write(&deregister(4), CUT + 3300, &[]);
+    review(&mut overlay, CUT + 3400, true);
+    assert_eq!(listed(&overlay.state), ["old:1", "old:2", "old:3"]);
+}
+
+#[test]
+fn a_silent_instance_expires_unless_it_may_have_moved() {
+    for (others_may_lead, expected) in [(true, &["old:1"][..]), (false, &[])] {
+        let mut overlay = Majority::with_instances(&[1]).cut_off();
+        renew(&mut overlay, 1, CUT);
+        overlay.write(&register(2, "new"), CUT, &[]);
+        review(&mut overlay, CUT + PERIOD_MS - 1, others_may_lead);
+        assert_eq!(listed(&overlay.state), ["new:2", "old:1"]);
+        review(&mut overlay, CUT + PERIOD_MS, others_may_lead);
+        assert_eq!(listed(&overlay.state), expected);
+        assert_eq!(overlay.change_bytes, 0);
+    }
+}
+
+#[test]
+fn a_pause_of_the_process_expires_nothing() {
+    let mut overlay = Majority::default().cut_off();
+    overlay.write(&register(1, "new"), CUT, &[]);
+    review(&mut overlay, CUT + 60_000, false);
+    assert_eq!(listed(&overlay.state), ["new:1"]);
+}
+
+#[test]
+fn members_of_a_minority_share_changes_and_renewals() {
+    let majority = Majority::with_instances(&[1]);
+    let mut first = majority.cut_off();
+    let mut second = Overlay::new(majority.state.clone(), Zxid::of_new_fork(1000), CUT);
+    first.write(&register(2, "new"), CUT, &[]);
+    first.write(&deregister(1), CUT, &[]);
+    let update = first.update_after(Cursor::default());
+    let cursor = update.next;
+    assert!(second.receive_update(update, &[]));
+    assert_eq!(listed(&second.state), ["new:2"]);
+
+    renew(&mut first, 2, CUT + 2000);
+    assert!(second.receive_update(first.update_after(cursor), &[]));
+    review(&mut second, CUT + 4000, false);
+    assert_eq!(listed(&second.state), ["new:2"]);
+
+    // An echo changes nothing.
+    let before = first.last_number;
+    first.receive_update(second.update_after(Cursor::default()), &[]);
+    assert_eq!(first.last_number, before);
+}
+
+#[test]
+fn a_new_fork_has_the_changes_of_both_sides() {
+    let mut majority = Majority::with_instances(&[1, 2]);
+    let mut overlay = majority.cut_off();
+    overlay.write(&register(3, "new"), CUT, &[]);
+    overlay.write(&deregister(2), CUT, &[]);
+    renew(&mut overlay, 1, CUT + 1);
+    majority.expire(1, CUT + 2);
+    majority.request(register(4, "new"), CUT + 3);
+    overlay.rebase(majority.state.clone(), &majority.actions, CUT + 4);
+    assert_eq!(listed(&overlay.state), ["new:3", "new:4", "old:1"]);
+    assert_eq!(overlay.living_leases(CUT + 5).count(), 2);
+}
