@@ -11,6 +11,7 @@ use libfuzzer_sys::fuzz_target;
 use orana_state::acl::limits;
 use orana_state::audit::AuditedChange;
 use orana_state::setting::{InstanceKey, InstanceSetting, SettingWrite};
+use orana_state::site::{CopyWrite, SiteCopy};
 use orana_state::{
     AclEntry, ClientProtocol, Command, CommandAction, InstanceAddress, InstanceKind, InstanceRecord, LeaseId,
     NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory, State, WriteOp, Zxid,
@@ -66,6 +67,7 @@ enum Step {
     Repeated(Write),
     Alternating(Write, Write),
     Register { directory: Directory, is_dubbo: bool, is_repeated: bool },
+    Copies { directory: Directory, is_complete: bool },
     Setting(Directory),
     Drain { ends: bool },
     Hide(Directory),
@@ -150,6 +152,23 @@ impl Step {
             Step::Register { directory, is_dubbo, is_repeated } => {
                 let count = if is_repeated { scale } else { 1 };
                 return (0..count).map(|number| register(directory, is_dubbo, number)).collect();
+            }
+            Step::Copies { directory, is_complete } => {
+                let copy = |number: usize| SiteCopy {
+                    name: format!("dubbo%3A%2F%2Fh%3A1%2Fa.Shop%3Fversion%3D{number}").into(),
+                    kind: match directory {
+                        Directory::Providers => InstanceKind::DubboProvider,
+                        _ => InstanceKind::Plain,
+                    },
+                    record: InstanceRecord::new("h", number as u16 + 1, BTreeMap::new()).encode(),
+                };
+                CommandAction::WriteSiteCopies(Box::new(CopyWrite {
+                    lease: SESSION,
+                    directory: directory.service(),
+                    is_complete,
+                    copies: (0..scale).map(copy).collect(),
+                    removed: Vec::new(),
+                }))
             }
             Step::Setting(directory) => CommandAction::SetInstance(Box::new(SettingWrite {
                 directory: directory.service(),

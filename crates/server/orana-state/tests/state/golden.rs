@@ -449,6 +449,25 @@ fn the_encoding_of_commands_of_format_4_is_stable() {
 }
 
 #[test]
+fn the_encoding_of_commands_of_format_5_is_stable() {
+    use orana_state::site::*;
+    let write = CopyWrite {
+        lease: LeaseId(1),
+        directory: orana_state::ServiceDirectory::new("dev", "/services/shop"),
+        is_complete: true,
+        copies: vec![SiteCopy {
+            name: "a".into(),
+            kind: InstanceKind::DubboApplication,
+            record: vec![7, 8],
+        }],
+        removed: vec!["b".into()],
+    };
+    let commands = [Command::of_server(CommandAction::WriteSiteCopies(Box::new(write)))];
+    let bytes = postcard::to_stdvec(&commands[..]).expect("commands can be written");
+    assert!(bytes == golden("commands-5.bin", &bytes), "{COMMANDS_CHANGED}");
+}
+
+#[test]
 fn the_encoding_of_snapshots_is_stable() {
     let (state, outcomes) = sample_state();
     // Check that the commands had the intended outcomes.

@@ -5,3 +5,4 @@ mod golden;
 mod imported_stats;
 mod model;
 mod shared_names;
+mod site_copies;
