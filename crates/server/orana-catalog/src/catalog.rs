@@ -34,6 +34,8 @@ pub struct CatalogConfig {
     /// The networks that the health checks of remote clients may reach. If it is empty, they reach all but loopback
     /// and link-local addresses.
     pub health_check_networks: Arc<[ipnet::IpNet]>,
+    /// The name of this site.
+    pub site: Option<String>,
 }
 
 /// The catalog of one member.

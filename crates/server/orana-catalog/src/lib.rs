@@ -25,6 +25,7 @@ mod maintenance;
 mod namespace;
 mod record;
 mod service;
+mod site_link;
 mod subscriber;
 mod upgrade;
 
@@ -46,6 +47,7 @@ pub use service::{
     ClusterSettings, Consumer, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector, Service,
     ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
 };
+pub use site_link::LinkRecord;
 pub use subscriber::clients::{
     ClientCollector, ClientReport, ClientScope, CollectedClient, FollowedEntry, FollowedSubject, MemberClients,
     ReportedClient,

@@ -137,6 +137,8 @@ pub struct ServerConfig {
     pub lost_connection_grace: Duration,
     /// Whether a member without a majority registers leased instances in its memory.
     pub provisional_registrations: bool,
+    /// The name of this cluster among the sites that follow one another.
+    pub site: Option<String>,
     /// Size of the state from which new data are refused; zero for a quarter of the memory.
     pub max_state_bytes: usize,
     /// The same for single namespaces, by their ids. `*` stands for each other one.
@@ -228,6 +230,7 @@ impl ServerConfig {
             list_cache_bytes: self.list_cache_bytes,
             empty_service_timeout: self.empty_service_timeout,
             health_check_networks: self.health_check_networks.as_slice().into(),
+            site: self.site.clone(),
         }
     }
 
@@ -433,6 +436,7 @@ impl Default for ServerConfig {
             mass_expiry_hold: mass_expiry.hold,
             lost_connection_grace: Duration::from_secs(3),
             provisional_registrations: true,
+            site: None,
             max_state_bytes: 0,
             namespace_quotas: BTreeMap::new(),
             max_subscription_bytes: 0,

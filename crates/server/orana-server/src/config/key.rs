@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use orana_api::sites::{SITE_NAME_RULE, is_site_name};
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -46,6 +47,7 @@ pub(super) enum SettingField {
     Frontends(Field<Option<Vec<orana_access::Frontend>>>),
     LoginFrontends(Field<Vec<orana_access::Frontend>>),
     HttpUrl(Field<Option<String>>),
+    SiteName(Field<Option<String>>),
     PeerAddresses(Field<Vec<String>>),
     PeerAddress(Field<Option<String>>),
     OptionalDirectory(Field<Option<PathBuf>>),
@@ -96,6 +98,7 @@ impl SettingKey {
             SettingField::PeerAddress(_) => "HOST:PORT",
             SettingField::Frontends(_) | SettingField::LoginFrontends(_) => "FRONTEND,…",
             SettingField::HttpUrl(_) => "URL",
+            SettingField::SiteName(_) => "NAME",
             SettingField::Flag(_) => "true|false",
             SettingField::Switch(_) => "on|off",
             SettingField::Duration(..) => "TIME",
@@ -132,7 +135,12 @@ impl SettingKey {
             SettingField::HttpUrl(_) if !text.is_empty() && !text.starts_with("http://") => {
                 return Err("a URL such as `http://prometheus:9090`".to_owned());
             }
-            SettingField::HttpUrl(field) => *field(config) = Some(text.to_owned()).filter(|text| !text.is_empty()),
+            SettingField::SiteName(_) if !text.is_empty() && !is_site_name(text) => {
+                return Err(format!("a name such as `east`: {SITE_NAME_RULE}"));
+            }
+            SettingField::HttpUrl(field) | SettingField::SiteName(field) => {
+                *field(config) = Some(text.to_owned()).filter(|text| !text.is_empty());
+            }
             SettingField::HostNames(field) => *field(config) = parse_host_names(text)?,
             SettingField::PeerAddresses(field) => *field(config) = parse_peer_addresses(text)?,
             SettingField::PeerAddress(field) => *field(config) = parse_peer_addresses(text)?.into_iter().next(),
@@ -182,7 +190,7 @@ impl SettingKey {
                     .collect::<Vec<_>>()
                     .join(","),
             },
-            SettingField::PeerAddress(field) | SettingField::HttpUrl(field) => {
+            SettingField::PeerAddress(field) | SettingField::HttpUrl(field) | SettingField::SiteName(field) => {
                 field(config).clone().unwrap_or_default()
             }
             SettingField::OptionalDirectory(field) | SettingField::OptionalFile(field) => field(config)
@@ -456,6 +464,11 @@ pub const KEYS: &[SettingKey] = &[
         name: "provisional-registrations",
         doc: "Whether a member without a majority accepts leased instances, and keeps them until the majority returns",
         field: SettingField::Switch(|c| &mut c.provisional_registrations),
+    },
+    SettingKey {
+        name: "site",
+        doc: "Name of this cluster among the sites that follow one another, such as east; the same at all members",
+        field: SettingField::SiteName(|c| &mut c.site),
     },
     SettingKey {
         name: "max-state-bytes",

@@ -1,0 +1,104 @@
+//! The links to other sites, as the system part of the state stores them. `orana-operations` follows them.
+//!
+//! ```text
+//!  site-links / NAME     what the administrator has set, as JSON
+//!  site-leases / NAME    the id of the lease that owns the copies
+//! ```
+
+use std::time::Duration;
+
+use orana_state::{LeaseId, RecordWrite, State, Zxid};
+use serde::{Deserialize, Serialize};
+
+use crate::{Catalog, DamagedRecord, record};
+
+const LINK_AREA: &str = "site-links";
+const LEASE_AREA: &str = "site-leases";
+
+/// A site that this one follows. It has no `Debug`, because it contains a key.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub struct LinkRecord {
+    /// The name of the other site.
+    pub name: String,
+    /// The addresses of its HTTP API, as `SCHEME://HOST:PORT`.
+    pub urls: Vec<String>,
+    /// Reads the offer of the other site, and nothing else.
+    pub key: Option<String>,
+    /// The certificates that sign those of the other site, as PEM.
+    pub ca: Option<String>,
+    /// Only these namespaces are copied; all if empty.
+    pub namespaces: Vec<String>,
+    /// Only the services that match one of these patterns are copied; all if empty.
+    pub services: Vec<String>,
+    /// How long the copies stay after the last answer.
+    pub keep: Duration,
+    /// The maximum number of copies.
+    pub max_instances: usize,
+    /// The command that has last changed the record; 0 for a new link.
+    #[serde(skip)]
+    pub changed: Zxid,
+}
+
+impl LinkRecord {
+    /// The names of the sites that this one follows, sorted.
+    pub fn names(state: &State) -> Vec<String> {
+        let mut names: Vec<String> = state.record_names(&[LINK_AREA]).map(str::to_owned).collect();
+        names.sort();
+        names
+    }
+
+    /// Reads one link.
+    ///
+    /// # Errors
+    /// If its record is damaged.
+    pub fn read(state: &State, name: &str) -> Result<Option<LinkRecord>, DamagedRecord> {
+        let stored = record::read::<LinkRecord>(state, &[LINK_AREA, name])?;
+        Ok(stored.map(|stored| LinkRecord {
+            changed: stored.changed,
+            ..stored.value
+        }))
+    }
+
+    /// The write that stores this link.
+    pub fn save(&self) -> RecordWrite {
+        RecordWrite::new(&[LINK_AREA, &self.name], Some(record::encode(self)))
+    }
+
+    /// The write that removes a link. The leader then ends its lease.
+    pub fn removal(name: &str) -> RecordWrite {
+        RecordWrite::new(&[LINK_AREA, name], None)
+    }
+
+    /// The lease that owns the copies of a site. It may have ended.
+    pub fn lease(state: &State, name: &str) -> Option<LeaseId> {
+        decode_lease(state.record(&[LEASE_AREA, name])?.data)
+    }
+
+    /// The sites that have a lease, also those whose link was just removed.
+    pub fn names_with_lease(state: &State) -> Vec<String> {
+        state.record_names(&[LEASE_AREA]).map(str::to_owned).collect()
+    }
+
+    /// The write that stores the lease of a site, or forgets it.
+    pub fn set_lease(name: &str, lease: Option<LeaseId>) -> RecordWrite {
+        RecordWrite::new(&[LEASE_AREA, name], lease.map(|lease| lease.0.to_string().into()))
+    }
+
+    /// The site whose copies a lease owns.
+    pub fn site_of_lease(state: &State, lease: LeaseId) -> Option<&str> {
+        let mut records = state.records(&[LEASE_AREA]);
+        let found = records.find(|record| decode_lease(record.data) == Some(lease));
+        found.map(|record| record.name)
+    }
+}
+
+fn decode_lease(data: &[u8]) -> Option<LeaseId> {
+    str::from_utf8(data).ok()?.parse().ok().map(LeaseId)
+}
+
+impl Catalog {
+    /// The name of this site: the setting `site`.
+    pub fn site(&self) -> Option<&str> {
+        self.config.site.as_deref()
+    }
+}
