@@ -11,3 +11,4 @@ mod neighbours;
 mod operator;
 mod sdk;
 mod server;
+mod sites;

@@ -54,6 +54,7 @@ pub mod systemd_machine;
 pub mod tcp_proxy;
 pub mod test_cluster;
 pub mod test_server;
+pub mod test_sites;
 mod test_tier;
 pub mod tree;
 pub mod zookeeper_data;

@@ -1,14 +1,21 @@
-//! A TCP proxy between a client and a local server that a test can disconnect and reconnect.
+//! A TCP proxy between a client and a local server that a test can delay, disconnect and reconnect.
 
 use std::{
-    io,
+    io::{self, Read, Write},
     net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError, mpsc},
     thread::{self, JoinHandle},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use anyhow::Result;
+
+/// The largest piece that is read at once.
+const CHUNK_BYTES: usize = 64 << 10;
+/// The pieces on their way in one direction. The sender waits while there are that many.
+const MAX_DELAYED_CHUNKS: usize = 256;
+/// How often a stalled connection checks whether it may continue.
+const STALL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A proxy with a listening port. Dropping it closes all its connections.
 #[derive(Debug)]
@@ -23,23 +30,33 @@ pub struct TcpProxy {
 struct CableState {
     connected: bool,
     ended: bool,
+    stalled: bool,
+    /// In each direction.
+    delay: Duration,
     connections: Vec<(TcpStream, TcpStream)>,
 }
 
 impl TcpProxy {
     /// A proxy to the server on `port`.
     pub fn new(port: u16) -> Result<TcpProxy> {
+        TcpProxy::to_first_of(vec![port])
+    }
+
+    /// A proxy to the first server on `ports` that accepts the connection, like a load balancer.
+    pub fn to_first_of(ports: Vec<u16>) -> Result<TcpProxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let address = listener.local_addr()?;
         let state = Arc::new(Mutex::new(CableState {
             connected: true,
             ended: false,
+            stalled: false,
+            delay: Duration::ZERO,
             connections: Vec::new(),
         }));
         let shared = Arc::clone(&state);
         let listens = thread::Builder::new()
             .name(format!("proxy {}", address.port()))
-            .spawn(move || accept(&listener, port, &shared))?;
+            .spawn(move || accept(&listener, &ports, &shared))?;
         Ok(TcpProxy {
             address,
             state,
@@ -56,15 +73,28 @@ impl TcpProxy {
     pub fn cut(&self) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.connected = false;
+        state.stalled = false;
         for (client, server) in state.connections.drain(..) {
             hang_up(&client);
             hang_up(&server);
         }
     }
 
-    /// Accepts connections again.
+    /// Forwards nothing until [`TcpProxy::restore`], and closes nothing: a network that drops all packets.
+    pub fn stall(&self) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).stalled = true;
+    }
+
+    /// Accepts connections and forwards data again.
     pub fn restore(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).connected = true;
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.connected = true;
+        state.stalled = false;
+    }
+
+    /// All later data takes this time in each direction.
+    pub fn set_delay(&self, delay: Duration) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).delay = delay;
     }
 }
 
@@ -80,7 +110,7 @@ impl Drop for TcpProxy {
     }
 }
 
-fn accept(listener: &TcpListener, port: u16, shared: &Mutex<CableState>) {
+fn accept(listener: &TcpListener, ports: &[u16], shared: &Arc<Mutex<CableState>>) {
     for client in listener.incoming().map_while(Result::ok) {
         let mut state = shared.lock().unwrap_or_else(PoisonError::into_inner);
         if state.ended {
@@ -88,7 +118,7 @@ fn accept(listener: &TcpListener, port: u16, shared: &Mutex<CableState>) {
         }
         // If the server is down, the client sees the end of its connection, as without a proxy.
         if state.connected
-            && let Ok(pair) = join(client, port)
+            && let Ok(pair) = join(client, ports, shared)
         {
             state.connections.push(pair);
         }
@@ -96,22 +126,57 @@ fn accept(listener: &TcpListener, port: u16, shared: &Mutex<CableState>) {
 }
 
 /// Connects to the server and copies data in both directions until either end closes.
-fn join(client: TcpStream, port: u16) -> io::Result<(TcpStream, TcpStream)> {
-    let server = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
+fn join(client: TcpStream, ports: &[u16], shared: &Arc<Mutex<CableState>>) -> io::Result<(TcpStream, TcpStream)> {
+    let addresses: Vec<_> = ports
+        .iter()
+        .map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, *port)))
+        .collect();
+    let server = TcpStream::connect(&addresses[..])?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
-    copy(client.try_clone()?, server.try_clone()?);
-    copy(server.try_clone()?, client.try_clone()?);
+    copy(client.try_clone()?, server.try_clone()?, shared)?;
+    copy(server.try_clone()?, client.try_clone()?, shared)?;
     Ok((client, server))
 }
 
-fn copy(mut from: TcpStream, mut to: TcpStream) {
+/// One thread reads and another writes, so that the delay does not limit the throughput.
+fn copy(from: TcpStream, mut to: TcpStream, shared: &Arc<Mutex<CableState>>) -> io::Result<()> {
+    let (sender, chunks) = mpsc::sync_channel(MAX_DELAYED_CHUNKS);
+    let mut reader = from.try_clone()?;
     thread::spawn(move || {
+        let mut buffer = vec![0; CHUNK_BYTES];
         // An error also ends the connection.
-        let _ = io::copy(&mut from, &mut to);
+        while let Ok(length @ 1..) = reader.read(&mut buffer) {
+            if sender.send((Instant::now(), buffer[..length].to_vec())).is_err() {
+                return;
+            }
+        }
+    });
+    let shared = Arc::clone(shared);
+    thread::spawn(move || {
+        for (read_at, chunk) in chunks {
+            wait_until_due(&shared, read_at);
+            if to.write_all(&chunk).is_err() {
+                break;
+            }
+        }
         hang_up(&from);
         hang_up(&to);
     });
+    Ok(())
+}
+
+fn wait_until_due(shared: &Mutex<CableState>, read_at: Instant) {
+    loop {
+        let state = shared.lock().unwrap_or_else(PoisonError::into_inner);
+        if !state.stalled {
+            let remaining = state.delay.saturating_sub(read_at.elapsed());
+            drop(state);
+            return thread::sleep(remaining);
+        }
+        drop(state);
+        thread::sleep(STALL_INTERVAL);
+    }
 }
 
 fn hang_up(stream: &TcpStream) {

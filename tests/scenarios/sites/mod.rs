@@ -1,0 +1,1 @@
+//! Several sites that follow one another.
