@@ -5,7 +5,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use orana_api::applications::{GetAddress, ListApplications};
 use orana_api::changes::ListAudit;
 use orana_api::configs::{ConfigSummary, ListRules};
-use orana_api::journal::ListJournal;
+use orana_api::journal::{EventOrigin, ListJournal};
 use orana_api::monitor::{Grouping, ListTop};
 use orana_api::overview::{FindingLevel, GetOverview, GetSelfCheck, Search};
 use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
@@ -242,9 +242,14 @@ pub(super) fn journal(HistoryArgs { search, period }: HistoryArgs) -> Result<(),
         ..ListJournal::default()
     })?;
     let rows = journal.entries.iter().map(|entry| {
+        let event = match entry.origin {
+            EventOrigin::Cluster => entry.event.to_string(),
+            EventOrigin::Provisional => format!("{} (provisional)", entry.event),
+            EventOrigin::OtherSite => format!("{} (other site)", entry.event),
+        };
         row([
             &Time(entry.at),
-            &entry.event.to_string(),
+            &event,
             &entry.address,
             &entry.service,
             &entry.side.to_string(),

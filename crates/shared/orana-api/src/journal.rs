@@ -36,16 +36,34 @@ pub enum JournalEvent {
 }
 display_as_name!(JournalEvent);
 
+/// Where an event comes from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum EventOrigin {
+    /// A majority has confirmed it, for an instance of this site.
+    #[default]
+    Cluster,
+    /// It has happened at a member without a majority.
+    Provisional,
+    /// An instance of another site has entered the lists, has changed, or has left them.
+    OtherSite,
+}
+display_as_name!(EventOrigin);
+
 /// One event of one instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct JournalEntry {
-    /// The number of the command.
+    /// The number of the command; 0 if the event is provisional.
     pub revision: i64,
     /// Milliseconds since 1970.
     pub at: i64,
     /// What has happened.
     pub event: JournalEvent,
+    /// Where it comes from.
+    #[serde(default)]
+    pub origin: EventOrigin,
     /// `HOST:PORT`.
     pub address: String,
     /// The namespace of the service.

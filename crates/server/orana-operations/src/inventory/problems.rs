@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_api::configs::{ConfigName, RuleState, RuleSummary};
 use orana_api::drains::Drain;
-use orana_api::journal::{JournalEntry, JournalEvent};
+use orana_api::journal::{EventOrigin, JournalEntry, JournalEvent};
 use orana_api::overview::{ErrorShares, OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_api::{Message, Side, message};
@@ -195,7 +195,8 @@ fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     let mut by_host: BTreeMap<String, Vec<&JournalEntry>> = BTreeMap::new();
     let is_recent_expiry = |entry: &&JournalEntry| {
         let is_expiry = matches!(entry.event, JournalEvent::Expired | JournalEvent::HeldBack);
-        is_expiry && entry.side == Side::Provider && entry.at >= sources.now - RECENT_MS
+        let is_local_provider = entry.side == Side::Provider && entry.origin != EventOrigin::OtherSite;
+        is_expiry && is_local_provider && entry.at >= sources.now - RECENT_MS
     };
     for entry in sources.departures.iter().filter(is_recent_expiry) {
         let host = orana_state::InstanceAddress::parse(&entry.address).host.into_owned();
@@ -267,6 +268,7 @@ mod tests {
             revision: 1,
             at: 1,
             event,
+            origin: EventOrigin::Cluster,
             address: address.to_owned(),
             namespace: "public".to_owned(),
             service: "a.B".to_owned(),

@@ -297,7 +297,7 @@ impl Operations {
         let departures = self.search_journal(caller, query).await;
         departures
             .iter()
-            .find(|entry| !entry.is_consumer())
+            .find(|entry| entry.is_local_provider())
             .map(journal::describe)
     }
 }

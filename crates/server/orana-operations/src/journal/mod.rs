@@ -1,17 +1,18 @@
 //! The journal: when and why instances came, changed and went. Each member keeps its own, and a request joins
 //! them.
 
+mod order;
 mod store;
 
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::journal::{Journal, JournalEntry, JournalEvent, ListJournal};
+use orana_api::journal::{EventOrigin, Journal, JournalEntry, JournalEvent, ListJournal};
 use orana_api::{Side, TextList};
 use orana_core::percent;
 use orana_member::unix_ms;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{InstanceEvent, Permission, State};
+use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
 
 use crate::members::MemberQuery;
 use crate::{OperationResult, Operations};
@@ -37,14 +38,17 @@ fn describe_event(event: InstanceEvent) -> JournalEvent {
 
 pub(crate) fn describe(entry: &StoredEvent<String>) -> JournalEntry {
     let name = entry.service_name();
-    let [user, frontend, client] = entry
-        .client
-        .clone()
-        .map(|text| Some(text).filter(|text| !text.is_empty()));
+    let (origin, author) = match entry.origin() {
+        ChangeOrigin::Log => (EventOrigin::Cluster, entry.client.clone()),
+        ChangeOrigin::Provisional => (EventOrigin::Provisional, entry.client.clone()),
+        ChangeOrigin::OtherSite => (EventOrigin::OtherSite, Default::default()),
+    };
+    let [user, frontend, client] = author.map(|text| Some(text).filter(|text| !text.is_empty()));
     JournalEntry {
         revision: entry.revision,
         at: entry.at,
         event: describe_event(entry.event),
+        origin,
         address: entry.address().to_string(),
         namespace: entry.client_namespace().to_owned(),
         service: percent::decode(name).unwrap_or(name.into()).into_owned(),
@@ -124,8 +128,7 @@ impl Operations {
             let state = self.member.clone_state();
             entries.retain(|entry| !is_protected(&state, entry));
         }
-        entries.sort_unstable_by(|one, other| other.cmp(one));
-        entries.dedup();
+        let mut entries = order::join_entries(entries);
         entries.truncate(limit);
         entries
     }

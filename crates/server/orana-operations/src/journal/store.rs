@@ -14,7 +14,7 @@ use orana_core::registry::tree;
 use orana_core::{LogThrottle, percent};
 use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
-use orana_state::{InstanceAddress, InstanceChange, InstanceEvent, InstanceObserver};
+use orana_state::{ChangeOrigin, InstanceAddress, InstanceChange, InstanceEvent, InstanceObserver};
 use serde::{Deserialize, Serialize};
 
 const FILES: usize = 32;
@@ -22,6 +22,11 @@ const FLUSH_BYTES: usize = 256 << 10;
 const FLUSH_INTERVAL_MS: i64 = 250;
 /// Further entries are dropped while the disk hangs.
 const MAX_PENDING_BYTES: usize = 16 << 20;
+
+/// Stands for the revision of a provisional change, which belongs to no log.
+const NO_REVISION: i64 = 0;
+/// Stands for the client of a copy from another site. No front-end has this name.
+const OTHER_SITE: [&str; 3] = ["", "site", ""];
 
 /// One entry. Stored by position. `T` is `&str` in files and `String` between members.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -77,15 +82,21 @@ struct JournalWriter {
 
 impl InstanceObserver for InstanceJournal {
     fn instance_changed(&self, change: &InstanceChange<'_>) {
+        // The origin has no field of its own, because earlier versions read the same files and answers.
+        let (revision, client) = match change.origin {
+            ChangeOrigin::Log => (change.zxid.0, describe_client(change.identities)),
+            ChangeOrigin::Provisional => (NO_REVISION, describe_client(change.identities)),
+            ChangeOrigin::OtherSite => (change.zxid.0, OTHER_SITE),
+        };
         let entry = StoredEvent {
-            revision: change.zxid.0,
+            revision,
             at: change.at,
             event: change.event,
             namespace: change.namespace,
             directory: change.directory,
             host: &*change.address.host,
             port: change.address.port,
-            client: describe_client(change.identities),
+            client,
         };
         let mut pending = self.pending.lock();
         if pending.encoded.is_empty() {
@@ -224,6 +235,16 @@ pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)>
 }
 
 impl<T: AsRef<str>> StoredEvent<T> {
+    pub(crate) fn origin(&self) -> ChangeOrigin {
+        if self.revision == NO_REVISION {
+            ChangeOrigin::Provisional
+        } else if self.client.iter().map(AsRef::<str>::as_ref).eq(OTHER_SITE) {
+            ChangeOrigin::OtherSite
+        } else {
+            ChangeOrigin::Log
+        }
+    }
+
     pub(super) fn address(&self) -> InstanceAddress<'_> {
         InstanceAddress {
             host: self.host.as_ref().into(),
@@ -267,6 +288,11 @@ impl<T: AsRef<str>> StoredEvent<T> {
     pub(crate) fn is_consumer(&self) -> bool {
         !orana_state::drain::applies_to(self.directory.as_ref())
     }
+
+    /// A copy from another site enters and leaves the lists although its process neither starts nor ends.
+    pub(crate) fn is_local_provider(&self) -> bool {
+        !self.is_consumer() && self.origin() != ChangeOrigin::OtherSite
+    }
 }
 
 #[cfg(test)]
@@ -274,6 +300,45 @@ mod tests {
     use orana_state::Zxid;
 
     use super::*;
+
+    #[test]
+    fn an_entry_keeps_its_origin_and_the_zxid_of_a_fork_is_no_revision() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || InstanceJournal::new(directory.path().join("journal"), 32_000);
+        let journal = open();
+        let changes = [
+            (ChangeOrigin::Log, Zxid(7)),
+            (ChangeOrigin::Provisional, Zxid::of_new_fork(1)),
+            (ChangeOrigin::OtherSite, Zxid(8)),
+        ];
+        for (origin, zxid) in changes {
+            journal.instance_changed(&InstanceChange {
+                zxid,
+                at: 1,
+                namespace: "public",
+                directory: "/services/shop",
+                address: InstanceAddress::parse("h:1"),
+                event: InstanceEvent::Registered,
+                origin,
+                identities: &[],
+            });
+        }
+        journal.flush();
+        let query = JournalQuery {
+            limit: 9,
+            ..JournalQuery::default()
+        };
+        let entries = open().search(&query);
+        let found = entries
+            .iter()
+            .map(|entry| (entry.origin(), entry.revision, entry.is_local_provider()));
+        let expected = [
+            (ChangeOrigin::OtherSite, 8, false),
+            (ChangeOrigin::Provisional, 0, true),
+            (ChangeOrigin::Log, 7, true),
+        ];
+        assert_eq!(Vec::from_iter(found), expected);
+    }
 
     #[test]
     fn the_oldest_entries_give_way_and_the_others_survive_a_restart() {

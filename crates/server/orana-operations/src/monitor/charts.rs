@@ -211,7 +211,7 @@ impl Operations {
             max_files: Some(4),
         };
         let entries = self.search_journal(caller, starts).await.into_iter();
-        let of_providers = entries.filter(|entry| !entry.is_consumer());
+        let of_providers = entries.filter(|entry| entry.is_local_provider());
         of_providers
             .map(|entry| SeriesMark {
                 at: entry.at,
