@@ -27,7 +27,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.job }} has no majority. Applications cannot register.'
+          summary: '{{ $labels.job }} has no majority. Writes have stopped, except for provisional registrations.'
           runbook: docs/operate/monitoring.md#oranamajoritylost
 
       - alert: OranaMemberCutOff

@@ -262,6 +262,9 @@ pub(crate) fn health(process: &Process) -> String {
     if let Some(at) = process.switched_off_at {
         text.push_str(&format!(" at {}", Time(at).text()));
     }
+    if process.provisional {
+        text.push_str(", provisional");
+    }
     text
 }
 

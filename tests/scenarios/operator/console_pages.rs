@@ -11,7 +11,7 @@ use orana_tests::{http, run_scenario, tier};
 
 const MARKUP: &str = "<img id=injected src=x>";
 /// A missing translation, a missing argument of one, and what only the API may say.
-const RAW_TEXTS: [&str; 4] = ["⟦", "{$", "`", "override://"];
+pub(super) const RAW_TEXTS: [&str; 4] = ["⟦", "{$", "`", "override://"];
 /// The links of sorted and filtered tables lead to ever more variants of a page.
 const MAX_VARIANTS: usize = 4;
 
@@ -68,7 +68,7 @@ fn each_linked_page_is_rendered_and_escapes_the_texts_of_clients() {
 }
 
 /// Follows all links from the first page. Returns each page by its path.
-fn crawl(port: u16, login: &str, language: &str) -> Result<BTreeMap<String, String>> {
+pub(super) fn crawl(port: u16, login: &str, language: &str) -> Result<BTreeMap<String, String>> {
     let headers = &format!("{login}{language}");
     let mut pages = BTreeMap::new();
     let mut variants: BTreeMap<String, usize> = BTreeMap::new();

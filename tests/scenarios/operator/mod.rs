@@ -17,5 +17,6 @@ mod instances;
 mod moves;
 mod one_truth;
 mod openapi;
+mod provisional;
 mod rule_namespaces;
 mod zookeeper_data;

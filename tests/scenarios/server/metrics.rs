@@ -267,7 +267,11 @@ fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_membe
 
         cluster.members.kill(&[2])?;
         eventually(TIMEOUT, || problem(&clients, OpenProblemKind::NoMajority))?;
-        page_shows(ports, "/cluster", "1 of 3 members can work; writes have stopped.")
+        page_shows(
+            ports,
+            "/cluster",
+            "1 of 3 members can work; registrations are provisional",
+        )
     });
 }
 

@@ -9,6 +9,7 @@ use orana_api::cluster::{
     AddMember, Cluster, ClusterMember, GetCluster, MemberAddition, MemberDisk, MemberRole, PromoteMember, RemoveMember,
     ReplaceMember, TransferLeadership,
 };
+use orana_api::status::ProvisionalChanges;
 
 use crate::command::status::format_size;
 use crate::failure::{CommandError, FailureKind};
@@ -154,6 +155,8 @@ impl ClusterCommand {
             print::note(
                 "the disk of this server does not work: it answers reads, and only other members know the present list",
             );
+        } else if let Some(changes) = &cluster.provisional {
+            print::note(describe_provisional(changes));
         } else if cluster.leader.is_none() {
             print::note("there is no leader: the server answers reads, but no writes until a majority is connected");
         } else if cluster.members.iter().any(|member| member.reachable.is_none()) {
@@ -189,6 +192,19 @@ impl ClusterCommand {
         ];
         print::table(&header, &rows)
     }
+}
+
+fn describe_provisional(changes: &ProvisionalChanges) -> String {
+    let situation = if changes.merging {
+        "the majority has returned, and the server writes its provisional changes to the log"
+    } else {
+        "there is no majority: the server answers reads and registers leased instances provisionally, but accepts no \
+         other writes"
+    };
+    format!(
+        "{situation} (registrations: {}, deregistrations: {})",
+        changes.registrations, changes.deregistrations
+    )
 }
 
 /// The free space, and whether it is too little.
@@ -293,6 +309,7 @@ mod tests {
             leader: Some("1ab".to_owned()),
             members: members.iter().map(member).collect(),
             removal: None,
+            provisional: None,
         }
     }
 

@@ -304,11 +304,13 @@ fn row(instance: &ListedInstance) -> [String; 7] {
     let expires = instance
         .expires_in_ms
         .map(|millis| format!("{}s", millis.div_ceil(1000)));
+    let healthy = if instance.healthy { "yes" } else { "no" };
+    let remark = if instance.provisional { ", provisional" } else { "" };
     [
         instance.id.clone(),
         instance.address.clone(),
         instance.weight.to_string(),
-        if instance.healthy { "yes" } else { "no" }.to_owned(),
+        format!("{healthy}{remark}"),
         instance.registered_through.clone(),
         or_dash(expires),
         metadata.collect::<Vec<_>>().join(" "),
@@ -360,6 +362,9 @@ impl fmt::Display for InstanceEvent {
         if !instance.healthy {
             f.write_str("  unhealthy")?;
         }
+        if instance.provisional {
+            f.write_str("  provisional")?;
+        }
         let mut metadata = instance.metadata.iter();
         metadata.try_for_each(|(key, value)| write!(f, "  {key}={value}"))
     }
@@ -398,6 +403,7 @@ mod tests {
     fn instance(id: &str, weight: f64, expires_in_ms: u64) -> ListedInstance {
         ListedInstance {
             suspect: false,
+            provisional: false,
             tls_port: None,
             id: id.to_owned(),
             address: "10.0.0.5:8080".to_owned(),

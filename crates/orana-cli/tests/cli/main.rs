@@ -16,6 +16,7 @@ mod instance_settings;
 mod monitors;
 mod names;
 mod operations_page;
+mod outage;
 mod peers;
 mod questions;
 mod registries;

@@ -80,9 +80,12 @@ export function followChanges() {
     stream?.close();
     if (document.hidden) return;
     stream = new EventSource(`${PREFIX}/v1/events?topics=revision`);
+    let isFirst = true;
     stream.onerror = () => { isStale = true; };
     stream.onmessage = ({ lastEventId }) => {
-      isStale ||= lastEventId !== revision;
+      // A provisional change repeats the revision.
+      isStale ||= lastEventId !== revision || !isFirst;
+      isFirst = false;
       revision = lastEventId;
     };
   }

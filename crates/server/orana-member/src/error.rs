@@ -63,9 +63,7 @@ pub enum MemberError {
     #[error("no leader: {0}")]
     NoLeader(String),
     /// This member has no contact to a majority. The command had no effect.
-    #[error(
-        "no majority of the members is connected, so this member only answers reads; the request had no effect, send it to another member"
-    )]
+    #[error("no majority of the members is connected; the request had no effect, send it to another member")]
     NoMajority,
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]

@@ -22,13 +22,14 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(30);
 pub(crate) struct ProblemStarts(Mutex<BTreeMap<(OpenProblemKind, String), i64>>);
 
 impl ProblemStarts {
-    /// Gives each problem its start, and forgets those that have ended.
+    /// Gives each problem the earliest start that is known, and forgets those that have ended.
     fn stamp(&self, problems: &mut [OpenProblem], now: i64) {
         let mut starts = self.0.lock();
         let known = std::mem::take(&mut *starts);
         for problem in problems {
             let key = (problem.kind, problem.subject.clone());
-            let start = known.get(&key).copied().unwrap_or(now);
+            let seen = known.get(&key).copied().unwrap_or(now);
+            let start = problem.at.map_or(seen, |own| own.min(seen));
             problem.at = Some(start);
             starts.insert(key, start);
         }
@@ -45,9 +46,9 @@ fn storage_alarm(member: &CentreMember) -> Option<usize> {
     usage.is_nearly_full().then_some(percent as usize)
 }
 
-/// The most urgent one comes first. `cut_off` is the address of this member, if it reaches no majority.
-fn find_problems(members: &[CentreMember], cut_off: Option<&str>, now: i64) -> Vec<OpenProblem> {
-    let mut problems = Vec::from_iter(cut_off.map(|name| OpenProblem::new(OpenProblemKind::NoMajority, name)));
+/// The most urgent one comes first. `no_majority` is that problem of this member, if it has it.
+fn find_problems(members: &[CentreMember], no_majority: Option<OpenProblem>, now: i64) -> Vec<OpenProblem> {
+    let mut problems = Vec::from_iter(no_majority);
     for member in members {
         let problem = |kind| OpenProblem::new(kind, &member.name);
         match member.state {
@@ -102,12 +103,24 @@ impl Operations {
     }
 
     pub(crate) fn problems_of(&self, members: &[CentreMember]) -> Vec<OpenProblem> {
-        // A server without other members has no majority only if its disk has failed, which is a problem of its own.
-        let is_cut_off = self.member.has_other_members() && !self.member.has_majority();
         let now = unix_ms();
-        let mut problems = find_problems(members, is_cut_off.then(|| self.own_name()).as_deref(), now);
+        let mut problems = find_problems(members, self.missing_majority(), now);
         self.problem_starts.stamp(&mut problems, now);
         problems
+    }
+
+    fn missing_majority(&self) -> Option<OpenProblem> {
+        // A server without other members has no majority only if its disk has failed, which is a problem of its own.
+        if !self.member.has_other_members() || self.member.has_majority() {
+            return None;
+        }
+        let status = self.member.provisional_status();
+        let registrations = status.map_or(0, |status| status.registrations);
+        Some(OpenProblem {
+            count: self.member.minorities_may_register().then_some(registrations),
+            at: status.map(|status| status.since),
+            ..OpenProblem::new(OpenProblemKind::NoMajority, &self.own_name())
+        })
     }
 
     /// Notes when problems begin. Runs until it is dropped.
@@ -156,7 +169,8 @@ mod tests {
             member("b", MemberState::ReadOnly, load(860, None, i64::MAX)),
             member("c", MemberState::Unreachable, MemberLoad::default()),
         ];
-        let problems = find_problems(&members, Some("a"), 0);
+        let no_majority = OpenProblem::new(OpenProblemKind::NoMajority, "a");
+        let problems = find_problems(&members, Some(no_majority), 0);
         let found = problems.iter().map(|one| (one.kind, &*one.subject, one.count));
         let expected = [
             (OpenProblemKind::NoMajority, "a", None),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::suspects::{ListSuspects, ReleaseSuspects, ReleasedSuspects, Suspect, SuspectList, SuspicionCause};
 use orana_catalog::{Health, Service, health};
+use orana_member::MemberError;
 use orana_state::audit::AuditedChange;
 use orana_state::{CommandAction, LeaseId, ServiceDirectory, State};
 
@@ -63,7 +64,8 @@ impl Operations {
         services.retain(|service| may_read_details(service, caller));
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
-            let mut suspects = find_suspects(&snapshot.state, &services);
+            let state = operations.member.read_instances(State::clone);
+            let mut suspects = find_suspects(&state, &services);
             suspects.retain(|suspect| words.occur_in(&suspect.row.service) || words.occur_in(&suspect.row.address));
             let selected = operations
                 .pages(&request)
@@ -82,6 +84,10 @@ impl Operations {
         caller: &Caller,
         request: ReleaseSuspects,
     ) -> OperationResult<ReleasedSuspects> {
+        // The log does not know the suspects of a minority.
+        if self.member.is_provisional() {
+            return Err(MemberError::NoMajority.into());
+        }
         let snapshot = self.catalog.snapshot().await?;
         let services = match &request.service {
             Some(id) => vec![find_service(

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::overview::OpenProblem;
+use crate::status::ProvisionalChanges;
 
 /// The path of the backup. The answer is a stream of bytes for `orana restore`.
 pub const BACKUP_PATH: &str = "/v1/backup";
@@ -44,6 +45,9 @@ pub struct Cluster {
     pub members: Vec<ClusterMember>,
     /// The reason, if this member was removed. The other fields are then out of date.
     pub removal: Option<String>,
+    /// What this member keeps in its memory, because it has no majority; absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provisional: Option<ProvisionalChanges>,
 }
 
 /// A member of the cluster.

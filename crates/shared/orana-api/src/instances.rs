@@ -256,6 +256,9 @@ pub struct ListedInstance {
     /// Whether the client has fallen silent together with many others, so that its expiry is held back.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspect: bool,
+    /// Whether only members without a majority know it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub provisional: bool,
     /// For the clients of the instance.
     pub metadata: BTreeMap<String, String>,
     /// `http`, `eureka`, `nacos` or `zookeeper`.

@@ -79,7 +79,8 @@ pub enum OpenProblemKind {
     ErrorJump,
     /// A gray release is open.
     GrayRelease,
-    /// The members that answer are no majority.
+    /// The members that answer are no majority. `count` is the number of provisional registrations, and `null` if
+    /// these are switched off.
     NoMajority,
     /// The disk of a member takes `count` milliseconds for a flush.
     SlowDisk,

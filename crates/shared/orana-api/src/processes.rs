@@ -55,6 +55,9 @@ pub struct Process {
     pub tag: Option<String>,
     /// Its health.
     pub state: InstanceState,
+    /// Whether it has a registration that only members without a majority know.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub provisional: bool,
     /// Whether consumers call it.
     pub takes_calls: bool,
     /// Why it is not `up`.

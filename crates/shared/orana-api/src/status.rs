@@ -21,6 +21,9 @@ pub struct ServerStatus {
     pub term: u64,
     /// Its cluster.
     pub cluster: ClusterStatus,
+    /// What it keeps in its memory, because it has no majority; absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provisional: Option<ProvisionalChanges>,
     /// The time since its start.
     pub uptime_ms: u64,
     /// The latest command, as ZooKeeper shows it.
@@ -29,7 +32,8 @@ pub struct ServerStatus {
     pub index: LogStatus,
     /// The number of leases.
     pub leases: usize,
-    /// Leases whose expiry is held back, because many clients fell silent together.
+    /// Leases whose expiry is held back, because many clients fell silent together. Without a majority, also those
+    /// that are not renewed at this member.
     pub suspects: usize,
     /// The number of nodes in the tree.
     pub nodes: usize,
@@ -56,12 +60,29 @@ pub struct ServerStatus {
 pub struct ClusterStatus {
     /// The number of members.
     pub members: usize,
-    /// Whether a majority of them is connected. Without one, clients can only read.
+    /// Whether a majority of them is connected. Without one, only leased instances can change, and provisionally.
     pub majority: bool,
     /// What the operator must do, if this member was removed. It serves no clients then.
     pub removed: Option<String>,
     /// Committed log entries that this member has not applied yet.
     pub lag: u64,
+}
+
+/// The changes of leased instances that a member without a majority has accepted, or has got from the members that it
+/// reaches. They are written to the log when the majority returns.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ProvisionalChanges {
+    /// The time since the member began to accept them.
+    pub duration_ms: u64,
+    /// New and changed registrations.
+    pub registrations: usize,
+    /// Registrations and leases that their clients have ended.
+    pub deregistrations: usize,
+    /// Whether the other members may have a majority. Clients are sent there first.
+    pub others_may_lead: bool,
+    /// Whether the majority has returned, and the member writes the changes to the log.
+    pub merging: bool,
 }
 
 /// A port for clients.

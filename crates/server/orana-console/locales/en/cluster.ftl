@@ -8,6 +8,7 @@ message-silent-member = This member does not answer.
 cluster-alone = This server is up, and it is the only member.
 cluster-alone-read-only = This server cannot write. Clients can still read.
 cluster-stopped = { $up } of { $total } members can work; writes have stopped.
+cluster-only-registrations = { $up } of { $total } members can work; registrations are provisional, and other writes have stopped.
 cluster-next-failure = { $up } of { $total } members are up; the next failure stops writes.
 cluster-survives = { $count ->
     [one] { $up } of { $total } members are up. Writes would survive one failure.
@@ -21,6 +22,11 @@ cluster-subtitle-versions = Writes need { $count } members. They run different v
 
 cluster-notice-no-majority = { $member } reaches no majority of the members
 cluster-advice-no-majority = Since { $since }, its clients can read but not write. Start the missing members, or mend the network between them.
+cluster-notice-provisional = { $count ->
+    [one] { $member } has no majority, and keeps { $count } provisional registration
+   *[other] { $member } has no majority, and keeps { $count } provisional registrations
+  }
+cluster-advice-provisional = Since { $since }, it keeps the ephemeral instances of Nacos, Eureka, HTTP and <code>orana://</code> clients in its memory. ZooKeeper and <code>dubbo://</code> clients cannot register, and configurations and rules cannot change. Start the missing members, or mend the network between them.
 cluster-notice-unreachable = { $member } does not answer
 cluster-advice-unreachable = It has been missing since { $since }. Start it again: it catches up by itself. If its disk is lost, start it with an empty directory.
 cluster-notice-read-only = { $member } cannot write

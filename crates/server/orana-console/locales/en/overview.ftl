@@ -97,6 +97,13 @@ problem-read-only = Refuses writes
 problem-cause-read-only = The disk of this member is full or does not work.
 problem-verdict-read-only = The member { $subject } refuses writes.
 problem-action-read-only = Open the cluster
+problem-provisional = No majority
+problem-cause-provisional = { $count ->
+    [one] Too few members answer. Nacos, Eureka and HTTP clients still register: { $count } registration is provisional. ZooKeeper clients cannot write, and configurations cannot change.
+   *[other] Too few members answer. Nacos, Eureka and HTTP clients still register: { $count } registrations are provisional. ZooKeeper clients cannot write, and configurations cannot change.
+  }
+problem-verdict-provisional = The cluster has no majority: registrations are provisional, and other writes have stopped.
+problem-action-provisional = Open the cluster
 problem-no-majority = No majority
 problem-cause-no-majority = Too few members answer. Clients can read, but nothing can register or change.
 problem-verdict-no-majority = Writes have stopped: the cluster has no majority.

@@ -8,6 +8,7 @@ message-silent-member = 此成员没有响应。
 cluster-alone = 服务器运行正常，它是唯一的成员。
 cluster-alone-read-only = 服务器无法写入，客户端仍可读取。
 cluster-stopped = { $total } 个成员中仅 { $up } 个可用，写入已停止。
+cluster-only-registrations = { $total } 个成员中仅 { $up } 个可用：注册暂存于内存，其他写入已停止。
 cluster-next-failure = { $total } 个成员中 { $up } 个在线，再有一个故障写入就会停止。
 cluster-survives = { $total } 个成员中 { $up } 个在线，再有 { $count } 个故障仍可写入。
 cluster-subtitle-alone = 它一旦故障，读写都会停止；三个成员可以承受一个故障。当前版本为 { $versions }。
@@ -18,6 +19,8 @@ cluster-subtitle-versions = 写入需要 { $count } 个成员。各成员版本�
 
 cluster-notice-no-majority = { $member } 无法连接到多数成员
 cluster-advice-no-majority = 自 { $since } 起，其客户端只能读取，不能写入。请启动缺失的成员，或修复它们之间的网络。
+cluster-notice-provisional = { $member } 无法连接到多数成员，已暂存 { $count } 个注册
+cluster-advice-provisional = 自 { $since } 起，该成员将 Nacos、Eureka、HTTP 和 <code>orana://</code> 客户端的临时实例暂存于内存。ZooKeeper 和 <code>dubbo://</code> 客户端无法注册，配置和规则无法变更。请启动缺失的成员，或修复它们之间的网络。
 cluster-notice-unreachable = { $member } 没有响应
 cluster-advice-unreachable = 自 { $since } 起失联。重新启动后它会自动追平数据；如果磁盘已损坏，请用空目录启动。
 cluster-notice-read-only = { $member } 无法写入

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use orana_api::Side;
-use orana_api::journal::{Journal, JournalEntry, JournalEvent};
+use orana_api::journal::{EventOrigin, Journal, JournalEntry, JournalEvent};
 
 use crate::html::Html;
 use crate::link::Link;
@@ -55,6 +55,25 @@ pub(super) fn level(event: JournalEvent) -> Level {
 impl TimelineTemplate<'_> {
     fn level(&self, entry: &JournalEntry) -> Level {
         level(entry.event)
+    }
+
+    fn event(&self, entry: &JournalEntry) -> Sentence {
+        let event = self.request.label("journal-event", entry.event);
+        match entry.origin {
+            EventOrigin::Cluster => event,
+            origin => self.request.label("journal-origin", origin).markup("event", event),
+        }
+    }
+
+    fn cause(&self, entry: &JournalEntry) -> Sentence {
+        match (entry.origin, entry.event) {
+            (EventOrigin::Provisional, JournalEvent::HeldBack) => self.request.say("journal-why-not-heard"),
+            (EventOrigin::OtherSite, JournalEvent::Registered) => self.request.say("journal-why-copy-listed"),
+            (EventOrigin::OtherSite, JournalEvent::Removed | JournalEvent::Closed | JournalEvent::Expired) => {
+                self.request.say("journal-why-copy-unlisted")
+            }
+            (_, event) => self.request.label("journal-why", event),
+        }
     }
 
     /// The journal knows the interface, which several services can have, so the link is a search.

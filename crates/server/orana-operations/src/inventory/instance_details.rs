@@ -138,8 +138,9 @@ impl Operations {
         let primary = provider.primary();
         let registered = primary.record(&address);
         let status = OwnStatus::of(provider, &registered);
-        let lease = primary.lease.and_then(|id| snapshot.state.lease(id));
-        let lease_ms = lease.map(|lease| u64::from(lease.period_ms));
+        let lease_ms = self
+            .member
+            .read_instances(|state| Some(u64::from(state.lease(primary.lease?)?.period_ms)));
         let remaining = primary
             .lease
             .and_then(|id| self.member.lease_remaining(id, Instant::now()));

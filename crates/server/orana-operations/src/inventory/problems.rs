@@ -194,7 +194,9 @@ fn of_gray_release((config, since): &(ConfigName, i64)) -> OpenProblem {
 fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     let mut by_host: BTreeMap<String, Vec<&JournalEntry>> = BTreeMap::new();
     let is_recent_expiry = |entry: &&JournalEntry| {
-        let is_expiry = matches!(entry.event, JournalEvent::Expired | JournalEvent::HeldBack);
+        // A minority holds back each client that it does not hear. Its problem is the missing majority.
+        let is_held_back = entry.event == JournalEvent::HeldBack && entry.origin != EventOrigin::Provisional;
+        let is_expiry = entry.event == JournalEvent::Expired || is_held_back;
         let is_local_provider = entry.side == Side::Provider && entry.origin != EventOrigin::OtherSite;
         is_expiry && is_local_provider && entry.at >= sources.now - RECENT_MS
     };

@@ -69,6 +69,7 @@ pub(super) fn describe_process(instance: &Instance, side: Side, disabling_rule: 
         tls_port: record.tls_port,
         tag: url.parameter("dubbo.tag").map(str::to_owned),
         state: describe_health(&health),
+        provisional: instance.registrations.iter().any(|one| one.is_provisional),
         takes_calls: side == Side::Provider && health.takes_calls(),
         reason: (health != Health::Up).then(|| health.to_string()),
         switched_off_by: None,

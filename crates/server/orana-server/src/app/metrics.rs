@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use orana_access::AccessControl;
 use orana_catalog::Catalog;
+use orana_member::MemberHandle;
 use orana_member::panic_policy::PANICKED_REQUESTS;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::ConstCounter;
@@ -34,8 +35,10 @@ pub(super) fn render(server: &ConnectedFrontends, catalog: &Catalog, access: &Ac
     page.add_version();
     page.about("1 if this member is the leader. The sum over all members is 1, except during an election")
         .gauge("leader", u64::from(status.role == "leader"));
-    page.about("1 while a majority of the members is connected. Without one, clients can read but not write")
-        .gauge("majority_connected", u64::from(status.has_majority));
+    page.about(
+        "1 while a majority of the members is connected. Without one, clients can read, and register provisionally",
+    )
+    .gauge("majority_connected", u64::from(status.has_majority));
     page.about("Members of the cluster. A single server is a cluster of one")
         .gauge("members", member.members().len() as u64);
     page.about("Committed log entries that this member has not applied yet")
@@ -66,8 +69,14 @@ pub(super) fn render(server: &ConnectedFrontends, catalog: &Catalog, access: &Ac
         .gauge("subscription_bytes", member.subscription_budget().used_bytes() as u64);
     page.about("Leases. Each ZooKeeper session is one")
         .gauge("leases", census.leases as u64);
-    page.about("Leases whose expiry is held back, because many clients fell silent together")
-        .gauge("suspect_leases", member.read(|state| state.suspects().count()) as u64);
+    page.about(
+        "Leases whose expiry is held back, because many clients fell silent together or this member has no majority",
+    )
+    .gauge(
+        "suspect_leases",
+        member.read_instances(|state| state.suspects().count()) as u64,
+    );
+    page.add_provisional(member);
     page.about("Watches of all clients")
         .gauge("watches", watches.watches as u64);
     page.about("Paths with at least one watch")
@@ -166,6 +175,20 @@ impl MetricsPage<'_> {
     fn about(&mut self, help: &'static str) -> MetricEntry<'_> {
         let page = &mut *self.0;
         MetricEntry { page, help }
+    }
+
+    fn add_provisional(&mut self, member: &MemberHandle) {
+        let status = member.provisional_status();
+        let registrations = status.map_or(0, |status| status.registrations);
+        let deregistrations = status.map_or(0, |status| status.deregistrations);
+        self.about("1 while this member keeps changes of leased instances in its memory, because it has no majority")
+            .gauge("provisional", u64::from(status.is_some()));
+        self.about("Registrations that wait for a majority. Members that reach one another have the same ones")
+            .gauge("provisional_registrations", registrations as u64);
+        self.about("Deregistrations and ends of leases that wait for a majority")
+            .gauge("provisional_deregistrations", deregistrations as u64);
+        self.about("Provisional changes that this member has written to the log after an outage")
+            .total("provisional_changes_merged", member.merged_changes());
     }
 
     fn add_admission(&mut self, admission: &Admission) {

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use orana_api::status::{ClusterStatus, DiskStatus, DubboStatus, LogStatus, MemoryStatus, ServerStatus, WatchStatus};
+use orana_operations::describe_provisional;
 
 use super::frontends::ConnectedFrontends;
 
@@ -22,6 +23,7 @@ pub(super) fn read(frontends: &ConnectedFrontends) -> ServerStatus {
             removed: status.removal,
             lag: status.lag,
         },
+        provisional: describe_provisional(member),
         uptime_ms: status.uptime.as_millis() as u64,
         zxid: census.zxid.to_string(),
         index: LogStatus {
@@ -30,7 +32,7 @@ pub(super) fn read(frontends: &ConnectedFrontends) -> ServerStatus {
             snapshot: status.last_snapshot,
         },
         leases: census.leases,
-        suspects: member.read(|state| state.suspects().count()),
+        suspects: member.read_instances(|state| state.suspects().count()),
         nodes: census.nodes,
         ephemerals: census.ephemerals,
         watches: WatchStatus {

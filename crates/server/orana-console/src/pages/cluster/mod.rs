@@ -109,6 +109,7 @@ pub(super) fn summary_card(request: &PageRequest, centre: &Centre) -> Html {
 
 fn notice(request: &PageRequest, problem: &OpenProblem) -> Option<MemberNotice> {
     let (level, name) = match problem.kind {
+        OpenProblemKind::NoMajority if problem.count.is_some() => (Level::Down, "provisional"),
         OpenProblemKind::NoMajority => (Level::Down, "no-majority"),
         OpenProblemKind::Unreachable => (Level::Warn, "unreachable"),
         OpenProblemKind::ReadOnly => (Level::Down, "read-only"),

@@ -1,6 +1,7 @@
 //! Says whether writes work, and how many further failures they would survive.
 
 use orana_api::cluster::{Centre, MemberRole, MemberState};
+use orana_api::overview::{OpenProblem, OpenProblemKind};
 
 use crate::request::PageRequest;
 use crate::words::Sentence;
@@ -12,6 +13,8 @@ pub(super) struct VoterCount {
     pub(super) total: usize,
     /// Whether the member that has answered reaches a majority.
     has_majority: bool,
+    /// Whether it has none, and accepts provisional registrations.
+    is_provisional: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -19,6 +22,7 @@ enum Verdict {
     Alone,
     AloneReadOnly,
     Stopped,
+    OnlyRegistrations,
     NextFailureStops,
     Survives(usize),
 }
@@ -29,10 +33,13 @@ impl VoterCount {
             .members
             .iter()
             .filter(|member| member.role != MemberRole::Learner);
+        let is_provisional =
+            |problem: &OpenProblem| problem.kind == OpenProblemKind::NoMajority && problem.count.is_some();
         VoterCount {
             up: voters.clone().filter(|member| member.state == MemberState::Ok).count(),
             total: voters.count(),
             has_majority: centre.majority,
+            is_provisional: centre.problems.iter().any(is_provisional),
         }
     }
 
@@ -45,6 +52,7 @@ impl VoterCount {
         match (self.total, spare) {
             (1, Some(_)) => Verdict::Alone,
             (1, None) => Verdict::AloneReadOnly,
+            (_, None) if self.is_provisional => Verdict::OnlyRegistrations,
             (_, None) => Verdict::Stopped,
             (_, Some(0)) => Verdict::NextFailureStops,
             (_, Some(spare)) => Verdict::Survives(spare),
@@ -56,6 +64,7 @@ impl VoterCount {
             Verdict::Alone => request.say("cluster-alone"),
             Verdict::AloneReadOnly => request.say("cluster-alone-read-only"),
             Verdict::Stopped => request.say("cluster-stopped"),
+            Verdict::OnlyRegistrations => request.say("cluster-only-registrations"),
             Verdict::NextFailureStops => request.say("cluster-next-failure"),
             Verdict::Survives(spare) => request.say("cluster-survives").count(spare),
         };
@@ -85,6 +94,7 @@ mod tests {
                 up,
                 total,
                 has_majority,
+                is_provisional: false,
             };
             assert_eq!(voters.verdict(), expected, "{voters:?}");
         }

@@ -8,6 +8,7 @@ mod metadata_form;
 mod new;
 mod test_call;
 
+use askama::Template;
 use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails};
 use orana_api::processes::{InstanceState, Process};
@@ -19,6 +20,12 @@ use crate::link::Link;
 use crate::page::{PageAnswer, PageResult};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
+
+#[derive(Template)]
+#[template(path = "instances/provisional.html")]
+struct ProvisionalTemplate<'a> {
+    request: &'a PageRequest,
+}
 
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match *path {
@@ -91,8 +98,19 @@ fn level(state: InstanceState) -> Level {
 
 /// The state of a provider or a consumer in a row.
 pub(super) fn state(request: &PageRequest, process: &Process) -> Html {
-    if process.side == Side::Consumer && process.state == InstanceState::Up {
-        return ui::state(Level::Ok, request.say("instances-state-registered"));
+    let label = if process.side == Side::Consumer && process.state == InstanceState::Up {
+        request.say("instances-state-registered")
+    } else {
+        request.label("instances-state", process.state)
+    };
+    mark_if_provisional(request, process, ui::state(level(process.state), label))
+}
+
+/// Puts a badge behind the state of an instance that only members without a majority know.
+pub(super) fn mark_if_provisional(request: &PageRequest, process: &Process, state: Html) -> Html {
+    if process.provisional {
+        Html::join([state, Html::of(&ProvisionalTemplate { request })], " ")
+    } else {
+        state
     }
-    ui::state(level(process.state), request.label("instances-state", process.state))
 }

@@ -70,7 +70,11 @@ impl<'a> ProblemRow<'a> {
             _ if concerns_service(kind) => Html::text(services::short_name(&problem.subject)),
             _ => Html::text(&problem.subject),
         };
-        let say = |part: &str| with_facts(request.label(part, kind), problem, &subject).html();
+        let term = match kind {
+            Kind::NoMajority if problem.count.is_some() => "provisional".to_owned(),
+            _ => kind.to_string(),
+        };
+        let say = |part: &str| with_facts(request.label(part, &term), problem, &subject).html();
         let cause = match (&problem.blocked_by, &problem.cause) {
             (Some(rule), _) => rules::blocking_cause(request, rule),
             (None, Some(cause)) => request.message(cause),

@@ -10,6 +10,7 @@ use super::graph;
 use super::service::{instance_link, intent_link};
 use crate::html::Html;
 use crate::link::Link;
+use crate::pages::instances::mark_if_provisional;
 use crate::pages::rules::{RuleContext, rule_rows};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
@@ -110,13 +111,14 @@ fn row<'a>(
         name,
         value: instance.parameters.get(*name).map_or("–", String::as_str),
     };
+    let state = ui::state(
+        instance_level(process.state),
+        request.label("services-instance", process.state),
+    );
     InstanceRow {
         instance,
         link: instance_link(service, &process.address),
-        state: ui::state(
-            instance_level(process.state),
-            request.label("services-instance", process.state),
-        ),
+        state: mark_if_provisional(request, process, state),
         values: columns.iter().map(cell).collect(),
         weight: weight(request, process.weight.unwrap_or_default(), share),
         share: share.map_or(0.0, |share| share.share),

@@ -13,7 +13,7 @@ use orana_api::cluster::{
 use orana_member::membership::{ChangeRequest, MemberRole};
 use orana_member::peer::MemberId;
 use orana_member::{ClusterReport, MemberHandle, MemberSummary};
-use orana_operations::describe_member_role;
+use orana_operations::{describe_member_role, describe_provisional};
 
 use super::routing::{AnswerHead, ApiRouter, RouteAccess, RouteContext, route};
 use crate::http::ApiError;
@@ -45,7 +45,8 @@ fn conflict(reason: impl Into<String>) -> ApiError {
     ApiError::new(StatusCode::CONFLICT, reason)
 }
 
-fn describe(report: ClusterReport) -> Cluster {
+async fn describe_cluster(own: &MemberHandle) -> Cluster {
+    let report = own.cluster_report().await;
     let members = report.members.into_iter().map(|member| ClusterMember {
         id: member.member.to_string(),
         role: describe_member_role(member.role),
@@ -67,11 +68,12 @@ fn describe(report: ClusterReport) -> Cluster {
         leader: report.leader.map(|leader| leader.to_string()),
         members: members.collect(),
         removal: report.removal,
+        provisional: describe_provisional(own),
     }
 }
 
 async fn get_cluster(member: &MemberHandle, _: &Caller, _: GetCluster) -> Result<Cluster, ApiError> {
-    Ok(describe(member.cluster_report().await))
+    Ok(describe_cluster(member).await)
 }
 
 /// Gives the member at an address its vote. A server joins by itself, so if none runs there, the answer is
@@ -102,7 +104,7 @@ async fn add_member(member: &MemberHandle, _: &Caller, request: AddMember) -> Re
             return Ok(MemberAddition::NotRunning(JoinCommand { command }));
         }
     }
-    Ok(MemberAddition::Added(describe(member.cluster_report().await)))
+    Ok(MemberAddition::Added(describe_cluster(member).await))
 }
 
 /// The leader promotes each learner that has the data, and knows whether it replaces a lost member.
@@ -174,7 +176,7 @@ async fn change(member: &MemberHandle, change: ChangeRequest) -> Result<Cluster,
         .change_members(change)
         .await
         .map_err(|reason| conflict(reason.to_string()))?;
-    Ok(describe(member.cluster_report().await))
+    Ok(describe_cluster(member).await)
 }
 
 fn parse_id(text: &str) -> Result<MemberId, ApiError> {

@@ -243,6 +243,7 @@ fn to_listed(entry: &ListedEntry<'_>) -> ListedInstance {
         weight: record.weight,
         healthy: entry.is_healthy() && entry.is_enabled(),
         suspect: entry.is_suspect(),
+        provisional: registration.is_provisional,
         metadata: match registration.kind {
             // The id contains it, and there may be thousands of providers.
             InstanceKind::DubboProvider => BTreeMap::new(),

@@ -65,6 +65,8 @@ struct TopicStream {
     topics: Vec<FollowedTopic>,
     /// The revision at which the topics were last read.
     revision: Option<i64>,
+    /// [`Operations::provisional_generation`] at that time.
+    generation: Option<u64>,
     refreshed_at: Instant,
     _permit: SemaphorePermit<'static>,
 }
@@ -154,7 +156,10 @@ impl TopicStream {
             return None;
         }
         let revision = self.operations.revision();
-        let is_due = self.revision != Some(revision) || self.refreshed_at.elapsed() > REFRESH_INTERVAL;
+        let generation = self.operations.provisional_generation();
+        let has_provisional_change = std::mem::replace(&mut self.generation, generation) != generation;
+        let is_due =
+            self.revision != Some(revision) || has_provisional_change || self.refreshed_at.elapsed() > REFRESH_INTERVAL;
         if is_due {
             self.revision = Some(revision);
             self.refreshed_at = Instant::now();
@@ -164,6 +169,10 @@ impl TopicStream {
             // A drain proceeds without writes.
             if !is_due && !matches!(followed.topic, Topic::Drain(_)) {
                 continue;
+            }
+            // The event repeats the revision, which does not count such a change.
+            if has_provisional_change && followed.topic == Topic::Revision {
+                followed.sent = None;
             }
             let answer = followed.topic.read(&self.operations, &self.caller).await;
             let answer = answer.unwrap_or_else(|error| TopicAnswer::Failure {
@@ -219,6 +228,7 @@ pub(in crate::frontend::api) fn follow(
         caller,
         topics,
         revision: last_id,
+        generation: None,
         refreshed_at: Instant::now(),
         _permit: permit,
     };
