@@ -49,6 +49,7 @@ pub struct Catalog {
     pub(crate) sources: Mutex<Vec<Weak<dyn SubscriberSource>>>,
     /// The HTTP clients that follow lists.
     pub list_reads: ListReads,
+    fork_changes: watch::Sender<()>,
 }
 
 /// The party in whose name a write is made.
@@ -77,6 +78,7 @@ impl Catalog {
             services: Mutex::default(),
             sources: Mutex::default(),
             list_reads: ListReads::default(),
+            fork_changes: watch::Sender::new(()),
             member,
             config,
             feed,
@@ -96,6 +98,11 @@ impl Catalog {
         self.member.read_instances(|state| state.replicated_zxid().0)
     }
 
+    /// Signals each provisional change, and their end. Watches of paths report only the changes of the log.
+    pub fn fork_changes(&self) -> watch::Receiver<()> {
+        self.fork_changes.subscribe()
+    }
+
     /// Tells subscribers and listeners of changes, checks persistent instances, and removes what has outlived
     /// its use. Runs until the server stops.
     pub async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
@@ -111,9 +118,14 @@ impl Catalog {
     }
 
     async fn follow_directories(&self) {
+        let mut replacements = 0;
         loop {
             self.feed.has_marks.notified().await;
-            self.index.apply_marks();
+            // This call also wakes the subscribers of the changed directories.
+            let previous = std::mem::replace(&mut replacements, self.replacements());
+            if previous != replacements || self.member.is_provisional() {
+                self.fork_changes.send_replace(());
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! Registers, renews and removes the registrations of all protocols but ZooKeeper's.
 
 use std::collections::BTreeMap;
+use std::hash::Hash;
 use std::time::Instant;
 
 use orana_access::places::DirectoryEntry;
@@ -35,6 +36,23 @@ pub struct NewRegistration {
 }
 
 impl Catalog {
+    /// Called before the registration of a client that has no connection which could be closed. `subject` names the
+    /// instance or its lease.
+    ///
+    /// # Errors
+    /// If the client must look for the majority first. The same request is admitted when it is repeated.
+    pub fn admit_registration(&self, caller: &Caller, subject: impl Hash) -> Result<(), CatalogError> {
+        Ok(self.member.admit_poll(("register", caller.origin().address, subject))?)
+    }
+
+    /// As [`Catalog::admit_registration`], but called after a renewal, so that a refused one counts, too.
+    ///
+    /// # Errors
+    /// If the client must look for the majority first.
+    pub fn admit_renewal(&self, caller: &Caller, subject: impl Hash) -> Result<(), CatalogError> {
+        Ok(self.member.admit_poll(("renew", caller.origin().address, subject))?)
+    }
+
     /// Registers an instance, or replaces what the same client has registered. Returns whether the client has
     /// not registered it before.
     ///

@@ -141,6 +141,11 @@ impl Topic {
         }
     }
 
+    /// Whether provisional registrations can change the topic, although [`Topic::list_changed`] does not report it.
+    pub(super) fn follows_names(&self) -> bool {
+        matches!(self.source, TopicSource::Interfaces(_))
+    }
+
     /// The data of an event for the latest reading.
     pub(super) fn encode(&self, server: &InstanceServer, has_deltas: bool) -> Bytes {
         match &self.source {

@@ -2,7 +2,8 @@
 //! receive it, so a slow client misses only lists that are out of date.
 //!
 //! The id of an event is the revision of its service. Revisions are numbers of commands, and events are sent
-//! in their order, so the last id tells which changes a client has received of all its services.
+//! in their order, so the last id tells which changes a client has received of all its services. Provisional
+//! changes have no such order. So a client that resumes by the last id gets the id 0 while the member has them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -16,7 +17,9 @@ use axum::response::sse::{Event, KeepAlive};
 use axum::response::{IntoResponse, Response, Sse};
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
+use orana_state::Zxid;
 use serde::Deserialize;
+use tokio::sync::watch;
 
 use super::event_topic::{NodeWatches, Topic};
 use super::instance_server::InstanceServer;
@@ -59,6 +62,12 @@ struct EventStream {
     has_deltas: bool,
     lease: Option<LeaseBinding>,
     has_started: bool,
+    /// Whether the client resumes with `Last-Event-ID`, and not with the revision of each topic.
+    resumes_by_id: bool,
+    /// Whether the client can have a list with provisional changes.
+    has_read_fork: bool,
+    /// Set if a topic needs it.
+    fork_changes: Option<watch::Receiver<()>>,
     /// Completes when the client must try another member.
     sent_away: BoxFuture<'static, ()>,
     _entry: StreamEntry,
@@ -96,19 +105,23 @@ pub(super) async fn follow_topics(
     if !query.deltas && names.split(',').any(operator::events::has_topic) {
         return operator::events::follow(&server.api.operations, server.caller.clone(), names, last);
     }
-    catch_up_with(&server, last).await?;
-    // A greater number is older than a backup that was restored.
-    let last = last.filter(|last| *last <= server.catalog().revision());
+    server.catch_up_with(last).await?;
+    let is_behind = server.is_behind(last);
+    // Otherwise a greater number is older than a backup that was restored.
+    let last = last.filter(|last| is_behind || *last <= server.catalog().revision());
     let mut seen = BTreeSet::new();
     let names = names.split(',').filter(|name| seen.insert(*name)).collect();
     let mut stream = EventStream::new(server, names, &query).await?;
+    stream.resumes_by_id = true;
     // One command can change several topics. If an earlier topic may have sent the last id, the connection
     // may have ended before the events of the later ones.
     let mut complete = last;
     for topic in &mut stream.topics {
         let revision = topic.read(stream.server.member());
-        // The revision of a document or directory goes with it, so the client may have missed its removal.
-        if revision > 0 && Some(revision) <= complete {
+        if is_behind {
+            topic.sent = last;
+        } else if revision >= Zxid::ORIGIN.0 && Some(revision) <= complete {
+            // A lower revision is provisional, or that of something removed, which the client may have missed.
             topic.sent = Some(revision);
         }
         if Some(revision) >= last {
@@ -143,21 +156,15 @@ pub(super) async fn follow_revisions(
             format!("expected a JSON object such as {{\"service:shop\": 12, \"service:cart\": null}}: {error}");
         ApiError::new(StatusCode::BAD_REQUEST, detail)
     })?;
-    catch_up_with(&server, revisions.values().copied().flatten().max()).await?;
+    server
+        .catch_up_with(revisions.values().copied().flatten().max())
+        .await?;
     let names = revisions.keys().map(String::as_str).collect();
     let mut stream = EventStream::new(server, names, &query?.0).await?;
     for (topic, revision) in stream.topics.iter_mut().zip(revisions.values()) {
         topic.sent = *revision;
     }
     Ok(stream.into_response())
-}
-
-/// The client may have been connected to another member, which is ahead of this one.
-async fn catch_up_with(server: &InstanceServer, revision: Option<i64>) -> Result<(), ApiError> {
-    if revision.is_some_and(|revision| revision > server.catalog().revision()) {
-        server.member().catch_up().await?;
-    }
-    Ok(())
 }
 
 impl EventStream {
@@ -168,7 +175,8 @@ impl EventStream {
         let share = server.member().subscription_budget().share(server.client.ip());
         let nodes = NodeWatches::new(server.member(), share);
         let topics = names.into_iter().map(|name| Topic::follow(&server, &nodes, name));
-        let topics = topics.collect::<Result<_, _>>()?;
+        let topics: Vec<Topic> = topics.collect::<Result<_, _>>()?;
+        let follows_names = topics.iter().any(Topic::follows_names);
         let lease = match &query.lease {
             Some(path) => Some(LeaseBinding::new(&server, path).await?),
             None => None,
@@ -178,12 +186,15 @@ impl EventStream {
         Ok(EventStream {
             _entry: server.api.streams.add(server.client, server.label(), lease_id),
             sent_away: Box::pin(server.member().sent_away(client)),
+            fork_changes: follows_names.then(|| server.catalog().fork_changes()),
             server,
             topics,
             nodes,
             has_deltas: query.deltas,
             lease,
             has_started: false,
+            resumes_by_id: false,
+            has_read_fork: false,
         })
     }
 
@@ -228,7 +239,8 @@ impl EventStream {
                 Some(()) = lists.next() => {}
                 () = self.nodes.changed() => {}
                 () = tokio::time::sleep(KEEPALIVE_INTERVAL) => {}
-                Some(()) = OptionFuture::from(self.lease.as_ref().map(LeaseBinding::ended)) => break,
+                Some(Ok(())) = OptionFuture::from(self.fork_changes.as_mut().map(watch::Receiver::changed)) => {}
+                Some(()) = OptionFuture::from(self.lease.as_mut().map(LeaseBinding::ended)) => break,
                 () = &mut self.sent_away => break,
                 () = self.server.stopped() => break,
             }
@@ -247,15 +259,17 @@ impl EventStream {
                 server.record_read(server.client.port(), directory, complete, lease);
             }
         };
+        // Documents follow the log, which can be ahead of the fork for any time.
+        let is_provisional = server.member().is_provisional();
         let mut changed = Vec::new();
         let mut has_later = false;
         for topic in &mut self.topics {
             let revision = topic.read(server.member());
-            if revision > complete {
+            if revision > complete && !is_provisional {
                 has_later = true;
-            } else if topic.sent != Some(revision) {
+            } else if server.is_news(topic.sent, revision) {
                 changed.push((revision, topic));
-            } else {
+            } else if topic.sent == Some(revision) {
                 if !self.has_started {
                     record_read(topic);
                 }
@@ -265,6 +279,8 @@ impl EventStream {
             }
         }
         self.has_started = true;
+        let reads_fork = is_provisional || server.member().is_provisional();
+        let hides_revisions = self.resumes_by_id && (reads_fork || self.has_read_fork);
         changed.sort_by_key(|(revision, _)| *revision);
         let mut events = Vec::new();
         let mut bytes = 0;
@@ -287,8 +303,10 @@ impl EventStream {
                 event = event.event(&topic.name);
                 topic.keep_as_base();
             }
-            events.push(event.id(revision.to_string()).data(String::from_utf8_lossy(&data)));
+            let id = if hides_revisions { 0 } else { revision };
+            events.push(event.id(id.to_string()).data(String::from_utf8_lossy(&data)));
         }
+        self.has_read_fork = reads_fork || (self.has_read_fork && has_later);
         DueEvents { events, has_later }
     }
 }

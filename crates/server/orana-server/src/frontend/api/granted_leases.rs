@@ -34,7 +34,7 @@ impl GrantedLeases {
         let mut owners = self.0.lock();
         if owners.pruned_at.is_none_or(|at| now >= at + PRUNE_INTERVAL) {
             owners.pruned_at = Some(now);
-            member.read(|state| {
+            member.read_instances(|state| {
                 owners.by_address.retain(|_, leases| {
                     leases.retain(|lease| state.lease(*lease).is_some());
                     !leases.is_empty()

@@ -70,20 +70,18 @@ pub(super) async fn list(
         None => known_revision(&headers),
     };
     let catalog = server.catalog();
-    // The client has asked another member before, which is ahead of this one.
-    if known.is_some_and(|known| known > catalog.revision()) {
-        server.member().catch_up().await?;
-    }
+    server.catch_up_with(known).await?;
     let complete = catalog.revision();
     let listing = catalog.listing(&server.caller, &directory)?;
     // A single request without a revision does not make the client a subscriber.
     if known.is_some() || !wait.is_zero() {
         server.record_read(0, &directory, complete, None);
     }
-    if known != Some(listing.revision) {
+    if server.is_news(known, listing.revision) {
         return Ok(answer(catalog, &listing));
     }
-    let unchanged = (StatusCode::NOT_MODIFIED, [(header::ETAG, tag(listing.revision))]).into_response();
+    let known_tag = tag(known.unwrap_or(listing.revision));
+    let unchanged = (StatusCode::NOT_MODIFIED, [(header::ETAG, known_tag)]).into_response();
     if wait.is_zero() {
         return Ok(unchanged);
     }
@@ -93,7 +91,7 @@ pub(super) async fn list(
         loop {
             server.record_read(0, &directory, catalog.revision(), None);
             let listing = subscription.listing();
-            if Some(listing.revision) != known {
+            if server.is_news(known, listing.revision) {
                 return listing;
             }
             tokio::select! {

@@ -13,7 +13,7 @@ use orana_access::{AccessDenied, Caller, Role};
 use orana_catalog::{Catalog, ClientLabel, ListRead};
 use orana_member::MemberHandle;
 use orana_operations::Operations;
-use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, ServiceDirectory};
+use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, ServiceDirectory, is_provisional_revision};
 use tokio::sync::watch;
 
 use super::granted_leases::GrantedLeases;
@@ -107,8 +107,43 @@ impl InstanceServer {
         Ok(self.member().propose(self.caller.command(action)).await?.result)
     }
 
+    /// Grants or ends a lease of instances, provisionally if there is no majority.
+    pub(super) async fn propose_for_lease(
+        &self,
+        action: CommandAction,
+    ) -> Result<Result<CommandEffect, RefusalReason>, ApiError> {
+        let command = self.caller.command(action);
+        Ok(self.member().propose_for_instance(command).await?.result)
+    }
+
+    /// The client may have the revision `known` from another member, which is ahead of this one.
+    pub(super) async fn catch_up_with(&self, known: Option<i64>) -> Result<(), ApiError> {
+        if known > Some(self.catalog().revision()) {
+            self.member().catch_up_with_instances().await?;
+        }
+        if self.is_behind(known) {
+            self.member().admit_poll(("ahead", self.client.ip(), known))?;
+        }
+        Ok(())
+    }
+
+    /// Whether this member has no majority, and lacks the command that a client knows.
+    pub(super) fn is_behind(&self, known: Option<i64>) -> bool {
+        self.member().is_provisional() && known > Some(self.member().read(|state| state.zxid().0))
+    }
+
+    /// Whether a client that has the revision `known` of a list or a document must get `revision`. A member that
+    /// cannot catch up sends it nothing older, except with provisional changes.
+    pub(super) fn is_news(&self, known: Option<i64>, revision: i64) -> bool {
+        known != Some(revision) && (is_provisional_revision(revision) || !self.is_behind(known))
+    }
+
     /// Applies what another member may have acknowledged a moment ago.
     pub(super) async fn catch_up(&self) -> Result<(), ApiError> {
+        // A provider that starts during an outage must not wait for each of its documents.
+        if self.member().has_lost_majority() {
+            self.member().check_majority()?;
+        }
         if self.member().has_other_members() {
             self.member().catch_up().await?;
         }

@@ -17,7 +17,7 @@ use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, decode_path};
 use super::new_instance::{InstanceOwner, NewInstance, check_name, service_directory};
-use super::shared_lease::LeaseToken;
+use super::shared_lease::{LeaseToken, is_provisional_lease};
 use crate::config::format_duration;
 use crate::http::{ApiError, read_body};
 use crate::member_addresses;
@@ -80,6 +80,10 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
         record: instance.record,
         owner,
     };
+    // A client with a provisional lease has looked for the majority before it got the lease.
+    if !client.is_some_and(|lease| is_provisional_lease(server.member(), lease)) {
+        server.catalog().admit_registration(&server.caller, &registration.key)?;
+    }
     let is_new = server.catalog().register(&server.caller, registration).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, [(header::LOCATION, location)], Json(answer)).into_response())
@@ -95,7 +99,7 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
 )]
 pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<StatusCode, ApiError> {
     let key = instance_key(&server, path)?;
-    server.member().check_majority()?;
+    server.member().check_renewals()?;
     let catalog = server.catalog();
     let renew = || -> Result<bool, CatalogError> {
         let now = Instant::now();
@@ -109,11 +113,14 @@ pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<
         }
         Ok(false)
     };
-    if !renew()? {
-        server.catch_up().await?;
-        if !renew()? {
-            return Err(not_registered(&key, "register it again"));
-        }
+    let mut is_renewed = renew()?;
+    if !is_renewed {
+        server.member().catch_up_with_instances().await?;
+        is_renewed = renew()?;
+    }
+    catalog.admit_renewal(&server.caller, &key)?;
+    if !is_renewed {
+        return Err(not_registered(&key, "register it again"));
     }
     Ok(StatusCode::NO_CONTENT)
 }
@@ -133,14 +140,19 @@ pub(super) async fn deregister(
 ) -> Result<StatusCode, ApiError> {
     let key = instance_key(&server, path)?;
     let Query(query) = query?;
-    server.catch_up().await?;
+    let member = server.member();
+    member.catch_up_with_instances().await?;
     let mut registrations = server.catalog().registrations_like(&key);
-    if let Some(lease) = &query.lease {
-        let lease = LeaseToken::from_field(lease)?.find(&server).await?;
+    let mut client = None;
+    if let Some(path) = &query.lease {
+        let lease = LeaseToken::from_field(path)?.find_to_end(&server).await?;
         // Earlier versions kept no client with a registration.
-        let is_own =
-            |key: &RegistrationKey| server.member().read(|state| state.registration(key)?.lease) == Some(lease);
-        registrations.retain(is_own);
+        registrations.retain(|key| member.read_instances(|state| state.registration(key)?.lease) == Some(lease));
+        client = Some(lease);
+    }
+    // A minority can have the instance. The log must know of its end, or the merge would bring it back.
+    if registrations.is_empty() && member.minorities_may_register() {
+        registrations.push(RegistrationKey { client, ..key.clone() });
     }
     let mut has_removed = false;
     for key in registrations {

@@ -53,12 +53,12 @@ pub(super) fn check_root(caller: &Caller, field: &str, root: &str) -> Result<(),
 
 /// The command that has last added or removed a name; 0 if the directory does not exist.
 pub(super) fn revision(member: &MemberHandle, root: &str) -> i64 {
-    member.read(|state| state.node(root).map_or(0, |node| node.stat().pzxid.0))
+    member.read_instances(|state| state.node(root).map_or(0, |node| state.revision_of(node.stat().pzxid)))
 }
 
 /// Reads the names. An interface can be listed before it has a provider.
 pub(super) fn read(member: &MemberHandle, root: &str) -> InterfaceList {
-    let mut interfaces: Vec<String> = member.read(|state| {
+    let mut interfaces: Vec<String> = member.read_instances(|state| {
         let root = state.node(root).filter(|root| root.permits(Permission::Read, &[]));
         let children = root.iter().flat_map(|root| root.children());
         children

@@ -2,7 +2,7 @@
 //! The path of a lease contains its secret, so only its client can renew or end it.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::body::Body;
@@ -12,7 +12,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_api::instances::{GrantedLease, LeaseRequest, MEMBERS_HEADER};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
-use orana_state::{CommandAction, CommandEffect, LeaseId};
+use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, Zxid};
 use serde_json::{Map, Value};
 use subtle::ConstantTimeEq;
 use tokio::sync::Notify;
@@ -24,6 +24,8 @@ use crate::http::{ApiError, read_body};
 use crate::member_addresses;
 
 const MAX_RETRY_SECONDS: u32 = 3;
+/// How often a binding looks whether the majority has returned.
+const CLAIM_INTERVAL: Duration = Duration::from_secs(1);
 const PATH_PREFIX: &str = "/v1/leases/";
 
 /// The right to use a lease: its id and its secret.
@@ -59,22 +61,53 @@ impl LeaseToken {
 
     /// The lease, if it still exists. Another member may have granted it a moment ago.
     pub(super) async fn find(self, server: &InstanceServer) -> Result<LeaseId, ApiError> {
-        let exists = || {
-            let secret = server
-                .member()
-                .read(|state| state.lease(self.id).map(|lease| lease.secret));
+        if self.exists(server).await? {
+            Ok(self.id)
+        } else {
+            Err(unknown_lease())
+        }
+    }
+
+    /// As [`LeaseToken::find`], but also a lease that only a minority can have. The log must know what its client
+    /// has ended, or the merge would bring it back.
+    pub(super) async fn find_to_end(self, server: &InstanceServer) -> Result<LeaseId, ApiError> {
+        if self.exists(server).await? {
+            return Ok(self.id);
+        }
+        let member = server.member();
+        // The secret cannot be checked. So the id must be a random one, and belong to no other client here.
+        let is_drawn = self.id.0 < Zxid::ORIGIN.0;
+        let is_taken = member.find_lease(self.id).is_some() || self.stored_secret(member).is_some();
+        if member.minorities_may_register() && is_drawn && !is_taken {
+            return Ok(self.id);
+        }
+        Err(unknown_lease())
+    }
+
+    async fn exists(self, server: &InstanceServer) -> Result<bool, ApiError> {
+        let has_secret = || {
+            let secret = self.stored_secret(server.member());
             secret.is_some_and(|secret| bool::from(secret.ct_eq(&self.secret.to_be_bytes())))
         };
-        if !exists() {
-            server.catch_up().await?;
+        if has_secret() {
+            return Ok(true);
         }
-        if !exists() {
-            return Err(ApiError::not_found(
-                "the lease does not exist any more; request a new one and register again",
-            ));
-        }
-        Ok(self.id)
+        server.member().catch_up_with_instances().await?;
+        Ok(has_secret())
     }
+
+    fn stored_secret(self, member: &MemberHandle) -> Option<[u8; 16]> {
+        member.read_instances(|state| state.lease(self.id).map(|lease| lease.secret))
+    }
+}
+
+fn unknown_lease() -> ApiError {
+    ApiError::not_found("the lease does not exist any more; request a new one and register again")
+}
+
+/// Whether a minority has granted a lease that exists.
+pub(super) fn is_provisional_lease(member: &MemberHandle, lease: LeaseId) -> bool {
+    member.is_provisional() && member.read(|state| state.lease(lease).is_none())
 }
 
 /// Binds a lease to a stream of events. If the client drops the stream, its connection counts as lost.
@@ -82,6 +115,10 @@ pub(super) struct LeaseBinding {
     member: MemberHandle,
     pub(super) lease: LeaseId,
     holder: Arc<StreamHolder>,
+    /// False while the lease has no deadline here, because another member of a minority has granted it.
+    is_attached: bool,
+    /// A claim needs the log, so it waits for the end of an outage.
+    is_claimed: bool,
     /// Set if the server has ended the stream.
     pub(super) is_released: bool,
     /// A proxy closes connections for its own reasons.
@@ -95,23 +132,46 @@ struct StreamHolder(Notify);
 impl LeaseBinding {
     pub(super) async fn new(server: &InstanceServer, path: &str) -> Result<LeaseBinding, ApiError> {
         let lease = LeaseToken::from_field(path)?.find(server).await?;
-        let holder = Arc::<StreamHolder>::default();
-        if let Some(deadline) = server.member().lease_deadline(lease) {
-            deadline.attach(Arc::downgrade(&holder) as _);
-            deadline.touch(Instant::now());
-            server.member().claim_lease(lease);
-        }
-        Ok(LeaseBinding {
+        let mut binding = LeaseBinding {
             member: server.member().clone(),
             lease,
-            holder,
+            holder: Arc::default(),
+            is_attached: false,
+            is_claimed: false,
             is_released: false,
             is_proxied: server.caller.origin().is_proxied,
-        })
+        };
+        binding.claim();
+        Ok(binding)
     }
 
-    /// Waits until the lease has ended, or must be renewed at another member.
-    pub(super) async fn ended(&self) {
+    /// Takes the lease from its previous stream, as far as this member can do that now.
+    fn claim(&mut self) {
+        let is_provisional = self.member.is_provisional();
+        if !self.is_attached
+            && let Some(deadline) = self.member.lease_deadline(self.lease)
+        {
+            deadline.attach(Arc::downgrade(&self.holder) as _);
+            deadline.touch(Instant::now());
+            self.is_attached = true;
+        }
+        if self.is_attached && !is_provisional {
+            self.member.claim_lease(self.lease);
+        }
+        self.is_claimed = !is_provisional;
+    }
+
+    /// Waits until the lease has ended, or must be renewed at another member. Cancel safe.
+    pub(super) async fn ended(&mut self) {
+        while !self.is_claimed {
+            let is_notified = tokio::time::timeout(CLAIM_INTERVAL, self.holder.0.notified())
+                .await
+                .is_ok();
+            if is_notified || self.member.read_instances(|state| state.lease(self.lease).is_none()) {
+                return;
+            }
+            self.claim();
+        }
         self.holder.0.notified().await;
     }
 }
@@ -172,9 +232,11 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     }
     let granted_leases = &server.api.granted_leases;
     granted_leases.check_room(server.member(), server.client.ip(), Instant::now())?;
+    server.catalog().admit_registration(&server.caller, PATH_PREFIX)?;
     let secret = rand::random();
     let period_ms = ttl.as_millis() as u32;
-    let lease = match server.propose(CommandAction::Grant { period_ms, secret }).await?? {
+    let grant = server.member().instance_lease_grant(period_ms, secret, rand::random());
+    let lease = match server.propose_for_lease(grant).await?? {
         CommandEffect::Granted(id) => LeaseToken {
             id,
             secret: u128::from_be_bytes(secret),
@@ -199,10 +261,12 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     responses((status = 204, description = "The lease was renewed.")),
 )]
 pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
-    server.member().check_majority()?;
-    let lease = find_lease(&server, path).await?;
-    if !server.member().renew_lease(lease, Instant::now())? {
-        return Err(ApiError::not_found("the lease has expired"));
+    server.member().check_renewals()?;
+    let token = token_in(path)?;
+    let is_renewed = token.exists(&server).await? && server.member().renew_lease(token.id, Instant::now())?;
+    server.catalog().admit_renewal(&server.caller, token.id)?;
+    if !is_renewed {
+        return Err(unknown_lease());
     }
     let members = [(MEMBERS_HEADER, member_addresses::addresses(server.member()).join(","))];
     Ok((StatusCode::NO_CONTENT, members).into_response())
@@ -217,16 +281,18 @@ pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Res
     responses((status = 204, description = "The lease has ended.")),
 )]
 pub(super) async fn revoke(server: InstanceServer, path: LeasePath) -> Result<StatusCode, ApiError> {
-    let lease = find_lease(&server, path).await?;
-    server.propose(CommandAction::Revoke(lease)).await??;
-    Ok(StatusCode::NO_CONTENT)
+    let lease = token_in(path)?.find_to_end(&server).await?;
+    match server.propose_for_lease(CommandAction::Revoke(lease)).await? {
+        Ok(_) => Ok(StatusCode::NO_CONTENT),
+        Err(RefusalReason::LeaseGone) => Err(unknown_lease()),
+        Err(refusal) => Err(refusal.into()),
+    }
 }
 
 type LeasePath = Result<Path<String>, PathRejection>;
 
-async fn find_lease(server: &InstanceServer, path: LeasePath) -> Result<LeaseId, ApiError> {
-    let token = LeaseToken::parse(&decode_path(path)?).ok_or_else(|| ApiError::field("lease", "this is no lease"))?;
-    token.find(server).await
+fn token_in(path: LeasePath) -> Result<LeaseToken, ApiError> {
+    LeaseToken::parse(&decode_path(path)?).ok_or_else(|| ApiError::field("lease", "this is no lease"))
 }
 
 #[cfg(test)]

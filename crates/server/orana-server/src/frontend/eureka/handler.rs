@@ -245,6 +245,11 @@ impl<'r> RequestHandler<'r> {
                 self.check_application(name, Access::Write)?;
             }
         }
+        // Another server that passes requests on has no next server to try.
+        if !self.client.is_replicated {
+            let subject = (&instance.app, &instance.instance_id);
+            self.frontend.catalog.admit_registration(self.caller, subject)?;
+        }
         self.registrar.register(instance, self.client.is_replicated).await?;
         // Java clients take 200 for a failure.
         Ok(StatusCode::NO_CONTENT.into_response())
@@ -256,7 +261,13 @@ impl<'r> RequestHandler<'r> {
             overridden_status: self.client.status("overriddenstatus")?,
             is_replicated: self.client.is_replicated,
         };
-        Ok(match self.registrar.renew(name, renewal).await? {
+        let renewed = self.registrar.renew(name, renewal).await;
+        if !renewal.is_replicated && matches!(renewed, Ok(_) | Err(EurekaError::NotFound)) {
+            self.frontend
+                .catalog
+                .admit_renewal(self.caller, (&name.app, &name.id))?;
+        }
+        Ok(match renewed? {
             RenewalResult::Renewed => done(()),
             RenewalResult::Newer(instance) => (StatusCode::CONFLICT, self.client.instance(&instance)).into_response(),
         })

@@ -5,10 +5,11 @@
 //! reported. Of two registrations, the one with the later clock of the client wins, so that requests that reach
 //! several members or servers in another order have the same result.
 
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 use orana_access::Caller;
-use orana_catalog::{Author, Catalog, DamagedRecord, NewRegistration, ServiceId, SettingChange};
+use orana_catalog::{Author, Catalog, DamagedRecord, NewRegistration, ServiceId, SettingChange, application_directory};
 use orana_member::unix_ms;
 use orana_state::setting::{InstanceKey, InstanceSwitch};
 use orana_state::{
@@ -136,12 +137,12 @@ impl EurekaRegistrar<'_> {
     /// Renews the lease of an instance. A client registers again after [`EurekaError::NotFound`].
     pub(super) async fn renew(&self, name: &InstanceName, renewal: Renewal) -> Result<RenewalResult, EurekaError> {
         let member = self.catalog.member();
-        member.check_majority()?;
+        member.check_renewals()?;
         let mut stored = self.require(name).await?;
         let is_newer = |stored: &StoredInstance| renewal.last_dirty.is_some_and(|at| at > stored.instance.last_dirty);
         if is_newer(&stored) && member.has_other_members() {
             // The client may have registered at another member a moment ago.
-            member.catch_up().await?;
+            member.catch_up_with_instances().await?;
             stored = self.require(name).await?;
         }
         if is_newer(&stored) {
@@ -182,11 +183,33 @@ impl EurekaRegistrar<'_> {
 
     /// Removes an instance, and with it the status that was set.
     pub(super) async fn cancel(&self, name: &InstanceName) -> Result<(), EurekaError> {
-        if self.remove(&self.require(name).await?).await? {
+        let has_removed = match self.require(name).await {
+            Err(EurekaError::NotFound) => self.cancel_unknown(name).await?,
+            stored => self.remove(&stored?).await?,
+        };
+        if has_removed {
             Ok(())
         } else {
             Err(EurekaError::NotFound)
         }
+    }
+
+    /// A minority can have the instance. The log must know of its end, or the merge would bring it back.
+    async fn cancel_unknown(&self, name: &InstanceName) -> Result<bool, EurekaError> {
+        let is_valid = check_name("app", &name.app).is_ok() && check_name("instanceId", &name.id).is_ok();
+        if !is_valid || !self.catalog.member().minorities_may_register() {
+            return Ok(false);
+        }
+        let mut directories = BTreeSet::from_iter(self.catalog.applications_named(&name.app));
+        directories.extend(likely_directories(name));
+        let mut has_removed = false;
+        for directory in directories {
+            if self.caller.may_write(&directory.namespace, &directory.path) {
+                let key = registration_key(&directory, &name.id);
+                has_removed |= self.catalog.deregister(Author::Client(self.caller), key, true).await?;
+            }
+        }
+        Ok(has_removed)
     }
 
     /// Sets the status for all clients, whatever the application reports.
@@ -272,7 +295,7 @@ impl EurekaRegistrar<'_> {
             let stored = self
                 .catalog
                 .member()
-                .read(|state| StoredInstance::read(state, directory, name));
+                .read_instances(|state| StoredInstance::read(state, directory, name));
             if let Some(stored) = stored.map_err(|error| EurekaError::Failed(error.to_string()))? {
                 self.caller
                     .check_path(&stored.directory.namespace, &stored.directory.path)?;
@@ -287,9 +310,7 @@ impl EurekaRegistrar<'_> {
         if let Some(stored) = self.find(name)? {
             return Ok(stored);
         }
-        if self.catalog.member().has_other_members() {
-            self.catalog.member().catch_up().await?;
-        }
+        self.catalog.member().catch_up_with_instances().await?;
         self.find(name)?.ok_or(EurekaError::NotFound)
     }
 
@@ -327,6 +348,15 @@ fn instance_key(record: &InstanceRecord) -> InstanceKey {
         host: record.host.as_str().into(),
         port: record.port,
     })
+}
+
+/// Where [`directory_of`] has probably put an instance of which only the name is known. The ids of Spring Cloud
+/// are `HOST:APPLICATION:PORT`, in the spelling of the virtual address.
+fn likely_directories(name: &InstanceName) -> Vec<ServiceDirectory> {
+    let lower_case = name.app.to_lowercase();
+    let in_id = name.id.split(':').find(|part| part.to_uppercase() == name.app);
+    let spellings = [lower_case.as_str(), name.app.as_str()].into_iter().chain(in_id);
+    spellings.map(application_directory).collect()
 }
 
 /// The name under which an instance is registered.

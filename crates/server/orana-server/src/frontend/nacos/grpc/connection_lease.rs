@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_member::panic_policy::Mutex;
-use orana_member::{Completion, LeaseDeadline, LeaseHolder, MemberError, MemberHandle, PendingWakeups};
-use orana_state::{Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, State};
+use orana_member::{LeaseDeadline, LeaseHolder, MemberError, MemberHandle};
+use orana_state::{Command, CommandEffect, LeaseId};
 
 /// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and
 /// register again within a few seconds.
@@ -64,12 +64,9 @@ impl ConnectionLease {
         }
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(LeaseError::NoRandomness)?;
-        let grant = CommandAction::Grant {
-            period_ms: u32::try_from(LEASE_PERIOD.as_millis()).unwrap_or(u32::MAX),
-            secret,
-        };
-        self.member.wait_for_capacity().await;
-        let outcome = self.member.propose(Command::of_server(grant)).await?;
+        let period_ms = u32::try_from(LEASE_PERIOD.as_millis()).unwrap_or(u32::MAX);
+        let grant = self.member.instance_lease_grant(period_ms, secret, rand::random());
+        let outcome = self.member.propose_for_instance(Command::of_server(grant)).await?;
         let Ok(CommandEffect::Granted(id)) = outcome.result else {
             return Err(MemberError::OutcomeUnknown("the grant returned no lease".into()).into());
         };
@@ -77,7 +74,7 @@ impl ConnectionLease {
         deadline.attach(Arc::downgrade(holder) as _);
         let mut state = self.state.lock();
         if state.is_closed {
-            self.revoke(id);
+            self.member.revoke_instance_lease(id);
             return Err(LeaseError::Closed);
         }
         state.granted = Some(GrantedLease { id, deadline });
@@ -100,23 +97,7 @@ impl ConnectionLease {
             state.granted.take()
         };
         if let Some(lease) = lease.filter(|_| !keeps_instances) {
-            self.revoke(lease.id);
+            self.member.revoke_instance_lease(lease.id);
         }
-    }
-
-    /// Does not wait. If the command is lost, the lease expires.
-    fn revoke(&self, lease: LeaseId) {
-        let revoke = Command::of_server(CommandAction::Revoke(lease));
-        self.member.submit(revoke, 64, Arc::new(IgnoredOutcome), 0);
-    }
-}
-
-struct IgnoredOutcome;
-
-impl Completion for IgnoredOutcome {
-    fn applied(&self, _: u64, _: &State, _: CommandOutcome, _: &mut PendingWakeups) {}
-
-    fn failed(&self, _: u64, error: &MemberError, _: &mut PendingWakeups) {
-        tracing::debug!(%error, "cannot revoke the lease of a closed connection; it expires");
     }
 }

@@ -56,7 +56,7 @@ pub(super) async fn remove_repeated_registrations(frontend: &NacosGrpcFrontend) 
         }
         let repeated = leases
             .iter()
-            .flat_map(|lease| frontend.member.read(|state| repeated_keys(state, *lease)));
+            .flat_map(|lease| frontend.member.read_instances(|state| repeated_keys(state, *lease)));
         let removals = repeated.map(|key| frontend.catalog.deregister(Author::Server, key, false));
         if let Err(error) = futures_util::future::try_join_all(removals.collect::<Vec<_>>()).await {
             tracing::debug!(%error, "the registrations of a former connection end with their lease");

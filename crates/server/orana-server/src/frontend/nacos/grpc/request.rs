@@ -88,8 +88,16 @@ pub(super) async fn answer(frontend: &Arc<NacosGrpcFrontend>, peer: SocketAddr, 
         client: connection.config_client(header(payload, "Vipserver-Tag")),
     };
     if !only_reads(&request) {
+        let is_leased = matches!(
+            request,
+            ClientRequest::ChangeInstances {
+                is_persistent: false,
+                ..
+            }
+        );
+        let needs_majority = !(is_leased && frontend.member.minorities_may_register());
         let answer = dispatch(&context, request).await;
-        if frontend.member.has_lost_majority() {
+        if needs_majority && frontend.member.has_lost_majority() {
             connection.stay.note_refused_write();
         }
         return answer;

@@ -27,6 +27,8 @@ const INSTANCE_NOT_FOUND: u32 = 21003;
 pub(super) async fn register(request: NamingRequest) -> Answered {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
+    let subject = (&service, &instance.ip, instance.port);
+    request.catalog().admit_registration(&request.caller, subject)?;
     request.naming().register(&request.caller, &service, instance).await?;
     Ok(Answer::Done)
 }

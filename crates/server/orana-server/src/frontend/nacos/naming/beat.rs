@@ -64,8 +64,20 @@ impl NamingService {
     /// to register the instance again.
     ///
     /// # Errors
-    /// If the leader would not learn of the beat. The client tries another member then.
+    /// If the beat would not count, or the client must look for the majority first. It tries another member then.
     pub(crate) fn renew(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: &Instance,
+    ) -> Result<Option<u32>, NamingError> {
+        let interval_ms = self.renew_lease(caller, service, instance)?;
+        self.catalog
+            .admit_renewal(caller, (service, &instance.ip, instance.port))?;
+        Ok(interval_ms)
+    }
+
+    fn renew_lease(
         &self,
         caller: &Caller,
         service: &ServiceId,
@@ -76,7 +88,7 @@ impl NamingService {
             caller.may_write(&key.namespace, &key.directory) || self.catalog.check_own_registration(caller, key).is_ok()
         };
         let found = self.find(caller, service, instance).filter(may_renew).and_then(|key| {
-            member.read(|state| {
+            member.read_instances(|state| {
                 let registration = state.registration(&key)?;
                 Some((registration.lease, schedule_of(&registration)?))
             })

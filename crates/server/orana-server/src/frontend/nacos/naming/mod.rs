@@ -13,7 +13,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_access::Caller;
-use orana_catalog::{Author, Catalog, Listing, ListingSubscription, NewRegistration, ServiceId};
+use orana_catalog::{Author, Catalog, CatalogError, Listing, ListingSubscription, NewRegistration, ServiceId};
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 use orana_wire::nacos::Instance;
 
@@ -90,6 +90,11 @@ impl NamingService {
         service: &ServiceId,
         instance: &Instance,
     ) -> Result<(), NamingError> {
+        let member = self.catalog.member();
+        // The majority can have a persistent instance that this member does not know.
+        if !instance.ephemeral && member.is_provisional() {
+            member.check_majority().map_err(CatalogError::from)?;
+        }
         if let Some(key) = self.find(caller, service, instance) {
             self.catalog.deregister(Author::Client(caller), key, true).await?;
         }
@@ -126,7 +131,7 @@ impl NamingService {
         let registrations: Vec<NewRegistration> = instances.iter().cloned().map(translate).collect::<Result<_, _>>()?;
         let keys: Vec<RegistrationKey> = registrations.iter().map(|one| one.key.clone()).collect();
         let member = self.catalog.member();
-        let mut previous = member.read(|state| state.registration_keys(lease, Some(service.directory())));
+        let mut previous = member.read_instances(|state| state.registration_keys(lease, Some(service.directory())));
         previous.retain(|key| !keys.contains(key) && registration::belongs_to(service, key));
         for registered in join_all(registrations.into_iter().map(|one| self.catalog.register(caller, one))).await {
             registered?;
