@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The copies of one service form a *group*: one kind of an application, or one version and group of an interface.
-//! The data of its node say whether it is shown.
+//! The data of its node say whether it is shown. A copy at the address of a local instance is never shown.
 
 mod fallback;
 mod write;
@@ -15,11 +15,13 @@ mod write;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use orana_core::registry::tree;
 use orana_core::{ServiceKey, ServiceUrl, percent};
 use serde::{Deserialize, Serialize};
 
 use crate::id::LeaseId;
 use crate::node::NodeSlot;
+use crate::path;
 use crate::registration::{ClientProtocol, InstanceKind, RegistrationKey, RegistrationRef};
 use crate::state::State;
 use crate::suspect::ServiceDirectory;
@@ -37,6 +39,8 @@ const APPLICATION_POLICY: &str = "application";
 const PLAIN_GROUP: &str = "plain";
 const DUBBO_APPLICATION_GROUP: &str = "dubbo";
 const SHOWN: [u8; 1] = [1];
+/// Shown, except the copies at the addresses of local instances.
+const PARTLY_SHOWN: [u8; 1] = [2];
 const WAITING: [u8; 1] = [0];
 
 /// Changes the copies that one link has in one directory. A part of the log format.
@@ -117,6 +121,12 @@ impl CopyWrite {
     }
 }
 
+/// The namespace and the directory whose policy has changed at this path.
+pub fn directory_of_policy_change(changed: &str) -> Option<(&str, &str)> {
+    let (place, _) = path::split(changed.strip_prefix("\0/site-policies/")?)?;
+    Some(place.split_at(place.find('/')?))
+}
+
 fn stored_path(directory: &ServiceDirectory) -> &str {
     directory.path.trim_start_matches('/')
 }
@@ -126,6 +136,16 @@ fn interface_group(key: Option<&ServiceKey>) -> String {
     let version = key.and_then(ServiceKey::version).unwrap_or_default();
     let group = key.and_then(ServiceKey::group).unwrap_or_default();
     format!("{}:{}", percent::encode(version), percent::encode(group))
+}
+
+/// Reverses [`interface_group`]. `None` in the directory of an application.
+fn key_of_group(directory: &ServiceDirectory, name: &str) -> Option<ServiceKey> {
+    tree::category_of_directory(&directory.path)?;
+    let (_, interface) = path::split(path::parent(&directory.path))?;
+    let (version, group) = name.split_once(':')?;
+    let [interface, version, group] =
+        [interface, version, group].map(|text| percent::decode(text).unwrap_or(text.into()));
+    Some(ServiceKey::new(&interface, Some(&group), Some(&version)))
 }
 
 fn policy_name(key: Option<&ServiceKey>) -> Cow<'static, str> {
@@ -163,12 +183,38 @@ impl State {
     pub fn site_copies<'s>(&'s self, directory: &ServiceDirectory) -> impl Iterator<Item = SiteCopyRef<'s>> + use<'s> {
         let groups = self.copy_directory(directory).into_iter();
         let groups = groups.flat_map(move |slot| self.tree.children(slot));
-        groups.flat_map(move |group| {
-            let is_shown = self.is_group_shown(group);
-            self.tree.children(group).filter_map(move |slot| {
-                let registration = self.registration_ref(slot)?;
-                Some(SiteCopyRef { registration, is_shown })
-            })
+        let directory = directory.clone();
+        groups.flat_map(move |group| self.copies_of_group(directory.clone(), group))
+    }
+
+    /// The part of [`State::site_copies`] that belongs to one service. `key` is `None` for an application.
+    pub fn site_copies_of_service(
+        &self,
+        directory: &ServiceDirectory,
+        key: Option<&ServiceKey>,
+    ) -> Vec<SiteCopyRef<'_>> {
+        if key.is_none() {
+            return self.site_copies(directory).collect();
+        }
+        let name = interface_group(key);
+        let parent = self.copy_directory(directory);
+        match parent.and_then(|parent| self.tree.child(parent, name.as_bytes())) {
+            Some(group) => self.copies_of_group(directory.clone(), group).collect(),
+            None => Vec::new(),
+        }
+    }
+
+    fn copies_of_group(&self, directory: ServiceDirectory, group: NodeSlot) -> impl Iterator<Item = SiteCopyRef<'_>> {
+        let is_partly_shown = self.tree.node(group).data() == Some(&PARTLY_SHOWN[..]);
+        self.tree.children(group).filter_map(move |slot| {
+            let registration = self.registration_ref(slot)?;
+            let is_shown = if is_partly_shown {
+                let key = copy_key(&directory, &registration.name, registration.client);
+                self.registration(&key).is_some()
+            } else {
+                self.is_group_shown(group)
+            };
+            Some(SiteCopyRef { registration, is_shown })
         })
     }
 
@@ -180,6 +226,18 @@ impl State {
     /// The policy of a service. `key` is `None` for an application.
     pub fn site_policy(&self, directory: &ServiceDirectory, key: Option<&ServiceKey>) -> SitePolicy {
         self.policy_named(directory, &policy_name(key))
+    }
+
+    /// The services of a directory whose policy is not the default. The key is `None` for an application.
+    pub fn site_policies(&self, directory: &ServiceDirectory) -> Vec<(Option<ServiceKey>, SitePolicy)> {
+        let mut policies = Vec::new();
+        for record in self.records(&[POLICY_AREA, &directory.namespace, stored_path(directory)]) {
+            let policy = SitePolicy::decode(record.data);
+            if policy != SitePolicy::default() {
+                policies.push((key_of_group(directory, record.name), policy));
+            }
+        }
+        policies
     }
 
     /// The directories in which a service has or had a policy.
@@ -214,6 +272,6 @@ impl State {
     }
 
     fn is_group_shown(&self, group: NodeSlot) -> bool {
-        self.tree.node(group).data() == Some(&SHOWN[..])
+        self.tree.node(group).data() != Some(&WAITING[..])
     }
 }

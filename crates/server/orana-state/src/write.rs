@@ -320,11 +320,13 @@ impl State {
             _ => self.tree.child(parent, name.as_bytes()),
         };
         let Some(slot) = slot else {
+            let slot = self.visible_registration(path).ok_or(RefusalReason::NoNode)?;
+            let protocol = self.registration_ref(slot).map(|registration| registration.protocol);
+            if protocol == Some(crate::ClientProtocol::Site) {
+                return Err(RefusalReason::NoAuth);
+            }
             // Only clients of other protocols have registered this instance, and their registrations stay.
-            let registration = self.visible_registration(path).map(|_| CommandEffect::Deleted);
-            return registration
-                .map(|effect| (effect, UndoRecord::Nothing))
-                .ok_or(RefusalReason::NoNode);
+            return Ok((CommandEffect::Deleted, UndoRecord::Nothing));
         };
         let node = self.tree.node(slot);
         expect_version(version, node.version)?;

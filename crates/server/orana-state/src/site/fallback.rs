@@ -9,15 +9,17 @@ use orana_core::{Category, ServiceUrl};
 use serde::Deserialize;
 
 use super::write::server_command;
-use super::{COPY_AREA, POLICY_AREA, SHOWN, SitePolicy, WAITING, group_of, stored_path};
+use super::{COPY_AREA, PARTLY_SHOWN, POLICY_AREA, SHOWN, SitePolicy, WAITING, group_of, stored_path};
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction};
-use crate::instance::InstanceRef;
+use crate::instance::{InstanceAddress, InstanceRef};
 use crate::instance_change::InstanceObserver;
+use crate::instance_record::InstanceRecord;
 use crate::node::NodeSlot;
 use crate::outcome::{CommandEffect, RefusalReason};
 use crate::path;
 use crate::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, directory_of_change};
+use crate::setting::InstanceKey;
 use crate::state::State;
 use crate::suspect::ServiceDirectory;
 
@@ -87,12 +89,19 @@ impl State {
         for directory in directories {
             self.forget_empty_groups(directory);
             for (group, is_shown) in self.wanted_visibility(directory) {
-                if is_shown == self.is_group_shown(group) {
+                let mut doubles = BTreeSet::new();
+                let mut wanted = WAITING;
+                if is_shown {
+                    doubles = self.copies_at_local_addresses(directory, group);
+                    wanted = if doubles.is_empty() { SHOWN } else { PARTLY_SHOWN };
+                }
+                if self.tree.node(group).data() != Some(&wanted[..]) {
+                    self.set_system_data(group, &wanted, &mut Vec::new());
+                } else if doubles.is_empty() {
                     continue;
                 }
-                self.set_system_data(group, if is_shown { &SHOWN } else { &WAITING }, &mut Vec::new());
                 for copy in self.tree.children(group).collect::<Vec<_>>() {
-                    if is_shown {
+                    if is_shown && !doubles.contains(&copy) {
                         self.show_copy(directory, copy, &mut arrivals);
                     } else {
                         self.withdraw_copy(directory, copy, &mut departures);
@@ -151,17 +160,10 @@ impl State {
 
     /// Those of `groups` in which no local instance takes calls. Usually the first entry ends the search.
     fn unserved_groups<'g>(&self, directory: &ServiceDirectory, mut groups: BTreeSet<&'g str>) -> BTreeSet<&'g str> {
-        let is_interface = tree::category_of_directory(&directory.path).is_some();
-        for entry in self.instances(directory) {
+        for (entry, kind) in self.local_entries(directory) {
             if groups.is_empty() {
                 break;
             }
-            let kind = match entry.kind {
-                _ if entry.protocol == Some(ClientProtocol::Site) => continue,
-                _ if is_interface => InstanceKind::DubboProvider,
-                Some(kind) => kind,
-                None => InstanceKind::of_curator_data(Some(entry.data)),
-            };
             let group = group_of(kind, &entry.name);
             if groups.contains(&*group) && self.is_serving(directory, &entry, kind) {
                 groups.remove(&*group);
@@ -170,7 +172,55 @@ impl State {
         groups
     }
 
-    /// Whether an entry takes calls and is known to live, as the catalog judges it.
+    /// The entries that were registered at this site, each with its kind.
+    fn local_entries(&self, directory: &ServiceDirectory) -> impl Iterator<Item = (InstanceRef<'_>, InstanceKind)> {
+        let is_interface = tree::category_of_directory(&directory.path).is_some();
+        self.instances(directory).filter_map(move |entry| {
+            let kind = match entry.kind {
+                _ if entry.protocol == Some(ClientProtocol::Site) => return None,
+                _ if is_interface => InstanceKind::DubboProvider,
+                Some(kind) => kind,
+                None => InstanceKind::of_curator_data(Some(entry.data)),
+            };
+            Some((entry, kind))
+        })
+    }
+
+    /// The copies of a group whose address is a local instance of it, too. That is one instance, and its local
+    /// registration says whether it takes calls.
+    fn copies_at_local_addresses(&self, directory: &ServiceDirectory, group: NodeSlot) -> BTreeSet<NodeSlot> {
+        let name = self.tree.node(group).system_name();
+        let mut local: Vec<_> = self.local_entries(directory).collect();
+        local.retain(|(entry, kind)| group_of(*kind, &entry.name) == name);
+        let addresses: BTreeSet<_> = local
+            .iter()
+            .filter_map(|(entry, _)| entry.address(&directory.path))
+            .collect();
+        if addresses.is_empty() {
+            return BTreeSet::new();
+        }
+        let is_double = |copy: &NodeSlot| {
+            let address = InstanceAddress::of_record(self.tree.node(*copy).data().unwrap_or_default());
+            address.is_some_and(|address| addresses.contains(&address))
+        };
+        self.tree.children(group).filter(is_double).collect()
+    }
+
+    /// Whether an instance of an application has a weight. Nacos clients drop one with the weight 0.
+    fn has_weight(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>) -> bool {
+        let key = entry
+            .address(&directory.path)
+            .map(|address| InstanceKey::of_address(&address));
+        let setting = key.and_then(|key| self.setting(directory, &key)?.setting);
+        let registered = || entry.protocol.and_then(|_| InstanceRecord::decode(entry.data));
+        let weight = setting.and_then(|setting| setting.weight);
+        weight
+            .or_else(|| registered().map(|record| record.weight))
+            .is_none_or(|weight| weight > 0.0)
+    }
+
+    /// Whether an entry takes calls, has a weight and is known to live. `Instance::serves_locally` of the catalog
+    /// judges the same.
     fn is_serving(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>, kind: InstanceKind) -> bool {
         let is_doubted = entry.lease.is_some_and(|lease| {
             let is_silent = self.silence(lease).is_some_and(|silence| silence.is_silent);
@@ -178,24 +228,28 @@ impl State {
         });
         let is_enabled = match kind {
             InstanceKind::DubboProvider => is_enabled_provider(&entry.name),
-            InstanceKind::Plain if entry.protocol.is_none() => is_spring_node_up(entry.data),
-            _ => true,
+            InstanceKind::Plain if entry.protocol.is_none() && !is_spring_node_up(entry.data) => false,
+            _ => self.has_weight(directory, entry),
         };
         is_enabled && !is_doubted && !entry.is_hidden() && self.is_counted(directory, entry)
     }
 }
 
-/// As `RegistryDirectory.toInvokers` decides.
+/// As `RegistryDirectory.toInvokers` and the load balancers decide.
 fn is_enabled_provider(name: &str) -> bool {
     let Ok(url) = ServiceUrl::from_node_name(name) else {
         return false;
     };
-    let is_rule = matches!(url.protocol(), Some("override" | "absent" | "route" | "consumer"));
+    let is_rule = matches!(
+        url.protocol(),
+        Some("override" | "absent" | "route" | "condition" | "script" | "consumer")
+    );
+    let has_no_weight = url.number::<f64>("weight").is_some_and(|weight| weight <= 0.0);
     let is_disabled = match url.parameter("disabled") {
         Some(_) => url.flag_or("disabled", false),
         None => !url.flag_or("enabled", true),
     };
-    url.category() == Some(Category::Providers) && !is_rule && !is_disabled
+    url.category() == Some(Category::Providers) && !is_rule && !is_disabled && !has_no_weight
 }
 
 /// Spring Cloud Zookeeper keeps the status of an instance in its node.
