@@ -5,6 +5,7 @@ use orana_core::Category;
 use orana_core::registry::tree;
 use orana_member::panic_policy::Mutex;
 use orana_state::registration::{PUBLIC_NAMESPACE, directory_of_change};
+use orana_state::site::directory_of_policy_change;
 use orana_state::{InstanceChange, InstanceObserver, is_service_directory, path};
 use tokio::sync::Notify;
 
@@ -135,6 +136,8 @@ impl InstanceObserver for ChangeFeed {
             // The directory itself, or a registration that cannot be read.
             self.mark(namespace, directory, true);
             self.mark(namespace, path::parent(directory), false);
+        } else if let Some((namespace, directory)) = directory_of_policy_change(changed) {
+            self.mark(namespace, directory, true);
         } else if let Some(service) = ServiceSettings::service_of_change(changed) {
             self.mark(&service.directory().namespace, &service.directory().path, true);
         }

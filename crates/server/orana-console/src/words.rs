@@ -41,6 +41,7 @@ const TOPICS: &[TopicFile] = topics![
     "changes",
     "namespaces",
     "cluster",
+    "sites",
     "clients",
     "access",
 ];

@@ -53,6 +53,9 @@ pub struct CallExplanation {
     pub mock: Option<TextSetting>,
     /// Further remarks.
     pub notes: Vec<String>,
+    /// Why the call leaves this site, or why it stays. Empty if this site follows no other.
+    #[serde(default)]
+    pub site_reasons: Vec<crate::Message>,
     /// Why the call would fail.
     pub no_provider_reason: Option<String>,
     /// The method of the call.
@@ -89,6 +92,8 @@ pub struct RoutingStage {
 pub struct CallCandidate {
     /// `HOST:PORT`.
     pub address: String,
+    /// The other site at which it is registered; `null` for a provider of this site.
+    pub site: Option<String>,
     /// Its present weight.
     pub weight: u32,
     /// Its chance to get the call, from 0 to 1, if the load balancer can tell.

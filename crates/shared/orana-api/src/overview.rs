@@ -92,6 +92,8 @@ pub enum OpenProblemKind {
     NoAdministrator,
     /// The latest scheduled backup of a member has failed for a `reason`.
     BackupFailed,
+    /// A service had local instances, but now only `count` instances of the sites in `reason` take its calls.
+    RemoteOnly,
 }
 display_as_name!(OpenProblemKind);
 

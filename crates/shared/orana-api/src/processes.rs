@@ -49,6 +49,8 @@ pub struct Process {
     pub weight: Option<f64>,
     /// Its zone, or its cluster in Nacos.
     pub zone: Option<String>,
+    /// The other site at which it is registered; `null` for an instance of this site.
+    pub site: Option<String>,
     /// Its port with TLS.
     pub tls_port: Option<u16>,
     /// Dubbo's parameter `dubbo.tag`.

@@ -110,6 +110,9 @@ pub struct Service {
     /// The instances that take no calls because they are drained or switched off.
     #[serde(default)]
     pub withdrawn: usize,
+    /// The part of `providers` that is registered at other sites.
+    #[serde(default)]
+    pub remote: usize,
     /// The protocols of its calls, such as `dubbo`, `tri` or `http`.
     #[serde(default)]
     pub protocols: Vec<String>,

@@ -79,6 +79,8 @@ pub enum Protocol {
     Http,
     /// A copy that `orana import` keeps of a registration in another registry.
     Import,
+    /// A copy of an instance that is registered at another site.
+    Site,
 }
 display_as_name!(Protocol);
 

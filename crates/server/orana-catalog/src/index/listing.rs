@@ -138,6 +138,7 @@ impl Listing {
             ignored: reader.ignored.into(),
             is_indexed: has_service
                 || !mapped_applications.is_empty()
+                || !state.site_policies(directory).is_empty()
                 || !ServiceSettings::services_in(state, directory).is_empty(),
             has_persistent,
             mapped_applications,

@@ -406,10 +406,11 @@ fn read_listing(member: &MemberHandle, directory: &ServiceDirectory, previous: O
     listing
 }
 
-/// The directories that have instances, settings of a service, or a mapping of Dubbo 3.
+/// The directories that have instances, settings or a site policy of a service, or a mapping of Dubbo 3.
 pub(crate) fn service_directories(state: &State) -> Vec<ServiceDirectory> {
     let mut directories = state.service_directories();
     directories.extend(ServiceSettings::services(state).map(|service| service.directory().clone()));
+    directories.extend(state.directories_with_site_policies());
     for mapping in ConfigId::mappings(state) {
         let providers = mapping
             .mapped_interface()

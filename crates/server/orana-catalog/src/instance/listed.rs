@@ -100,11 +100,11 @@ fn max_entries(instance: &Instance) -> usize {
 impl ListReader {
     fn owns(self, registration: &Registration) -> bool {
         match (self, registration.kind) {
-            (ListReader::Nacos, _) => registration.protocol == Some(ClientProtocol::Nacos),
-            (ListReader::Eureka, _) => registration.protocol == Some(ClientProtocol::Eureka),
+            (ListReader::Nacos, _) => registration.origin == Some(ClientProtocol::Nacos),
+            (ListReader::Eureka, _) => registration.origin == Some(ClientProtocol::Eureka),
             // A consumer reads the URLs of an interface as it does through ZooKeeper.
             (ListReader::Http, InstanceKind::DubboProvider) => true,
-            (ListReader::Http, InstanceKind::Plain) => registration.protocol == Some(ClientProtocol::Http),
+            (ListReader::Http, InstanceKind::Plain) => registration.origin == Some(ClientProtocol::Http),
             // The SDK registers Dubbo applications over HTTP, but they are foreign to scripts.
             (ListReader::Http, InstanceKind::DubboApplication) | (ListReader::DubboApplications, _) => false,
         }

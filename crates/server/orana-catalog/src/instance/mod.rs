@@ -3,6 +3,7 @@
 
 mod health;
 mod listed;
+mod origin;
 mod register;
 mod registration;
 mod setting;
@@ -12,6 +13,7 @@ use std::sync::Arc;
 
 use orana_core::ServiceUrl;
 use orana_state::setting::{InstanceKey, InstanceSetting};
+use orana_state::site::SITE_KEY;
 use orana_state::{ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord};
 use smallvec::SmallVec;
 
@@ -107,6 +109,24 @@ impl Instance {
         registrations.all(|registration| registration.protocol == Some(ClientProtocol::Site))
     }
 
+    /// The site of a remote instance; `None` for a local one.
+    pub fn site(&self) -> Option<String> {
+        if !self.is_remote() {
+            return None;
+        }
+        let primary = self.primary();
+        match primary.url() {
+            Some(url) => url.parameter(SITE_KEY).map(str::to_owned),
+            None => primary.record(&self.address).metadata.remove(SITE_KEY),
+        }
+    }
+
+    /// Whether the instance keeps the calls of its service at this site, under the policy `fallback`. A weight of 0
+    /// takes it out of the traffic, although it is healthy.
+    pub fn serves_locally(&self) -> bool {
+        !self.is_remote() && self.takes_calls() && self.record_of(self.primary()).weight > 0.0
+    }
+
     /// Whether no client has to renew the instance.
     pub fn is_persistent(&self) -> bool {
         self.registrations
@@ -183,7 +203,7 @@ impl Instance {
     /// The weight in the catalog that the clients of this instance call 1.
     pub fn weight_unit(&self) -> f64 {
         let primary = self.primary();
-        if primary.protocol == Some(ClientProtocol::Nacos) && primary.kind != InstanceKind::DubboProvider {
+        if primary.origin == Some(ClientProtocol::Nacos) && primary.kind != InstanceKind::DubboProvider {
             NACOS_WEIGHT_UNIT
         } else {
             1.0

@@ -13,6 +13,7 @@ use orana_state::{
 use orana_wire::discovery::ServiceInstance;
 use serde::Deserialize;
 
+use super::origin::origin_of;
 use super::tree_node::{decode_record, read_tree_node, record_of_url};
 
 /// Dubbo's default for the time in which a new provider gets fewer calls.
@@ -23,6 +24,8 @@ const DEFAULT_WARM_UP_MS: i64 = 600_000;
 pub struct Registration {
     /// `None` for ZooKeeper and `dubbo://`.
     pub protocol: Option<ClientProtocol>,
+    /// Like `protocol`, but for a remote instance the protocol of its client at the other site.
+    pub origin: Option<ClientProtocol>,
     /// The clients that can call it.
     pub kind: InstanceKind,
     /// `None` if it is persistent.
@@ -144,8 +147,13 @@ impl Registration {
         facts: ProcessFacts,
         record: Option<&InstanceRecord>,
     ) -> Registration {
+        let origin = match entry.protocol {
+            Some(ClientProtocol::Site) => origin_of(record.and_then(|record| record.details.as_deref())),
+            local => local,
+        };
         Registration {
             protocol: entry.protocol,
+            origin,
             kind,
             lease: entry.lease,
             client: entry.client,
@@ -189,6 +197,11 @@ impl Registration {
     /// The name of its node: the id of an instance, or the encoded URL.
     pub fn id(&self) -> Cow<'_, str> {
         self.entry.name()
+    }
+
+    /// The data of its node, or its encoded record.
+    pub(super) fn data(&self) -> &[u8] {
+        self.entry.data()
     }
 
     /// Identifies it in commands; `None` if it is a node of a ZooKeeper client.

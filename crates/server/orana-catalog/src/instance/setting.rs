@@ -120,8 +120,8 @@ impl Catalog {
     /// not registered waits a minute for it. Returns the revision that has the change.
     ///
     /// # Errors
-    /// If the caller may not change the service, a check is set for an instance that is not persistent, or this
-    /// member cannot write.
+    /// If the caller may not change the service, the instance is remote, a check is set for an instance that is not
+    /// persistent, or this member cannot write.
     pub async fn change_setting(
         &self,
         caller: &Caller,
@@ -136,6 +136,11 @@ impl Catalog {
             let listing = self.index.listing(directory);
             let mut instances = listing.instances_of(service.key()).iter();
             let instance = instances.find(|instance| instance.address == key.address());
+            if let Some(site) = instance.and_then(Instance::site) {
+                return Err(CatalogError::Conflict(format!(
+                    "`{subject}` is registered at the site `{site}`; change it there, or drain its address here"
+                )));
+            }
             let sets_check = matches!(&change.check, Some(Some(check)) if check.method != CheckMethod::Manual);
             if (sets_check || change.healthy.is_some()) && !instance.is_some_and(Instance::is_persistent) {
                 return Err(CatalogError::Invalid(format!(

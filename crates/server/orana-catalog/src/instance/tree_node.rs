@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::DEFAULT_WEIGHT;
 use super::listed::zone_to_metadata;
+use super::origin::CURATOR;
 use super::registration::to_service_instance;
 
 /// The nodes of a directory that are looked at to learn which payload its readers expect.
@@ -45,6 +46,12 @@ pub fn copied_node_details(data: &str) -> String {
     serde_json::to_string(&copy).unwrap_or_default()
 }
 
+/// Reverses [`copied_node_details`]. `None` for other details.
+pub(super) fn copied_node(details: &str) -> Option<String> {
+    let copy = serde_json::from_str::<CopiedNode>(details).ok()?;
+    Some(copy.node)
+}
+
 /// The data of the node that ZooKeeper clients see at `path` for a registration of another protocol.
 pub fn tree_data(state: &State, path: &str, registration: &RegistrationRef<'_>) -> Vec<u8> {
     node_data(state, None, path, registration)
@@ -64,12 +71,15 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
     let Some(mut record) = full_record(registration) else {
         return Vec::new();
     };
-    if registration.protocol == ClientProtocol::Import
-        && let Some(details) = &record.details
-        && let Ok(copy) = serde_json::from_str::<CopiedNode>(details)
-    {
-        return copy.node.into_bytes();
+    let details_of_copy = record.details.take().filter(|_| registration.protocol.is_copy());
+    if let Some(node) = details_of_copy.as_deref().and_then(copied_node) {
+        return node.into_bytes();
     }
+    // Without other nodes, the likely reader of a Nacos or Eureka instance is Spring Cloud.
+    let usual_payload = match details_of_copy.as_deref() {
+        Some(CURATOR) => PayloadKind::Metadata,
+        _ => PayloadKind::Spring,
+    };
     let directory = ServiceDirectory::new(PUBLIC_NAMESPACE, path::parent(path));
     let instance = InstanceKey::of_address(&InstanceAddress {
         host: record.host.as_str().into(),
@@ -89,7 +99,9 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
         payload,
     };
     let text = match registration.kind {
-        InstanceKind::Plain => instance.to_node_json(&node(expected_payload(state, &directory))),
+        InstanceKind::Plain => {
+            instance.to_node_json(&node(expected_payload(state, &directory).unwrap_or(usual_payload)))
+        }
         // Spring cannot load the class of Dubbo's payload, and a tool that walks all services stops at that error.
         // It must not call the port of Dubbo either.
         InstanceKind::DubboApplication if reader.is_some_and(|session| is_spring_session(state, session)) => {
@@ -102,13 +114,11 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
     text.into_bytes()
 }
 
-/// The readers of a service expect the payload that ZooKeeper clients write there. Without such a node, the
-/// likely reader of a Nacos or Eureka instance is Spring Cloud.
-fn expected_payload(state: &State, directory: &ServiceDirectory) -> PayloadKind {
+/// The readers of a service expect the payload that ZooKeeper clients write there.
+fn expected_payload(state: &State, directory: &ServiceDirectory) -> Option<PayloadKind> {
     let entries = state.instances(directory).take(MAX_SAMPLED_NODES);
     let mut nodes = entries.take_while(|entry| entry.protocol.is_none());
-    let written = nodes.find_map(|node| PayloadKind::of_node(node.data));
-    written.unwrap_or(PayloadKind::Spring)
+    nodes.find_map(|node| PayloadKind::of_node(node.data))
 }
 
 /// Whether the session has registered an instance of Spring Cloud Zookeeper. Dubbo has a session of its own, also in

@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 use orana_access::{Caller, Role};
 use orana_core::Category;
 use orana_state::audit::{AuditNote, AuditedChange};
+use orana_state::site::SitePolicy;
 use orana_state::{CommandAction, RefusalReason, ServiceDirectory, State};
 
 use super::{ServiceId, ServiceSettings, sibling};
-use crate::{Author, Catalog, CatalogError};
+use crate::{Author, Catalog, CatalogError, Instance};
 
 /// Maximum number of directories that one round removes.
 const MAX_REMOVALS: usize = 2000;
@@ -77,12 +78,22 @@ impl Catalog {
         let directory = service.directory();
         caller.require(Role::Client, "remove service", &directory.path)?;
         caller.check_path(&directory.namespace, &directory.path)?;
-        if !self.index.listing(directory).instances_of(service.key()).is_empty() {
-            return Err(CatalogError::Conflict(format!(
-                "`{service}` has instances; deregister them first"
-            )));
+        let listing = self.index.listing(directory);
+        let instances = listing.instances_of(service.key());
+        if !instances.is_empty() {
+            let advice = if instances.iter().all(Instance::is_remote) {
+                "they are registered at other sites, so deregister them there"
+            } else {
+                "deregister them first"
+            };
+            return Err(CatalogError::Conflict(format!("`{service}` has instances; {advice}")));
         }
         let state = self.member.clone_state();
+        if state.site_policy(directory, service.key()) != SitePolicy::default() {
+            return Err(CatalogError::Conflict(format!(
+                "`{service}` has a policy for other sites; set it to `fallback` with `orana sites policy` first"
+            )));
+        }
         let (_, settings_changed) = ServiceSettings::read(&state, service)?;
         let has_settings = ServiceSettings::exist(&state, service);
         let mut directories = own_directories(&state, directory);

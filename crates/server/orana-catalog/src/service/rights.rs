@@ -12,7 +12,10 @@ const NEEDED: [Permission; 3] = [Permission::Read, Permission::Create, Permissio
 
 impl Catalog {
     /// Checks the role, the grants, and the access list of the directory. A refusal is audited with `action`.
-    pub(crate) fn check_right_to_settings(
+    ///
+    /// # Errors
+    /// [`CatalogError::Denied`].
+    pub fn check_right_to_settings(
         &self,
         caller: &Caller,
         directory: &ServiceDirectory,

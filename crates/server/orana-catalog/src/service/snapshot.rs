@@ -189,11 +189,14 @@ impl<'l> ServiceSources<'l> {
             .collect();
         keys.extend(with_settings.iter().map(|service| service.key().cloned()));
         // A service that only its directory or the mapping has made stands for all versions and groups.
-        let is_placeholder = keys.is_empty();
-        if is_placeholder {
+        let has_placeholder = keys.is_empty();
+        // Under the policy `local`, a service can be without instances. Operators must still find it.
+        keys.extend(state.site_policies(self.directory).into_iter().map(|(key, _)| key));
+        if has_placeholder && (keys.is_empty() || !self.applications.is_empty()) {
             keys.insert(interface_of(self.directory));
         }
         let build = |key: Option<ServiceKey>| {
+            let is_placeholder = has_placeholder && key == interface_of(self.directory);
             let id = ServiceId::of_directory(self.directory, key.as_ref());
             let instances = instances_of(own_groups, key.as_ref());
             let registered_consumers = instances_of(&consumer_groups, key.as_ref());

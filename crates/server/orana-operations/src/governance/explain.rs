@@ -52,6 +52,7 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
     });
     let candidates = explanation.candidates.iter().map(|candidate| CallCandidate {
         address: candidate.address.to_string(),
+        site: None,
         weight: candidate.weight,
         probability: candidate.probability,
     });
@@ -84,6 +85,7 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
             origin: mock.origin,
         }),
         notes: explanation.notes,
+        site_reasons: Vec::new(),
         no_provider_reason: explanation.no_provider_reason.or(explanation.unknown_method),
     }
 }

@@ -42,7 +42,7 @@ pub(super) struct ApplicationSummary<'s> {
 
 impl<'s> ApplicationSummary<'s> {
     /// Each process once: the addresses of providers, and the consumers on other hosts. Every count of
-    /// instances comes from here.
+    /// instances comes from here. Those of other sites do not count.
     pub(super) fn processes(&self) -> Vec<(Side, &'s Instance)> {
         let hosts: HashSet<&str, RandomState> = self.providers.keys().map(|(host, _)| *host).collect();
         let only_consuming = self.consumers.iter().filter(|((host, _), _)| !hosts.contains(host));
@@ -82,7 +82,8 @@ pub(super) fn summarize<'s>(
                     continue;
                 };
                 let summary = applications.entry(key(name)).or_default();
-                run.iter().for_each(|instance| summary.add(side, instance));
+                let local = run.iter().filter(|instance| !instance.is_remote());
+                local.for_each(|instance| summary.add(side, instance));
             }
         }
         // The instances of a Dubbo 3 application are no service of their own.

@@ -9,15 +9,15 @@ use orana_api::instance_details::{AddInstance, GetInstance, InstanceDetails, Rem
 use orana_api::services::{ChangeInstance, DEFAULT_NAMESPACE};
 use orana_api::{Written, message};
 use orana_catalog::{
-    Author, DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_WEIGHT, NACOS_WEIGHT_UNIT, NewRegistration, ServiceId, ServiceKind,
-    SettingChange, Snapshot,
+    Author, DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_WEIGHT, NACOS_WEIGHT_UNIT, NewRegistration, Service, ServiceId,
+    ServiceKind, SettingChange, Snapshot,
 };
 use orana_state::audit::AuditedChange;
 use orana_state::{
     ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid,
 };
 
-use super::instances::{owner_of, provider_at, setting_change};
+use super::instances::{owner_of, provider_at, refuse_remote, setting_change};
 use super::{ServiceRef, find_service, may_read_details, parse_address};
 use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
@@ -76,7 +76,8 @@ fn service_for(
         )));
     }
     // The registration of a protected service is refused later.
-    if existing.is_some_and(|service| may_read_details(service, caller) && provider_at(service, address).is_ok()) {
+    let is_local = |service: &Service| provider_at(service, address).is_ok_and(|provider| !provider.is_remote());
+    if existing.is_some_and(|service| may_read_details(service, caller) && is_local(service)) {
         return Err(OperationError::conflict(message!(
             "instance-exists",
             "`{address}` is an instance of `{service}` already",
@@ -164,6 +165,7 @@ impl Operations {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
+        refuse_remote(provider)?;
         let owner = owner_of(&service, provider);
         let persistent = provider.registrations.iter().filter(|one| one.lease.is_none());
         let keys: Vec<RegistrationKey> = persistent.filter_map(|one| one.key(owner.directory())).collect();

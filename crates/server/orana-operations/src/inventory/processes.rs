@@ -26,7 +26,8 @@ pub(super) fn describe_protocol(protocol: Option<ClientProtocol>) -> Protocol {
         Some(ClientProtocol::Nacos) => Protocol::Nacos,
         Some(ClientProtocol::Eureka) => Protocol::Eureka,
         Some(ClientProtocol::Http) => Protocol::Http,
-        Some(ClientProtocol::Import | ClientProtocol::Site) => Protocol::Import,
+        Some(ClientProtocol::Import) => Protocol::Import,
+        Some(ClientProtocol::Site) => Protocol::Site,
     }
 }
 
@@ -66,6 +67,7 @@ pub(super) fn describe_process(instance: &Instance, side: Side, disabling_rule: 
         started_at: primary.started_at,
         weight: (side == Side::Provider).then(|| record.weight / instance.weight_unit()),
         zone: record.zone,
+        site: instance.site(),
         tls_port: record.tls_port,
         tag: url.parameter("dubbo.tag").map(str::to_owned),
         state: describe_health(&health),

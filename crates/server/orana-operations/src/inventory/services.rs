@@ -93,6 +93,7 @@ pub(super) fn describe(standing: &ServiceStanding, caller: &Caller, rates: &Call
         providers: service.provider_count(),
         taking_calls: standing.taking_calls,
         withdrawn: count_withdrawn(standing),
+        remote: service.providers().filter(|provider| provider.is_remote()).count(),
         protocols: protocols.into_iter().map(str::to_owned).collect(),
         registered_through: Vec::from_iter(registered_through(service)),
         calls_fail: calls_fail(&calls),

@@ -48,12 +48,13 @@ struct ServiceEntry<'s> {
 }
 
 impl ReadableServices {
-    /// Without the entries whose host no URL can contain: a client must not add a path to its target.
+    /// Without the entries whose host no URL can contain: a client must not add a path to its target. Each site
+    /// scrapes its own instances.
     fn entries(&self) -> impl Iterator<Item = ServiceEntry<'_>> {
         let entries = self.services.iter().flat_map(|service| self.entries_of(service));
         entries.filter(|entry| {
             let is_readable = self.overrides_access_lists || !entry.instance.is_protected();
-            is_readable && is_host(&entry.instance.address.host)
+            is_readable && !entry.instance.is_remote() && is_host(&entry.instance.address.host)
         })
     }
 

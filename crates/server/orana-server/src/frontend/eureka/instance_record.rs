@@ -130,24 +130,26 @@ pub(super) fn to_listed(app: &str, service: &str, entry: &ListedEntry<'_>) -> In
         registered_at: registration.registered_at,
         changed_at: registration.changed_at,
     };
-    let own = match registration.protocol {
+    let own = match registration.origin {
         Some(ClientProtocol::Eureka | ClientProtocol::Import) => from_record(app, &id, record.clone(), times),
         _ => None,
     };
-    let mut listed = own.unwrap_or_else(|| {
-        let status = match (entry.is_enabled(), entry.is_healthy()) {
-            (false, _) => InstanceStatus::OutOfService,
-            (true, true) => InstanceStatus::Up,
-            (true, false) if entry.is_starting() => InstanceStatus::Starting,
-            (true, false) => InstanceStatus::Down,
-        };
-        InstanceInfo {
-            instance_id: id.to_string(),
-            app: app.to_owned(),
-            status,
-            ..of_other_protocol(service, record, times)
-        }
+    let status = match (entry.is_enabled(), entry.is_healthy()) {
+        (false, _) => InstanceStatus::OutOfService,
+        (true, true) => InstanceStatus::Up,
+        (true, false) if entry.is_starting() => InstanceStatus::Starting,
+        (true, false) => InstanceStatus::Down,
+    };
+    let mut listed = own.unwrap_or_else(|| InstanceInfo {
+        instance_id: id.to_string(),
+        app: app.to_owned(),
+        status,
+        ..of_other_protocol(service, record, times)
     });
+    if entry.instance.is_remote() {
+        // The other site has laid the settings of its operators over the record, but not over the details.
+        listed.status = status;
+    }
     let overridden = entry.set_status().map(to_eureka_status);
     if overridden.is_some() || registration.protocol != Some(ClientProtocol::Import) {
         lay_status_over(&mut listed, overridden);
