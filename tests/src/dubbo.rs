@@ -341,7 +341,8 @@ pub fn instance_ports(tree: &TreeClient, application: &str) -> Result<Vec<u16>> 
         let (_, port) = name
             .split_once(':')
             .with_context(|| format!("`{name}` is not an instance"))?;
-        Ok(port.parse()?)
+        // The name of a remote instance ends with its site.
+        Ok(port.split_once('@').map_or(port, |(port, _)| port).parse()?)
     });
     let mut ports = ports.collect::<Result<Vec<u16>>>()?;
     ports.sort_unstable();

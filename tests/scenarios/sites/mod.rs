@@ -1,1 +1,4 @@
 //! Several sites that follow one another.
+
+mod applications;
+mod shop;

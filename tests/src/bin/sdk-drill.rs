@@ -2,7 +2,7 @@
 //! lines as the Java and Go applications:
 //!
 //! ```text
-//!   registry=HOST:PORT|URL name=APPLICATION [session=MILLIS] [check=off]
+//!   registry=HOST:PORT|URL name=APPLICATION [session=MILLIS] [check=off] [metadata=local|remote]
 //!   provider: port=PORT [seen=PORT] [host=ADDRESS]
 //!   consumer: [rate=CALLS_PER_SECOND] [timeout=MILLIS] [heartbeat=MILLIS]
 //! ```

@@ -44,7 +44,7 @@ impl PeerArguments {
     }
 
     /// The application with its registry: `registry=HOST:PORT|URL name=APPLICATION [session=MILLIS]
-    /// [check=off]`.
+    /// [check=off] [metadata=local|remote]`.
     pub fn application(&self) -> Result<Application> {
         let registry = self.text("registry").context("`registry=HOST:PORT|URL` is missing")?;
         let name = self.text("name").context("`name=APPLICATION` is missing")?;
@@ -58,6 +58,10 @@ impl PeerArguments {
         if let Some(session) = self.text("session") {
             url.push_str(&format!("&session={session}"));
         }
-        Ok(Application::new(name).registry(&url))
+        let application = Application::new(name).registry(&url);
+        Ok(match self.text("metadata") {
+            Some(storage) => application.parameter("metadata-type", storage),
+            None => application,
+        })
     }
 }
