@@ -2,7 +2,7 @@
 //!
 //! [`benchmark`] lists the benchmarks and runs their rounds. A [`workload`] starts one [`product`] and sends it
 //! the requests of a round, through [`load`]. All rounds end in one [`result`], which [`report`] turns into a
-//! table, a chart and `docs/reference/performance.md`. [`fleet`] stands apart: it measures only Orana's memory.
+//! table, a chart and `docs/reference/performance.md`. [`fleet`] and [`sites`] stand apart: they measure only Orana.
 //!
 //! A benchmark fails on a wrong or missing answer, on lost data, and if its peer is missing. It never fails
 //! because of a figure.
@@ -19,6 +19,7 @@ mod product;
 mod provider_tree;
 mod report;
 mod result;
+mod sites;
 mod workload;
 
 use std::collections::BTreeSet;
@@ -64,6 +65,8 @@ enum BenchCommand {
         #[arg(long)]
         tiny: bool,
     },
+    /// Measure a link between two sites: the arrival of a change, the first copy and the traffic at rest
+    Sites(sites::SiteArguments),
     /// Write docs/reference/performance.md from the result of a complete run
     Publish {
         /// The JSON file of the run
@@ -80,6 +83,10 @@ async fn main() -> Result<()> {
     match arguments.command {
         None => run(arguments.run).await,
         Some(BenchCommand::Fleet { tiny }) => run_fleet(if tiny { RunSize::Tiny } else { RunSize::Full }).await,
+        Some(BenchCommand::Sites(arguments)) => {
+            println!("{}", sites::run(&arguments).await?);
+            Ok(())
+        }
         Some(BenchCommand::Publish { result }) => publish(&RunResult::read(&result)?),
         Some(BenchCommand::Provide { url }) => product::echo_provider::serve(&url).await,
     }

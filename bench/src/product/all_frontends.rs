@@ -1,5 +1,6 @@
 //! Orana with the front-ends for ZooKeeper, Nacos, Eureka and its own API.
 
+use std::fs;
 use std::net::SocketAddr;
 use std::process::Command;
 
@@ -22,6 +23,11 @@ pub(crate) struct AllFrontends {
 impl AllFrontends {
     /// Starts a server without data, and waits until it is ready.
     pub(crate) async fn start() -> Result<AllFrontends> {
+        AllFrontends::start_with(&[]).await
+    }
+
+    /// Like [`AllFrontends::start`], with further options.
+    pub(crate) async fn start_with(options: &[String]) -> Result<AllFrontends> {
         let zookeeper = free_address()?;
         let nacos = free_address()?;
         let eureka = free_address()?;
@@ -33,6 +39,7 @@ impl AllFrontends {
             format!("--eureka={eureka}"),
             format!("--http={http}"),
         ]);
+        command.args(options);
         let mut process = ProductProcess::new(command)?;
         process.spawn()?;
         while !process.log()?.contains("ready zookeeper=") {
@@ -46,5 +53,16 @@ impl AllFrontends {
             http,
             process,
         })
+    }
+
+    /// The secret with which the first administrator is created. The server writes it soon after its start.
+    pub(crate) async fn setup_secret(&mut self) -> Result<String> {
+        loop {
+            match fs::read_to_string(self.process.home().join("data/setup-secret")) {
+                Ok(secret) if !secret.is_empty() => return Ok(secret),
+                _ => self.process.check_starting()?,
+            }
+            sleep(POLL_INTERVAL).await;
+        }
     }
 }
