@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use orana_core::ServiceUrl;
-use orana_wire::discovery::{ServiceInstance, StorageType};
+use orana_wire::discovery::{MetadataInfo, ServiceInstance, StorageType};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::DefinitionRecord;
 use super::instance_store::InstanceStore;
@@ -29,6 +29,9 @@ const MAX_MERGE_ROUNDS: usize = 50;
 
 /// The number of mappings that are written at the same time.
 const MAX_CONCURRENT_MAPPINGS: usize = 16;
+
+/// The time between two attempts to write service definitions while the registry cannot write.
+const DEFINITION_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The desired state, shared by the callers and the task.
 pub(super) struct Publisher {
@@ -70,6 +73,8 @@ struct PublishLoop {
 struct PublishedRecords {
     /// The services whose definitions were written.
     defined: Vec<ServiceUrl>,
+    /// Whether the registry was unavailable for a definition. No caller learns that, so none repeats its request.
+    lacks_definitions: bool,
     /// The session in which the records were written. A new session writes all of them again.
     epoch: Option<u64>,
     instance: Option<ServiceInstance>,
@@ -148,7 +153,13 @@ impl Publisher {
 impl PublishLoop {
     async fn run(mut self) {
         loop {
-            self.publisher.changed.notified().await;
+            let changed = self.publisher.changed.notified();
+            if self.published.values().any(|records| records.lacks_definitions) {
+                // A round begins with a change, or without one.
+                let _ = timeout(DEFINITION_RETRY_DELAY, changed).await;
+            } else {
+                changed.await;
+            }
             // Each revision with only a part of the services costs all consumers one more document.
             for _ in 0..MAX_MERGE_ROUNDS {
                 let before = self.publisher.desired.lock().requests;
@@ -181,6 +192,7 @@ impl PublishLoop {
         }
         let previous = published.instance.clone();
         let Some(publication) = Publication::new(application, urls, previous.as_ref(), self.default_storage) else {
+            published.lacks_definitions = false;
             published.replaced.extend(published.instance.take());
             return published.remove_replaced(&*self.instances).await;
         };
@@ -200,7 +212,7 @@ impl PublishLoop {
         published.interfaces.extend(mapped);
         published_documents::publish(Arc::clone(&document));
         if instance.storage_type() == StorageType::Remote && published.document.as_ref() != Some(&document.revision) {
-            self.report.put_document(&document).await?;
+            store_document(&*self.report, &document).await?;
             published.document = Some(document.revision.clone());
         }
         if epoch.is_none() || published.epoch != epoch || previous.as_ref() != Some(&instance) {
@@ -219,24 +231,50 @@ impl PublishLoop {
             self.instances.put(&instance).await?;
             published.epoch = epoch;
         }
-        let new = urls.iter().filter(|url| !published.defined.contains(url));
-        let definitions: Vec<_> = new.filter_map(|url| DefinitionRecord::new(application, url)).collect();
-        let report = &*self.report;
-        let write = |definition: DefinitionRecord| async move {
-            if let Err(error) = report.put_definition(&definition).await {
-                tracing::warn!(%error, "cannot publish a service definition; only consoles need it");
-            }
-        };
-        stream::iter(definitions)
-            .for_each_concurrent(MAX_CONCURRENT_MAPPINGS, write)
-            .await;
-        published.defined = urls.to_vec();
+        published.define(&*self.report, application, urls).await;
         // Consumers have seen both addresses in between, with the same services.
         published.remove_replaced(&*self.instances).await
     }
 }
 
+/// A registry that cannot write may have the document from an earlier start of the application.
+async fn store_document(report: &dyn MetadataReport, document: &MetadataInfo) -> Result<(), RegistryError> {
+    let Err(error) = report.put_document(document).await else {
+        return Ok(());
+    };
+    if is_temporary(&error) && matches!(report.document(&document.app, &document.revision).await, Ok(Some(_))) {
+        return Ok(());
+    }
+    Err(error)
+}
+
+fn is_temporary(error: &RegistryError) -> bool {
+    matches!(
+        error.kind(),
+        RegistryErrorKind::Unreachable | RegistryErrorKind::TimedOut
+    )
+}
+
 impl PublishedRecords {
+    /// Writes the definitions of new services.
+    async fn define(&mut self, report: &dyn MetadataReport, application: &str, urls: &[ServiceUrl]) {
+        let new = urls.iter().filter(|url| !self.defined.contains(url));
+        let definitions: Vec<_> = new.filter_map(|url| DefinitionRecord::new(application, url)).collect();
+        let write = |definition: DefinitionRecord| async move { report.put_definition(&definition).await };
+        let writes = stream::iter(definitions).map(write);
+        let results: Vec<_> = writes.buffer_unordered(MAX_CONCURRENT_MAPPINGS).collect().await;
+        let errors: Vec<RegistryError> = results.into_iter().filter_map(Result::err).collect();
+        if !self.lacks_definitions {
+            for error in &errors {
+                tracing::warn!(%error, "cannot publish a service definition; only consoles need it");
+            }
+        }
+        self.lacks_definitions = errors.iter().any(is_temporary);
+        if !self.lacks_definitions {
+            self.defined = urls.to_vec();
+        }
+    }
+
     async fn remove_replaced(&mut self, instances: &dyn InstanceStore) -> Result<(), RegistryError> {
         while let Some(replaced) = self.replaced.last() {
             instances.remove(replaced).await?;

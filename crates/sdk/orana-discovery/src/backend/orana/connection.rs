@@ -16,6 +16,9 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// A silent server is given up after twice this time at the latest.
 const MAX_PING_INTERVAL: Duration = Duration::from_secs(10);
+/// Of a refused request. A member cannot tell apart the clients of one host that ask for a lease, so another one can
+/// take the turn of this one.
+const MAX_ATTEMPTS: usize = 4;
 
 /// A connection. It opens with the first request, and closes with its last clone and its last response.
 #[derive(Clone)]
@@ -72,8 +75,27 @@ impl RequestFailure {
         }
     }
 
+    fn is_unavailable(&self) -> bool {
+        self.status == Some(StatusCode::SERVICE_UNAVAILABLE)
+    }
+
     pub(super) fn is_not_found(&self) -> bool {
         self.status == Some(StatusCode::NOT_FOUND)
+    }
+}
+
+/// Sends a request, and again if the server is unavailable. A member without a majority refuses a registration
+/// once. The session moves to the majority when that member ends its stream of events, if it can reach it.
+pub(super) async fn repeat_if_refused<T, F: Future<Output = Result<T, ClientError>>>(
+    request: impl Fn() -> F,
+) -> Result<T, RequestFailure> {
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        match request().await.map_err(RequestFailure::from) {
+            Err(failure) if failure.is_unavailable() && failure.retry_after.is_none() && attempts < MAX_ATTEMPTS => {}
+            result => return result,
+        }
     }
 }
 

@@ -5,13 +5,14 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use http::Method;
 use orana_api::instances::HttpMemberList;
 use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
 use tokio::time::{interval, sleep, timeout};
 
-use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure};
+use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure, repeat_if_refused};
 use super::event_stream::EventStream;
 use super::settings::OranaSettings;
 use super::subscriptions::{SessionSubscriptions, SubscribeRequest};
@@ -61,8 +62,7 @@ impl OranaClient {
         let grant = || async {
             // The time-out of the registration ends the attempts.
             loop {
-                let granted = self.connection.api.grant_lease(settings.session_timeout).await;
-                match granted.map_err(RequestFailure::from) {
+                match repeat_if_refused(|| self.connection.api.grant_lease(settings.session_timeout)).await {
                     Err(RequestFailure {
                         kind: RegistryErrorKind::Unreachable,
                         retry_after: Some(delay),
@@ -158,6 +158,12 @@ impl OranaProtocol {
                 failed = self.keep_session(client) => failed,
             };
             if failure.is_not_found() {
+                // This server may be the majority that a minority has sent the client to.
+                let own = self
+                    .servers
+                    .iter()
+                    .position(|server| *server == client.connection.server);
+                self.next_server = own.unwrap_or(self.next_server);
                 return;
             }
             tracing::info!(registry = %client.connection.server, reason = failure.reason, "connection lost; the session continues");
@@ -181,10 +187,31 @@ impl OranaProtocol {
                 .as_ref()
                 .is_err_and(|failure| failure.status.is_some() && !failure.is_not_found())
             {
-                sleep(renewal_interval / 3).await;
+                let pause = renewal_interval / 3;
+                tokio::join!(sleep(pause), self.skip_silent_servers(pause));
             }
             self.set_members(&renewed?);
             sleep(renewal_interval).await;
+        }
+    }
+
+    /// Makes the next connection start at a server that answers within `limit`. A client on the side of a minority
+    /// would otherwise wait for each other member, without a connection, after each refused renewal.
+    async fn skip_silent_servers(&mut self, limit: Duration) {
+        let settings = &*self.settings;
+        let answers = |server| async move {
+            let request = async { Ok(ApiConnection::new(server, settings)?.api.members().await?) };
+            within(limit, request).await.is_ok()
+        };
+        let answered = join_all(self.servers.iter().map(answers)).await;
+        let mut candidates = answered
+            .iter()
+            .enumerate()
+            .cycle()
+            .skip(self.next_server)
+            .take(answered.len());
+        if let Some((index, _)) = candidates.find(|(_, has_answered)| **has_answered) {
+            self.next_server = index;
         }
     }
 }

@@ -9,7 +9,7 @@ use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
 use tokio::sync::watch;
 
-use super::connection::RequestFailure;
+use super::connection::{RequestFailure, repeat_if_refused};
 use super::connection_loop::{OranaClient, OranaProtocol};
 use super::settings::OranaSettings;
 use super::subscriptions::{SubscribeRequest, TopicListener};
@@ -47,13 +47,7 @@ impl OranaSession {
             if !request.persistent {
                 request.lease = Some(client.get_or_grant_lease(&self.settings).await?);
             }
-            match client
-                .connection
-                .api
-                .register(&request)
-                .await
-                .map_err(RequestFailure::from)
-            {
+            match repeat_if_refused(|| client.connection.api.register(&request)).await {
                 // The lease has expired, and the loop is about to start a new session.
                 Err(failure) if failure.is_not_found() => {
                     Err(RequestFailure::new(RegistryErrorKind::Unreachable, failure.reason))
