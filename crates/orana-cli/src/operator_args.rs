@@ -31,6 +31,14 @@ impl OperatorArgs {
         OperatorArgs { server, json: false }
     }
 
+    /// For the second server of a command, which `orana login` has saved.
+    pub(crate) fn of_context(&self, name: &str) -> OperatorArgs {
+        OperatorArgs {
+            server: ServerArgs::of_context(name),
+            json: self.json,
+        }
+    }
+
     /// Whether the user wants JSON.
     pub(crate) fn is_json(&self) -> bool {
         self.json

@@ -81,6 +81,21 @@ impl AsRef<ServerArgs> for ServerArgs {
 }
 
 impl ServerArgs {
+    /// A saved server with its own account. The token and the user of the command line and of the environment belong
+    /// to another server, so this one never gets them.
+    pub(crate) fn of_context(name: &str) -> ServerArgs {
+        ServerArgs {
+            server: None,
+            context: Some(name.to_owned()),
+            token: None,
+            user: None,
+            allow_plain: false,
+            tls: TlsArgs::default(),
+            target: OnceLock::new(),
+            client: OnceLock::new(),
+        }
+    }
+
     /// The arguments for TLS, for other ports of the same server.
     pub(crate) fn tls(&self) -> &TlsArgs {
         &self.tls
@@ -112,6 +127,11 @@ impl ServerArgs {
     /// Whether the command line names the server.
     pub(crate) fn is_given(&self) -> bool {
         self.server.is_some() || self.context.is_some()
+    }
+
+    /// The context that the command line names.
+    pub(crate) fn context(&self) -> Option<&str> {
+        self.context.as_deref()
     }
 
     /// Names the server, as `--server` does.

@@ -3,6 +3,7 @@
 mod export;
 mod gray;
 mod name;
+mod other_site;
 mod read;
 mod transfer;
 mod write;
@@ -42,7 +43,7 @@ enum ConfigAction {
     Import(transfer::ImportArgs),
     /// Save configurations in a ZIP file, or in a directory for Git
     Export(export::ExportArgs),
-    /// Copy configurations to another namespace or group as one change
+    /// Copy configurations to another namespace, group or site as one change
     Clone(transfer::CloneArgs),
 }
 
@@ -55,7 +56,7 @@ pub(super) enum TextAction {
     Put(write::PutArgs),
     /// Change a text in the editor of $VISUAL or $EDITOR, and publish it
     Edit(write::EditArgs),
-    /// Show what a version has changed, or how a file differs from the present text
+    /// Show what a version has changed, or how a file or another site differs from the present text
     Diff(read::DiffArgs),
     /// List the versions of a text
     History(name::NameArgs),

@@ -32,6 +32,10 @@ pub(in crate::command) struct NameArgs {
     group: Option<String>,
 }
 
+pub(super) fn is_rule_key(key: &str) -> bool {
+    RULE_ENDINGS.iter().any(|ending| key.ends_with(ending))
+}
+
 fn usage(message: String) -> CommandError {
     CommandError::new(FailureKind::Usage, message)
 }
@@ -51,14 +55,18 @@ fn choose_group(key: &str, groups: &[String], may_create: bool) -> Result<String
 impl TextScope<'_> {
     /// A text that exists, or is deleted.
     pub(super) fn find(&self, name: &NameArgs) -> Result<ConfigPath, CommandError> {
+        self.find_name(name).map(ConfigPath::from)
+    }
+
+    pub(super) fn find_name(&self, name: &NameArgs) -> Result<ConfigName, CommandError> {
         self.resolve(name, false)
     }
 
     pub(super) fn find_or_new(&self, name: &NameArgs) -> Result<ConfigPath, CommandError> {
-        self.resolve(name, true)
+        self.resolve(name, true).map(ConfigPath::from)
     }
 
-    fn resolve(&self, name: &NameArgs, may_create: bool) -> Result<ConfigPath, CommandError> {
+    fn resolve(&self, name: &NameArgs, may_create: bool) -> Result<ConfigName, CommandError> {
         let mut parts = name.key.rsplitn(3, '/');
         let key = parts.next().unwrap_or_default().to_owned();
         let group = parts.next().map(str::to_owned);
@@ -70,7 +78,7 @@ impl TextScope<'_> {
                 return Err(usage(format!("`{}` is not in `{option}`", name.key)));
             }
         }
-        let is_rule = RULE_ENDINGS.iter().any(|ending| key.ends_with(ending));
+        let is_rule = is_rule_key(&key);
         if self.is_rule && !is_rule {
             return Err(usage(format!(
                 "the key of a rule ends with one of {}",
@@ -90,7 +98,7 @@ impl TextScope<'_> {
                 choose_group(&key, &groups, may_create)?
             }
         };
-        Ok(ConfigName { namespace, group, key }.into())
+        Ok(ConfigName { namespace, group, key })
     }
 
     fn groups_with(&self, namespace: &str, key: &str, are_deleted: bool) -> Result<Vec<String>, CommandError> {
@@ -107,6 +115,10 @@ impl TextScope<'_> {
 }
 
 impl NameArgs {
+    pub(super) fn new(key: String, group: Option<String>) -> NameArgs {
+        NameArgs { key, group }
+    }
+
     pub(super) fn key(&self) -> &str {
         &self.key
     }

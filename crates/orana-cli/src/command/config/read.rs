@@ -7,6 +7,7 @@ use orana_api::configs::{ConfigListener, DiffVersions, GetConfig, GetVersion, Li
 use orana_api::{MASK, MAX_PAGE_SIZE, masked_lines};
 
 use super::name::{NameArgs, TextScope};
+use super::other_site::OtherSite;
 use super::write::read_text;
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
@@ -26,14 +27,24 @@ pub(in crate::command) struct GetArgs {
 
 #[derive(Args)]
 pub(in crate::command) struct DiffArgs {
-    #[command(flatten)]
-    name: NameArgs,
+    /// The data ID or the key of a rule; also GROUP/KEY or NAMESPACE/GROUP/KEY [default with --with-context: all]
+    #[arg(required_unless_present = "with_context")]
+    key: Option<String>,
+    /// Its group [default: DEFAULT_GROUP, or the only one with this key; for a rule, that of Dubbo]
+    #[arg(short, long)]
+    group: Option<String>,
     /// One version, for what it has changed; or an old and a new one [default: the latest]
     #[arg(value_name = "VERSION", num_args = 1..=2)]
     versions: Vec<u64>,
     /// Compare the present text with this file; - is standard input
     #[arg(short, long, conflicts_with = "versions")]
     file: Option<PathBuf>,
+    /// Compare the present texts with those of another site, which `orana login` has saved under this name
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["versions", "file"])]
+    with_context: Option<String>,
+    /// Id or name of the namespace at that site [default: the same id]
+    #[arg(long, value_name = "NAMESPACE", requires = "with_context")]
+    with_namespace: Option<String>,
 }
 
 /// A terminal gets no control characters. Anything else gets the exact bytes.
@@ -81,7 +92,18 @@ impl GetArgs {
 impl DiffArgs {
     pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
         let client = scope.client;
-        let config = scope.find(&self.name)?;
+        let has_key = self.key.is_some();
+        let name = NameArgs::new(self.key.unwrap_or_default(), self.group.clone());
+        if let Some(context) = &self.with_context {
+            let namespace = self.with_namespace.as_deref();
+            let other = OtherSite { context, namespace };
+            return if has_key {
+                other.compare_one(scope, &name)
+            } else {
+                other.compare_all(scope, self.group.as_deref())
+            };
+        }
+        let config = scope.find(&name)?;
         if let Some(file) = &self.file {
             // Unlike a dry run, this also works for a file with errors.
             let text = read_text(file)?;

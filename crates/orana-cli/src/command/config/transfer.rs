@@ -9,12 +9,13 @@ use base64::prelude::BASE64_STANDARD;
 use clap::{Args, ValueEnum};
 use orana_api::Endpoint;
 use orana_api::transfers::{
-    CloneConfigs, ConflictPolicy, ImportConfigs, LeftOutFile, LeftOutReason, PlannedConfig, TransferPlan,
-    TransferStatus,
+    CloneConfigs, ConflictPolicy, ExportConfigs, ImportConfigs, LeftOutFile, LeftOutReason, PlannedConfig,
+    TransferPlan, TransferStatus,
 };
 use orana_server::read_config_directory;
 use orana_wire::nacos::archive;
 
+use super::other_site::{check_complete, in_group};
 use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::namespace_args::namespace_id;
@@ -36,11 +37,14 @@ pub(super) struct CloneArgs {
     #[command(flatten)]
     selection: SelectionArgs,
     /// Id or name of the namespace that gets the copies [default: that of the originals]
-    #[arg(long, value_name = "NAMESPACE", required_unless_present = "to_group")]
+    #[arg(long, value_name = "NAMESPACE", required_unless_present_any = ["to_group", "to_context"])]
     to: Option<String>,
     /// The group of all copies [default: each keeps its group]
     #[arg(long, value_name = "GROUP")]
     to_group: Option<String>,
+    /// The site that gets the copies, which `orana login` has saved under this name [default: that of the originals]
+    #[arg(long, value_name = "NAME")]
+    to_context: Option<String>,
     #[command(flatten)]
     plan: PlanArgs,
 }
@@ -161,6 +165,9 @@ impl ImportArgs {
 
 impl CloneArgs {
     pub(super) fn run(self, client: &OperatorArgs, namespace: String) -> Result<(), CommandError> {
+        if let Some(context) = &self.to_context {
+            return self.copy_to_site(client, namespace, &client.of_context(context));
+        }
         let clone = CloneConfigs {
             to: match &self.to {
                 Some(name) => namespace_id(client, name)?,
@@ -180,6 +187,45 @@ impl CloneArgs {
             ..clone.clone()
         };
         self.plan.carry_out(client, request).map(drop)
+    }
+
+    /// Exports at one server and imports at the other, so that no file with secrets is written.
+    fn copy_to_site(
+        &self,
+        source: &OperatorArgs,
+        namespace: String,
+        target: &OperatorArgs,
+    ) -> Result<(), CommandError> {
+        let to = namespace_id(target, self.to.as_deref().unwrap_or(&namespace))?;
+        let origin = source.as_ref().target()?.origin();
+        let default_reason = format!("cloned from `{namespace}` at {origin}");
+        let mut exported = source.send(&ExportConfigs {
+            namespace,
+            group: self.selection.whole_group(),
+            configs: self.selection.names(),
+            ..ExportConfigs::default()
+        })?;
+        print_left_out(&exported.left_out);
+        if exported.configs.is_empty() {
+            return check_complete(&exported.left_out);
+        }
+        let import = ImportConfigs {
+            namespace: to,
+            files: match &self.to_group {
+                Some(group) => in_group(exported.files, group)?,
+                None => exported.files,
+            },
+            policy: self.plan.policy.into(),
+            reason: self.plan.reason.clone().or(Some(default_reason)),
+            ..ImportConfigs::default()
+        };
+        let request = |planned_at: Option<i64>| ImportConfigs {
+            planned_at,
+            dry_run: planned_at.is_none(),
+            ..import.clone()
+        };
+        exported.left_out.extend(self.plan.carry_out(target, request)?);
+        check_complete(&exported.left_out)
     }
 }
 
@@ -221,7 +267,11 @@ impl PlanArgs {
         };
         let written = done.change.writes.len();
         match &done.change.id {
-            Some(id) => client.report(&done, &format!("wrote {written}; undo it with `orana undo {id}`"))?,
+            Some(id) => {
+                let context = client.as_ref().context().map(|name| format!(" --context {name}"));
+                let undo = format!("orana undo {id}{}", context.unwrap_or_default());
+                client.report(&done, &format!("wrote {written}; undo it with `{undo}`"))?;
+            }
             None => client.report(&done, "nothing was written")?,
         }
         Ok(done.left_out)

@@ -1,0 +1,212 @@
+//! Compares and copies configurations between two servers, usually those of two sites. No link carries them, so the
+//! command line reads at one server and writes at the other, each with its own login.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use orana_api::configs::{ConfigName, ConfigPath, GetConfig};
+use orana_api::transfers::{
+    ComparedConfig, ComparisonState, ExportConfigs, ExportedConfigs, LeftOutFile, LeftOutReason, TransferFile,
+};
+use orana_api::{MASK, masked_lines};
+use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
+use serde::Serialize;
+
+use super::name::{NameArgs, TextScope, is_rule_key};
+use super::transfer::{failure, print_left_out};
+use crate::failure::{CommandError, FailureKind};
+use crate::namespace_args::{PUBLIC, namespace_id};
+use crate::operator_args::OperatorArgs;
+use crate::print;
+use crate::table_cell::row;
+
+/// The label of the server of the command itself.
+const HERE: &str = "here";
+
+/// By group and key.
+type Texts = BTreeMap<(String, String), String>;
+
+/// The second server of a comparison.
+pub(super) struct OtherSite<'a> {
+    pub(super) context: &'a str,
+    /// Its namespace; by default the one with the same id.
+    pub(super) namespace: Option<&'a str>,
+}
+
+/// The output of `--json`.
+#[derive(Serialize)]
+struct SiteComparison {
+    configs: Vec<ComparedConfig>,
+    left_out: Vec<LeftOutFile>,
+}
+
+fn compare(first: &Texts, second: &Texts) -> Vec<ComparedConfig> {
+    let names: BTreeSet<_> = first.keys().chain(second.keys()).collect();
+    let mut rows = Vec::new();
+    for name in names {
+        let mut diff = None;
+        let state = match (first.get(name), second.get(name)) {
+            (Some(one), Some(other)) if one == other => ComparisonState::Same,
+            (Some(one), Some(other)) => {
+                diff = Some(similar::TextDiff::from_lines(one, other).unified_diff().to_string());
+                ComparisonState::Different
+            }
+            (Some(_), None) => ComparisonState::OnlyFirst,
+            (None, _) => ComparisonState::OnlySecond,
+        };
+        let (group, key) = name.clone();
+        rows.push(ComparedConfig {
+            group,
+            key,
+            state,
+            diff,
+        });
+    }
+    rows.sort_by_key(|row| row.state);
+    rows
+}
+
+/// `None` if the server has nothing at that place.
+fn unless_missing<T>(answer: Result<T, CommandError>) -> Result<Option<T>, CommandError> {
+    match answer {
+        Err(CommandError::Message(FailureKind::NotFound, _)) => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
+fn to_configs(files: Vec<TransferFile>) -> Result<Vec<ArchivedConfig>, CommandError> {
+    let files = files.into_iter().map(|file| ArchiveFile {
+        path: file.path,
+        data: file.text.into_bytes(),
+    });
+    Ok(archive::to_configs(files.collect()).map_err(failure)?.configs)
+}
+
+/// The files of an export, with all configurations in one group.
+pub(super) fn in_group(files: Vec<TransferFile>, group: &str) -> Result<Vec<TransferFile>, CommandError> {
+    let mut configs = to_configs(files)?;
+    let mut keys = BTreeSet::new();
+    for config in &mut configs {
+        if !keys.insert(config.key.clone()) {
+            let key = &config.key;
+            return Err(failure(format_args!(
+                "several configurations would get the name `{key}` in the group `{group}`"
+            )));
+        }
+        config.group = group.to_owned();
+    }
+    let mut files = Vec::new();
+    for file in archive::to_files(configs, ArchiveForm::New) {
+        files.push(TransferFile {
+            path: file.path,
+            text: String::from_utf8(file.data).map_err(failure)?,
+        });
+    }
+    Ok(files)
+}
+
+/// Fails if an operator has to look at some configurations by hand.
+pub(super) fn check_complete(left_out: &[LeftOutFile]) -> Result<(), CommandError> {
+    let lacking = left_out.iter().filter(|file| file.reason != LeftOutReason::Generated);
+    match lacking.count() {
+        0 => Ok(()),
+        count => Err(CommandError::new(
+            FailureKind::Partial,
+            format!("the result is incomplete (left out: {count})"),
+        )),
+    }
+}
+
+fn read_one(client: &OperatorArgs, name: ConfigName) -> Result<Texts, CommandError> {
+    let config = ConfigPath::Config(name.clone());
+    let Some(stored) = unless_missing(client.send(&GetConfig { config }))? else {
+        return Ok(Texts::new());
+    };
+    if masked_lines(&stored.text).next().is_some() {
+        print::note(format_args!(
+            "warning: a viewer gets `{MASK}` in place of secrets, so these are not compared"
+        ));
+    }
+    Ok(Texts::from([((name.group, name.key), stored.text)]))
+}
+
+impl OtherSite<'_> {
+    fn connect(&self, client: &OperatorArgs, namespace: &str) -> Result<(OperatorArgs, String), CommandError> {
+        let other = client.of_context(self.context);
+        let namespace = namespace_id(&other, self.namespace.unwrap_or(namespace))?;
+        Ok((other, namespace))
+    }
+
+    /// Compares one configuration or rule. Viewers may do that.
+    pub(super) fn compare_one(&self, scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
+        let own = scope.find_name(name)?;
+        let (other, namespace) = self.connect(scope.client, &own.namespace)?;
+        let second = read_one(
+            &other,
+            ConfigName {
+                namespace,
+                ..own.clone()
+            },
+        )?;
+        let configs = compare(&read_one(scope.client, own)?, &second);
+        if configs.is_empty() {
+            let message = format!("`{}` exists neither here nor in `{}`", name.key(), self.context);
+            return Err(CommandError::new(FailureKind::NotFound, message));
+        }
+        let left_out = Vec::new();
+        self.print(scope.client, &SiteComparison { configs, left_out })
+    }
+
+    /// Compares a namespace or a group. It reads them as an export does, which needs operators.
+    pub(super) fn compare_all(&self, scope: &TextScope<'_>, group: Option<&str>) -> Result<(), CommandError> {
+        let namespace = scope.namespace.as_deref().unwrap_or(PUBLIC);
+        let (other, other_namespace) = self.connect(scope.client, namespace)?;
+        let mut left_out = Vec::new();
+        let mut read = |client: &OperatorArgs, namespace: &str| -> Result<Texts, CommandError> {
+            let request = ExportConfigs {
+                namespace: namespace.to_owned(),
+                group: group.map(str::to_owned),
+                ..ExportConfigs::default()
+            };
+            let exported: ExportedConfigs = unless_missing(client.send(&request))?.unwrap_or_default();
+            left_out.extend(exported.left_out);
+            let configs = to_configs(exported.files)?.into_iter();
+            Ok(configs.map(|one| ((one.group, one.key), one.text)).collect())
+        };
+        let mut configs = compare(&read(scope.client, namespace)?, &read(&other, &other_namespace)?);
+        if scope.is_rule {
+            configs.retain(|config| is_rule_key(&config.key));
+            left_out.retain(|file| is_rule_key(&file.path));
+        }
+        // One that a server has left out would seem to exist only at the other.
+        let unread: BTreeSet<&str> = left_out.iter().map(|file| file.path.as_str()).collect();
+        configs.retain(|config| !unread.contains(&*format!("{}/{}", config.group, config.key)));
+        let comparison = SiteComparison { configs, left_out };
+        self.print(scope.client, &comparison)?;
+        print_left_out(&comparison.left_out);
+        check_complete(&comparison.left_out)
+    }
+
+    fn print(&self, client: &OperatorArgs, comparison: &SiteComparison) -> Result<(), CommandError> {
+        let context = self.context;
+        let rows = comparison.configs.iter().map(|config| {
+            let state = match config.state {
+                ComparisonState::OnlyFirst => format!("only {HERE}"),
+                ComparisonState::OnlySecond => format!("only in {context}"),
+                state => state.to_string(),
+            };
+            row([&config.group, &config.key, &state])
+        });
+        client.print_rows(comparison, ["GROUP", "KEY", "STATE"], rows, None)?;
+        if client.is_json() {
+            return Ok(());
+        }
+        for ComparedConfig { group, key, diff, .. } in &comparison.configs {
+            if let Some(diff) = diff {
+                print::diff(&format!(
+                    "--- {HERE}/{group}/{key}\n+++ {context}/{group}/{key}\n{diff}"
+                ))?;
+            }
+        }
+        Ok(())
+    }
+}
