@@ -93,6 +93,12 @@ impl Snapshot {
     /// The snapshot of a state without a catalog, for tests and tools.
     pub fn of_state(state: State) -> Snapshot {
         let directories = BTreeSet::from_iter(crate::index::service_directories(&state));
+        Snapshot::of_directories(state, &directories)
+    }
+
+    /// As [`Snapshot::of_state`], with only the services in these directories. An interface has the consumers and
+    /// the mapped providers of those directories that are among them.
+    pub fn of_directories(state: State, directories: &BTreeSet<ServiceDirectory>) -> Snapshot {
         let read = |directory| Arc::new(Listing::read(&state, directory, None));
         let listings: Vec<_> = directories.iter().map(read).collect();
         let mut cache = ServiceCache::default();
