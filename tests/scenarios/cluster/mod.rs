@@ -1,6 +1,7 @@
 //! Several members that are killed, frozen, cut off, replaced and restored.
 
 mod applications;
+mod applications_in_outage;
 mod backup;
 mod clients;
 mod drills;
