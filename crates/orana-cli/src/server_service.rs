@@ -268,6 +268,14 @@ pub(crate) fn health(process: &Process) -> String {
     text
 }
 
+/// The protocol of its registration, or the other site that has it.
+fn through(process: &Process) -> String {
+    match &process.site {
+        Some(site) => format!("site {site}"),
+        None => process.registered_through.to_string(),
+    }
+}
+
 fn provider_row(provider: &ServiceEntry<'_, ServiceInstance>) -> [String; 10] {
     let process = &provider.entry.process;
     row([
@@ -279,7 +287,7 @@ fn provider_row(provider: &ServiceEntry<'_, ServiceInstance>) -> [String; 10] {
         &process.release,
         &Time(process.started_at),
         &provider.entry.namespace,
-        &process.registered_through.to_string(),
+        &through(process),
         &health(process),
     ])
 }

@@ -4,11 +4,14 @@
 use clap::Args;
 use orana::{Application, ExplainStage, ExplainedCandidate, Explanation, Reference, SourcedValue};
 use orana_api::explain::{CallExplanation, NumberSetting, TextSetting};
+use orana_api::site_policies::{GetServiceSites, ServiceSites};
+use orana_core::ServiceKey;
 
 use super::call::parse_arguments;
 use crate::consumer::{ConsumerArgs, settle};
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::empty_parameter_note;
+use crate::namespace_args::PUBLIC;
 use crate::print;
 use crate::query_results::check_all_answered;
 use crate::registry::{Registries, block_on, query_url};
@@ -19,9 +22,9 @@ use crate::source_args::{ServiceSource, SourceArgs};
 pub(crate) struct ExplainCommand {
     #[command(flatten)]
     consumer: ConsumerArgs,
-    /// Name of the method
+    /// Name of the method. Without it, the command says only why calls leave this site or stay, for any kind of service
     #[arg(long)]
-    method: String,
+    method: Option<String>,
     /// Arguments as a JSON array, for rules that depend on them
     #[arg(long, default_value = "[]", value_name = "JSON")]
     args: String,
@@ -36,9 +39,12 @@ impl ExplainCommand {
     /// Prints the explanation. Returns an error if no provider is left.
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let arguments = parse_arguments(&self.args)?;
+        let Some(method) = &self.method else {
+            return self.explain_sites();
+        };
         let registries = match self.source.of_service(&self.consumer.name)? {
             ServiceSource::Registries(registries) => registries,
-            ServiceSource::Namespace(namespace) => return self.ask_server(&namespace, !arguments.is_empty()),
+            ServiceSource::Namespace(namespace) => return self.ask_server(&namespace, method, !arguments.is_empty()),
         };
         // A reference also works while its registry is down. Here an unreachable registry must be an
         // error.
@@ -48,13 +54,15 @@ impl ExplainCommand {
         if results.iter().all(|result| result.outcome.is_err()) {
             return all_answered;
         }
+        let site_reasons = self.site_notes(&service);
         block_on(async {
             let (application, reference) = self.reference(&registries).await?;
             settle(&reference).await;
-            let mut explanation = reference.explain(&self.method, &arguments)?;
+            let mut explanation = reference.explain(method, &arguments)?;
             let registered = results.iter().flat_map(|result| result.outcome.iter().flatten());
             let notes = registered.filter_map(|url| empty_parameter_note(url, &service));
             explanation.notes.extend(notes);
+            explanation.notes.extend(site_reasons);
             let hint = match explanation.registered {
                 0 => registries.suggest(&service).await,
                 _ => None,
@@ -75,13 +83,59 @@ impl ExplainCommand {
         })
     }
 
+    /// Asks the server about the sites of a service. `None` if the command reads another product.
+    fn read_sites(&self, id: String) -> Result<Option<ServiceSites>, CommandError> {
+        if self.source.other_products().is_some() {
+            return Ok(None);
+        }
+        let name = &self.consumer.name;
+        let request = GetServiceSites {
+            id,
+            namespace: Some(self.source.namespace_of(name)?.unwrap_or_else(|| PUBLIC.to_owned())),
+            group: name.registry_group.clone(),
+        };
+        self.source.server.send(&request).map(Some)
+    }
+
+    /// The explanation is useful without them, and it reports an unknown service itself.
+    fn site_notes(&self, service: &ServiceKey) -> Vec<String> {
+        match self.read_sites(colon_name(service)) {
+            Ok(sites) => sites
+                .iter()
+                .flat_map(ServiceSites::reasons)
+                .map(ToString::to_string)
+                .collect(),
+            Err(CommandError::Message(FailureKind::NotFound, _)) => Vec::new(),
+            Err(error) => vec![format!(
+                "cannot tell whether calls leave this site: {}",
+                error.message()
+            )],
+        }
+    }
+
+    fn explain_sites(&self) -> Result<(), CommandError> {
+        let service = self.consumer.service();
+        let id = match (service.version(), service.group()) {
+            (None, None) => service.interface().to_owned(),
+            _ => colon_name(&service),
+        };
+        let Some(sites) = self.read_sites(id)?.filter(|sites| !sites.own.sites.is_empty()) else {
+            let message = "`--method` is required, unless the server follows another site";
+            return Err(CommandError::new(FailureKind::Usage, message));
+        };
+        if self.json {
+            return print::json(&sites);
+        }
+        sites.reasons().try_for_each(|reason| print::text(&reason.text))
+    }
+
     /// The server runs the same code of a consumer.
-    fn ask_server(&self, namespace: &str, has_arguments: bool) -> Result<(), CommandError> {
+    fn ask_server(&self, namespace: &str, method: &str, has_arguments: bool) -> Result<(), CommandError> {
         let unsupported = [("--args", has_arguments)];
-        let request = self.consumer.explain_request(namespace, &self.method, &unsupported)?;
+        let request = self.consumer.explain_request(namespace, method, &unsupported)?;
         let mut answer = self.source.server.send(&request)?;
         let reason = answer.no_provider_reason.take();
-        let call = format!("{}.{}", self.consumer.service(), self.method);
+        let call = format!("{}.{method}", self.consumer.service());
         self.print(&to_explanation(answer, call, format!("namespace {namespace}")))?;
         reason.map_or(Ok(()), |reason| Err(not_found(reason)))
     }
@@ -118,8 +172,10 @@ fn to_explanation(answer: CallExplanation, call: String, registry: String) -> Ex
         weight: candidate.weight,
         full_weight: candidate.weight,
         probability: candidate.probability,
-        note: None,
+        note: candidate.site.map(|site| format!("at the site {site}")),
     });
+    let mut notes = answer.notes;
+    notes.extend(answer.site_reasons.into_iter().map(|reason| reason.text));
     Explanation {
         call,
         consumer: answer.consumer,
@@ -132,10 +188,16 @@ fn to_explanation(answer: CallExplanation, call: String, registry: String) -> Ex
         retries: number(answer.retries),
         timeout: number(answer.timeout),
         mock: answer.mock.map(text),
-        notes: answer.notes,
+        notes,
         no_provider_reason: None,
         unknown_method: None,
     }
+}
+
+/// `INTERFACE:VERSION:GROUP`, which names one service also if version and group are empty.
+fn colon_name(service: &ServiceKey) -> String {
+    let parts = [Some(service.interface()), service.version(), service.group()];
+    parts.map(Option::unwrap_or_default).join(":")
 }
 
 fn not_found(message: String) -> CommandError {

@@ -75,6 +75,7 @@ fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
         }
         "add instance" | "remove instance" => Some(of_service(subject)),
         "drain" | "end drain" => orana_state::drain::split_name(subject).1,
+        "site policy fallback" | "site policy both" | "site policy local" => subject.split(", ").next().map(of_service),
         "call" => subject.split(' ').next().map(of_service),
         _ => None,
     }

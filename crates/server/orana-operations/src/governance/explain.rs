@@ -1,5 +1,6 @@
 //! Explains where the call of one consumer goes.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use orana::Explanation;
@@ -8,6 +9,7 @@ use orana_api::explain::{
     CallCandidate, CallExplanation, ExplainCall, NumberSetting, RoutingStage, SettingSource, TextSetting,
 };
 use orana_api::message;
+use orana_catalog::Instance;
 
 use super::routed_service::{RoutedConsumer, RoutedService};
 use super::{ServiceClauses, dry_run};
@@ -108,6 +110,7 @@ impl Operations {
             let cause = message!("no-dubbo-interface", "rules apply to Dubbo interfaces only");
             return Err(OperationError::invalid("id", cause));
         };
+        let sites = self.service_sites(caller, &snapshot, &service).await?;
         let consumer = find_consumer(&routed, request.consumer.as_deref());
         let rules = book.texts(&service.id.namespace);
         let registry = routed.registry(&rules);
@@ -124,6 +127,13 @@ impl Operations {
             revision: snapshot.revision,
         };
         let clauses = ServiceClauses::read(&book, &service.id.namespace, &routed);
-        Ok(describe(explanation, call, &clauses))
+        let mut described = describe(explanation, call, &clauses);
+        described.site_reasons = sites.reasons().cloned().collect();
+        let remote = service.providers().filter(|provider| provider.is_remote());
+        let remote: HashMap<String, &Instance> = remote.map(|one| (one.address.to_string(), one)).collect();
+        for candidate in &mut described.candidates {
+            candidate.site = remote.get(&candidate.address).and_then(|provider| provider.site());
+        }
+        Ok(described)
     }
 }

@@ -16,6 +16,8 @@ mod problems;
 mod processes;
 mod search;
 mod services;
+mod site_policies;
+mod site_reasons;
 mod standing;
 mod traffic;
 mod urgency;

@@ -17,6 +17,8 @@ use crate::monitor::jumps::ErrorJump;
 const MAX_PROBLEMS_OF_A_KIND: usize = 12;
 /// An expiry is a problem for this long.
 const RECENT_MS: i64 = 30 * 60_000;
+/// After this time without a local instance, a service counts as moved to another site.
+const MOVE_MS: i64 = 24 * 60 * 60_000;
 
 /// What the caller may see of the registry.
 #[derive(Default)]
@@ -43,11 +45,19 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         matches!(problem.kind, BackupFailed | CertificateExpiry | NoAdministrator)
     };
     let (advice, faults) = sources.of_server.iter().cloned().partition(is_advice);
-    let kinds: [Vec<OpenProblem>; 10] = [
+    let remote_only: Vec<OpenProblem> = sources
+        .services
+        .iter()
+        .filter_map(|one| of_remote_only(one, sources))
+        .collect();
+    let mut degraded = of_degraded_services(sources);
+    degraded.retain(|problem| remote_only.iter().all(|other| other.subject != problem.subject));
+    let kinds: [Vec<OpenProblem>; 11] = [
         faults,
         of_failing_services(sources),
         sources.error_jumps.iter().map(of_error_jump).collect(),
-        of_degraded_services(sources),
+        remote_only,
+        degraded,
         sources.damaged.iter().map(of_damaged_record).collect(),
         of_expiries(sources),
         sources.rules.iter().filter_map(of_rule).collect(),
@@ -101,6 +111,32 @@ fn of_failing_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         }
     };
     failing.into_iter().map(describe).collect()
+}
+
+/// A service that has always lived at another site is no problem.
+fn of_remote_only(standing: &ServiceStanding, sources: &ProblemSources<'_>) -> Option<OpenProblem> {
+    let service = &standing.service;
+    if standing.is_failing() || !service.providers().any(Instance::is_remote) {
+        return None;
+    }
+    if service.providers().any(Instance::serves_locally) {
+        return None;
+    }
+    let mut local = service.providers().filter(|provider| !provider.is_remote()).peekable();
+    let at = last_departure(service, &sources.departures);
+    if local.peek().is_none() && at.is_none_or(|at| at < sources.now - MOVE_MS) {
+        return None;
+    }
+    let serving = service.providers().filter(|one| one.is_remote() && one.takes_calls());
+    let sites: Vec<String> = serving.filter_map(Instance::site).collect();
+    let count = Some(sites.len()).filter(|count| *count > 0)?;
+    Some(OpenProblem {
+        count: Some(count),
+        at,
+        reason: Some(Vec::from_iter(BTreeSet::from_iter(sites)).join(", ")),
+        cause: local.find_map(|provider| fault_of(provider, sources.now)),
+        ..of_service(OpenProblemKind::RemoteOnly, standing)
+    })
 }
 
 /// An instance that starts, or that an operator has taken out, is no problem.
@@ -161,7 +197,7 @@ fn last_departure(service: &Service, departures: &[JournalEntry]) -> Option<i64>
         let is_named = entry.service == name || service.mapped_applications.contains(&entry.service);
         is_named && entry.side == Side::Provider && entry.namespace == *service.id.namespace
     };
-    let failing = service.providers().filter(|provider| !provider.takes_calls());
+    let failing = service.providers().filter(|one| !one.takes_calls() && !one.is_remote());
     let changes = failing.map(|provider| provider.primary().changed_at);
     changes
         .chain(departures.iter().find(is_own).map(|entry| entry.at))

@@ -57,6 +57,9 @@ fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
             route(Viewer, Operations::list_consumers).rows(|list| list.consumers),
         )
         .add(on, route(Viewer, Operations::explain_call))
+        .add(on, route(Viewer, Operations::get_service_sites))
+        .add(on, route(Operator, Operations::set_site_policy))
+        .add(on, route(Viewer, Operations::list_site_policies))
         .add(on, route(Viewer, Operations::get_traffic))
         .add(on, route(Viewer, Operations::compare_instances))
         .add(

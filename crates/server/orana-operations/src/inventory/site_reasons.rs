@@ -1,0 +1,244 @@
+//! Says why the calls of a service leave this site, or why they stay. The state has decided that already.
+
+use orana_api::site_policies::{RemoteInstances, SitePolicy, SiteSelection};
+use orana_api::sites::LinkState;
+use orana_api::{Message, message};
+use orana_catalog::{Health, Instance, StartPhase, UnhealthyCause};
+
+/// Why a local instance does not keep the calls at its site.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum LocalAbsence {
+    Drained,
+    SwitchedOff,
+    Unhealthy,
+    Starting,
+    Silent,
+    WithoutWeight,
+}
+
+impl LocalAbsence {
+    /// `None` if the instance serves.
+    pub(super) fn of(instance: &Instance) -> Option<LocalAbsence> {
+        if instance.serves_locally() {
+            return None;
+        }
+        Some(match instance.health(i64::MAX) {
+            Health::Drained => LocalAbsence::Drained,
+            Health::SwitchedOff(_) => LocalAbsence::SwitchedOff,
+            Health::Suspect | Health::Disconnected | Health::Hidden => LocalAbsence::Silent,
+            Health::Unhealthy(UnhealthyCause::MissedBeats) => LocalAbsence::Silent,
+            Health::Unhealthy(_) => LocalAbsence::Unhealthy,
+            Health::Starting(StartPhase::NotReady) => LocalAbsence::Starting,
+            Health::Up | Health::Starting(StartPhase::WarmingUp) => LocalAbsence::WithoutWeight,
+        })
+    }
+
+    fn describe(self, count: usize) -> Message {
+        match self {
+            LocalAbsence::Drained => message!("site-drained", "drained local instances: {count}", count = count),
+            LocalAbsence::SwitchedOff => message!(
+                "site-switched-off",
+                "local instances that are switched off: {count}",
+                count = count
+            ),
+            LocalAbsence::Unhealthy => message!("site-unhealthy", "unhealthy local instances: {count}", count = count),
+            LocalAbsence::Starting => message!(
+                "site-starting",
+                "local instances that are not ready yet: {count}",
+                count = count
+            ),
+            LocalAbsence::Silent => message!(
+                "site-silent",
+                "local instances whose client is disconnected or silent: {count}",
+                count = count
+            ),
+            LocalAbsence::WithoutWeight => message!(
+                "site-without-weight",
+                "local instances with the weight 0: {count}",
+                count = count
+            ),
+        }
+    }
+}
+
+/// The answer first, then its evidence. `absences` has one item for each local instance that does not serve.
+pub(super) fn explain_selection(selection: &SiteSelection, mut absences: Vec<LocalAbsence>) -> Vec<Message> {
+    if selection.sites.is_empty() {
+        return Vec::new();
+    }
+    let wants_remote = match selection.policy {
+        SitePolicy::Fallback => selection.local_serving == 0,
+        SitePolicy::Both => true,
+        SitePolicy::Local => false,
+    };
+    let mut reasons = vec![verdict(selection, wants_remote)];
+    if selection.local_serving == 0 {
+        absences.sort_unstable();
+        let kinds = absences.chunk_by(|one, other| one == other);
+        reasons.extend(kinds.filter_map(|alike| Some(alike.first()?.describe(alike.len()))));
+    }
+    if wants_remote {
+        let of_sites = selection.sites.iter();
+        reasons.extend(of_sites.filter_map(|remote| remark(&selection.service, remote)));
+    }
+    reasons
+}
+
+fn site_names(selection: &SiteSelection, is_wanted: impl Fn(&RemoteInstances) -> bool) -> String {
+    let wanted = selection.sites.iter().filter(|remote| is_wanted(remote));
+    let names: Vec<&str> = wanted.map(|remote| remote.site.as_str()).collect();
+    names.join(", ")
+}
+
+fn verdict(selection: &SiteSelection, wants_remote: bool) -> Message {
+    let service = &selection.service;
+    let shown = site_names(selection, |remote| remote.shown > 0);
+    match selection.policy {
+        SitePolicy::Local => message!(
+            "site-stays-by-policy",
+            "calls of `{service}` stay at this site, because its policy is `local`; instances at other sites: {count}",
+            service = service,
+            count = selection.sites.iter().map(|remote| remote.instances).sum::<usize>()
+        ),
+        _ if !wants_remote => message!(
+            "site-stays-served",
+            "calls of `{service}` stay at this site, because a local instance takes calls",
+            service = service
+        ),
+        _ if shown.is_empty() => message!(
+            "site-stays-alone",
+            "calls of `{service}` cannot leave this site, because its list has no instance of another site",
+            service = service
+        ),
+        SitePolicy::Both => message!(
+            "site-leaves-by-policy",
+            "calls of `{service}` can go to {sites}, because its policy is `both`",
+            service = service,
+            sites = shown
+        ),
+        SitePolicy::Fallback if selection.local_instances == 0 => message!(
+            "site-leaves-absent",
+            "calls of `{service}` go to {sites}, because it has no instance at this site",
+            service = service,
+            sites = shown
+        ),
+        SitePolicy::Fallback => message!(
+            "site-leaves-unserved",
+            "calls of `{service}` go to {sites}, because no local instance takes calls",
+            service = service,
+            sites = shown
+        ),
+    }
+}
+
+/// What is remarkable about a site whose instances the service wants.
+fn remark(service: &str, remote: &RemoteInstances) -> Option<Message> {
+    let site = &remote.site;
+    Some(match remote.link {
+        _ if remote.is_excluded => message!(
+            "site-excluded",
+            "the link to {site} is limited to other namespaces or services",
+            site = site
+        ),
+        LinkState::Following if remote.shown > 0 => return None,
+        LinkState::Following if remote.instances == 0 => message!(
+            "site-has-none",
+            "{site} has no instance of `{service}`",
+            site = site,
+            service = service
+        ),
+        LinkState::Following => message!(
+            "site-has-no-usable",
+            "the instances of {site} take no calls, or have the address of a local instance",
+            site = site
+        ),
+        LinkState::NoAnswer if remote.instances == 0 => message!(
+            "site-no-answer",
+            "{site} does not answer, so this site does not know whether it has instances",
+            site = site
+        ),
+        LinkState::NoAnswer => message!(
+            "site-no-answer-with-copies",
+            "{site} does not answer; the list of its instances is {count} s old",
+            site = site,
+            count = remote.age_ms.unwrap_or_default() / 1000
+        ),
+        LinkState::Connecting | LinkState::Refused | LinkState::Unknown => message!(
+            "site-not-followed",
+            "the link to {site} is in the state `{state}`, so its instances may be old or missing; see `orana sites`",
+            site = site,
+            state = remote.link
+        ),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use LinkState::{Following, NoAnswer, Refused};
+    use LocalAbsence::{Drained, Unhealthy};
+    use SitePolicy::{Both, Fallback, Local};
+
+    use super::*;
+
+    fn west(link: LinkState, instances: usize, shown: usize) -> RemoteInstances {
+        RemoteInstances {
+            site: "west".to_owned(),
+            link,
+            instances,
+            shown,
+            ..RemoteInstances::default()
+        }
+    }
+
+    #[test]
+    fn the_verdict_comes_first_and_a_site_without_instances_differs_from_one_without_an_answer() {
+        let excluded = RemoteInstances {
+            is_excluded: true,
+            ..west(Following, 0, 0)
+        };
+        let cases = [
+            (Fallback, 1, vec![Drained], west(Following, 2, 0), "stays-served"),
+            (Fallback, 0, vec![], west(Following, 2, 2), "leaves-absent"),
+            (
+                Fallback,
+                0,
+                vec![Drained, Unhealthy, Drained],
+                west(Following, 2, 2),
+                "leaves-unserved drained unhealthy",
+            ),
+            (Both, 1, vec![], west(Following, 2, 2), "leaves-by-policy"),
+            (
+                Local,
+                0,
+                vec![Drained],
+                west(Following, 2, 0),
+                "stays-by-policy drained",
+            ),
+            (Fallback, 0, vec![], west(Following, 0, 0), "stays-alone has-none"),
+            (Fallback, 0, vec![], west(Following, 1, 0), "stays-alone has-no-usable"),
+            (Fallback, 0, vec![], west(NoAnswer, 0, 0), "stays-alone no-answer"),
+            (
+                Fallback,
+                0,
+                vec![],
+                west(NoAnswer, 1, 1),
+                "leaves-absent no-answer-with-copies",
+            ),
+            (Both, 1, vec![], west(Refused, 0, 0), "stays-alone not-followed"),
+            (Fallback, 0, vec![], excluded, "stays-alone excluded"),
+        ];
+        for (policy, local_serving, absences, remote, expected) in cases {
+            let selection = SiteSelection {
+                policy,
+                local_instances: local_serving + absences.len(),
+                local_serving,
+                sites: vec![remote],
+                ..SiteSelection::default()
+            };
+            let reasons = explain_selection(&selection, absences);
+            let codes: Vec<_> = reasons.iter().map(|reason| &reason.code["site-".len()..]).collect();
+            assert_eq!(codes.join(" "), expected);
+        }
+        assert_eq!(explain_selection(&SiteSelection::default(), vec![Drained]), []);
+    }
+}
