@@ -30,6 +30,8 @@ pub struct ConsoleContext {
     pub is_encrypted: bool,
     /// The path below which the browser finds the console, without a slash at its end; empty for none.
     pub prefix: std::sync::Arc<str>,
+    /// The name of this site.
+    pub site: Option<String>,
     /// The number of the latest applied command. The browser loads the page again when there is a later one.
     pub revision: i64,
     /// Milliseconds since 1970.

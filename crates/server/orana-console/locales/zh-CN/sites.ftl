@@ -5,3 +5,77 @@
 protocol-site = 其他站点
 services-via-site = 来自其他站点
 message-remote-instance = <code>{ $address }</code> 注册在站点 <b>{ $site }</b>。请到该站点修改，或在本站点对这个地址摘流。
+sites-registered-at = 注册在站点 { $site }
+sites-changed-there = 只能在该站点修改或移除。
+sites-last-answer = 所在站点的最近响应
+
+## The links on the Cluster page
+
+sites-title = 站点
+sites-site = 站点
+sites-follows = 本站点为 <b>{ $site }</b>
+sites-no-links = 本站点尚未跟随其他站点，可用 <code>orana sites add</code> 添加。
+sites-link-connecting = 连接中
+sites-link-following = 跟随中
+sites-link-no-answer = 无响应
+sites-link-refused = 被拒绝
+sites-link-unknown = 状态未知
+sites-column-lag = 延迟
+sites-column-age = 距最近响应
+sites-column-services = 服务
+sites-column-instances = 实例
+sites-column-shown = 已下发给客户端
+sites-copies-end = 若 <b>{ $site }</b> 一直无响应，它的实例将保留到 { $time }。
+sites-skipped = <b>{ $site }</b> 有 { $count } 个实例未被复制。
+sites-error = <b>{ $site }</b> · { $error }
+
+## The sites of a service
+
+sites-this-site = { $site } <small>本站点</small>
+sites-list = 所属列表
+sites-taking-calls = { $count } 个可用
+sites-has-none = 没有实例
+sites-waiting = 备用中
+sites-shown = { $count } 个已下发给客户端
+sites-excluded = 不在复制范围内
+sites-link-with-age = { $state }，列表是 { $age }前的
+sites-change-policy = 修改策略
+sites-set-policy = 设置策略
+sites-policy-title = { $name } 的跨站点策略
+sites-policy-effect = 本站点的客户端会立即收到新列表。每个站点的策略各自独立。
+sites-policy-question = 客户端何时获得其他站点的实例？
+sites-policy-fallback = 仅作兜底
+sites-policy-both = 始终下发
+sites-policy-local = 从不下发
+sites-policy-hint-fallback = 仅在本站点没有可用实例时下发。这是默认策略。
+sites-policy-hint-both = 与本地实例一起下发。除非客户端配置了同区域优先，调用会分摊到所有站点。
+sites-policy-hint-local = 本站点没有可用实例时，调用将失败。
+sites-policy-applications = 使用应用级服务发现的消费者读取的是 { $applications } 的列表，因此这些应用会采用同一策略，并影响它们的所有接口。
+changes-did-site-policy-fallback = <b>{ $user }</b> 将 { $subject } 的站点策略设为 <code>fallback</code>
+changes-did-site-policy-both = <b>{ $user }</b> 将 { $subject } 的站点策略设为 <code>both</code>
+changes-did-site-policy-local = <b>{ $user }</b> 将 { $subject } 的站点策略设为 <code>local</code>
+problem-remote-only = 仅由 { $reason } 提供服务
+problem-cause-remote-only = 本站点没有可用实例。
+problem-verdict-remote-only = { $subject } 的调用正转往 { $reason }。
+problem-action-remote-only = 查看实例
+
+## Why calls leave the site, or stay
+
+message-site-stays-by-policy = <code>{ $service }</code> 的策略为 <code>local</code>，调用不会离开本站点。其他站点有 { $count } 个实例。
+message-site-stays-served = 本站点有可用实例，<code>{ $service }</code> 的调用留在本站点。
+message-site-stays-alone = <code>{ $service }</code> 的列表中没有其他站点的实例，调用无法转往其他站点。
+message-site-leaves-by-policy = <code>{ $service }</code> 的策略为 <code>both</code>，调用也会发往 <b>{ $sites }</b>。
+message-site-leaves-absent = <code>{ $service }</code> 在本站点没有实例，调用转往 <b>{ $sites }</b>。
+message-site-leaves-unserved = <code>{ $service }</code> 的本地实例均不可用，调用转往 <b>{ $sites }</b>。
+message-site-drained = { $count } 个本地实例已摘流。
+message-site-switched-off = { $count } 个本地实例已下线。
+message-site-unhealthy = { $count } 个本地实例不健康。
+message-site-starting = { $count } 个本地实例尚未就绪。
+message-site-silent = { $count } 个本地实例已断开连接或停止心跳。
+message-site-without-weight = { $count } 个本地实例的权重为 0。
+message-site-excluded = 到 <b>{ $site }</b> 的链路只复制其他命名空间或服务。
+message-site-has-none = <b>{ $site }</b> 没有 <code>{ $service }</code> 的实例。
+message-site-has-no-usable = <b>{ $site }</b> 的实例不可用，或与本地实例地址相同。
+message-site-no-answer = <b>{ $site }</b> 无响应，无法得知它是否有实例。
+message-site-no-answer-with-copies = <b>{ $site }</b> 无响应，它的实例列表是 { $count } 秒前的。
+message-site-not-followed = 到 <b>{ $site }</b> 的链路处于 <code>{ $state }</code> 状态，它的实例可能过时或缺失。原因见“集群”页面。

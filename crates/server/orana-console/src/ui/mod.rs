@@ -8,6 +8,7 @@ mod labels;
 mod messages;
 mod namespace;
 mod quantities;
+mod site;
 mod tables;
 
 pub(crate) use chart::{ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart};

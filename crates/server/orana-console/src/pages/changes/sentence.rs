@@ -133,6 +133,7 @@ fn with_subject(request: &PageRequest, entry: &AuditEntry, sentence: Sentence) -
             drained_address(entry),
         ),
         "change service" | "create service" => service_link(subject),
+        action if action.starts_with("site policy") => Html::join(subject.split(", ").map(service_link), ", "),
         "weight" | "share" | "balance" | "timeout" | "retries" | "disable" | "access" | "tag" | "route" => {
             let names = subject.split(", ").map(service_name);
             ui::link(change_link(request, entry), names.collect::<Vec<_>>().join(", "))

@@ -1,6 +1,7 @@
 //! The registry itself: whether writes work, its members, their last hour, storage and backups.
 
 mod charts;
+mod sites;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -25,6 +26,7 @@ struct ClusterTemplate<'a> {
     centre: &'a Centre,
     voters: VoterCount,
     notices: Vec<MemberNotice>,
+    sites: Html,
     /// The member whose charts are shown.
     charted: Option<&'a CentreMember>,
     /// Empty if that member has no samples.
@@ -85,8 +87,10 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         check.findings.retain(|finding| finding.level != FindingLevel::Ok);
         findings = Some(check.findings);
     }
+    let sites = sites::card(request).await;
     let template = ClusterTemplate {
         request,
+        sites,
         centre: &centre,
         voters: VoterCount::of(&centre),
         notices: centre

@@ -91,8 +91,13 @@ fn sign_of_life(request: &PageRequest, details: &InstanceDetails) -> Figure {
         Some(age) => request.say("instances-ago").markup("duration", request.duration(age)),
         None => request.say("instances-heartbeat-elsewhere"),
     };
+    // The lease of a remote instance is that of its link.
+    let label = match details.process.site {
+        Some(_) => request.say("sites-last-answer"),
+        None => request.say("instances-heartbeat"),
+    };
     Figure {
-        label: request.say("instances-heartbeat"),
+        label,
         value: value.html(),
         remark: request
             .say("instances-expires")
@@ -111,7 +116,12 @@ fn registration(request: &PageRequest, details: &InstanceDetails) -> Figure {
             .map(|protocol| request.label("protocol", protocol)),
         ", ",
     );
-    let (value, remark) = if details.persistent {
+    let (value, remark) = if let Some(site) = &process.site {
+        (
+            request.say("sites-registered-at").with("site", site),
+            request.say("sites-changed-there"),
+        )
+    } else if details.persistent {
         (request.say("instances-persistent-via"), request.say("instances-stays"))
     } else {
         let address = process

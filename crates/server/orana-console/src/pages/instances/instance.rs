@@ -290,7 +290,7 @@ impl InstanceTemplate<'_> {
     /// A parameter in the URL of a Dubbo provider cannot be overridden.
     fn can_be_enabled(&self) -> bool {
         let is_off_in_url = self.is_dubbo() && self.details.cause == Some(StateCause::DisabledByClient);
-        !self.details.enabled && !is_off_in_url
+        !self.details.enabled && !is_off_in_url && self.details.process.site.is_none()
     }
 
     fn is_disabled_by_rule(&self) -> bool {

@@ -48,6 +48,7 @@ fn icon_of(kind: Kind) -> &'static str {
         Kind::Unreachable | Kind::ReadOnly | Kind::NoMajority | Kind::SlowDisk | Kind::StorageNearLimit => "cluster",
         Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "rules",
         Kind::GrayRelease => "gray",
+        Kind::RemoteOnly => "site",
         Kind::NoAdministrator | Kind::CertificateExpiry => "key",
         _ => "alert",
     }
@@ -56,7 +57,7 @@ fn icon_of(kind: Kind) -> &'static str {
 fn concerns_service(kind: Kind) -> bool {
     matches!(
         kind,
-        Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::Degraded | Kind::ErrorJump
+        Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::Degraded | Kind::ErrorJump | Kind::RemoteOnly
     )
 }
 

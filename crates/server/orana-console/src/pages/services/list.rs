@@ -31,12 +31,13 @@ const STATES: [&str; 11] = [
     "under_rule",
     "several_versions",
 ];
-const PROTOCOLS: [Protocol; 5] = [
+const PROTOCOLS: [Protocol; 6] = [
     Protocol::ZooKeeper,
     Protocol::Nacos,
     Protocol::Eureka,
     Protocol::Http,
     Protocol::Import,
+    Protocol::Site,
 ];
 
 #[derive(Template)]

@@ -8,6 +8,7 @@ mod notices;
 mod removal;
 mod routing;
 mod service;
+mod sites;
 mod summary;
 mod tabs;
 
@@ -25,6 +26,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         [id] => Box::pin(service::show(request, id, "")).await,
         [id, "compare"] => Box::pin(comparison::show(request, id)).await,
         [id, "remove"] => Box::pin(removal::review(request, id)).await,
+        [id, "site-policy"] => Box::pin(sites::review(request, id)).await,
         [id, tab] => Box::pin(service::show(request, id, tab)).await,
         _ => PageAnswer::not_found(),
     }

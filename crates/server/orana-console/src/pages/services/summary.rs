@@ -6,8 +6,8 @@ use orana_api::processes::{InstanceState, ServiceInstance};
 use orana_api::services::{ListInstances, Service, ServiceKind};
 use orana_api::traffic::{GetTraffic, InstanceShare, ServiceTraffic, WeightCause};
 
-use super::graph;
 use super::service::{instance_link, intent_link};
+use super::{graph, sites};
 use crate::html::Html;
 use crate::link::Link;
 use crate::pages::instances::mark_if_provisional;
@@ -34,6 +34,7 @@ struct SummaryTemplate<'a> {
     is_interface: bool,
     rows: Vec<InstanceRow<'a>>,
     pager: Html,
+    sites: Html,
     rules: Html,
 }
 
@@ -201,6 +202,7 @@ pub(super) async fn show(request: &PageRequest, service: &Service) -> ApiResult<
     if is_interface {
         rules = rules_card(request, service, &traffic).await?;
     }
+    let sites = sites::card(request, service).await?;
     let columns = columns(request, &traffic);
     let instances = list.instances.iter();
     let rows = Vec::from_iter(instances.map(|instance| row(request, service, instance, &traffic, &columns)));
@@ -216,6 +218,7 @@ pub(super) async fn show(request: &PageRequest, service: &Service) -> ApiResult<
         is_interface,
         rows,
         pager: request.pager(&list.page),
+        sites,
         rules,
     }))
 }

@@ -59,6 +59,7 @@ async fn serve(
         is_limited: caller.patterns().is_some(),
         is_encrypted: caller.origin().is_encrypted,
         prefix: backend.prefix.0,
+        site: backend.operations.site().map(str::to_owned),
         revision: backend.operations.revision(),
         now: orana_member::unix_ms(),
     };
