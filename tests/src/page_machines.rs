@@ -25,7 +25,13 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const RETRY_DELAY: Duration = Duration::from_millis(400);
 
 /// Commands that a reader repeats until the members have noticed a change.
-const REPEATED: [&str; 3] = ["orana status", "orana self-check", "ls "];
+const REPEATED: [&str; 5] = [
+    "orana status",
+    "orana self-check",
+    "orana providers",
+    "orana explain",
+    "ls ",
+];
 
 /// Runs in the new namespaces, and keeps them until its input ends. That also happens when the test is killed.
 const BOOT: &str = r#"
@@ -60,7 +66,7 @@ exec nsenter --target "$pid" --net --mount env -C "$home" HOME="$home" sh -c "$*
 const SCP: &str = r#"#!/bin/sh
 for word; do
     shift
-    case "$word" in ?:/*) word="/proc/$(cat "$MACHINES/${word%%:*}.pid")/root${word#*:}" ;; esac
+    case "$word" in [a-z]*:/*) word="/proc/$(cat "$MACHINES/${word%%:*}.pid")/root${word#*:}" ;; esac
     set -- "$@" "$word"
 done
 exec cp "$@"
@@ -108,6 +114,11 @@ pub struct OnWorkstation<'m> {
 impl PageMachines {
     /// The logs of the servers are in the directory of the scenario.
     pub fn start(scenario: &TestScenario) -> Result<PageMachines> {
+        PageMachines::start_named(scenario, &NAMES)
+    }
+
+    /// Like [`PageMachines::start`], with other machines. The first letters of their names must differ.
+    pub fn start_named(scenario: &TestScenario, names: &[&str]) -> Result<PageMachines> {
         let directory = scenario.dir().to_owned();
         let programs = directory.join("bin");
         fs::create_dir_all(&programs)?;
@@ -115,10 +126,12 @@ impl PageMachines {
             fs::write(programs.join(name), text)?;
             fs::set_permissions(programs.join(name), fs::Permissions::from_mode(0o755))?;
         }
-        let hosts = NAMES.map(|name| format!("{} {name}\n", PageMachines::address(name)));
+        let hosts = names
+            .iter()
+            .map(|name| format!("{} {name}\n", PageMachines::address(name)));
         fs::write(
             directory.join("hosts"),
-            format!("127.0.0.1 localhost\n{}", hosts.concat()),
+            format!("127.0.0.1 localhost\n{}", hosts.collect::<String>()),
         )?;
         let unit = fs::read_to_string(paths::repository().join("deploy/orana.service"))?;
         let server = unit.lines().find_map(|line| line.strip_prefix("ExecStart="));
@@ -133,7 +146,7 @@ impl PageMachines {
             running: Vec::new(),
         };
         network::shell("ip link add switch type bridge; ip link set switch up")?;
-        for name in NAMES {
+        for name in names {
             machines.boot(name)?;
         }
         Ok(machines)
@@ -186,7 +199,9 @@ impl PageMachines {
             );
             Ok(())
         };
-        if command.text == "orana cluster" || REPEATED.iter().any(|start| command.text.starts_with(start)) {
+        if matches!(&*command.text, "orana cluster" | "orana sites")
+            || REPEATED.iter().any(|start| command.text.starts_with(start))
+        {
             return eventually(TIMEOUT, || attempt().inspect_err(|_| thread::sleep(RETRY_DELAY)));
         }
         attempt()

@@ -1,4 +1,5 @@
 //! Several sites that follow one another.
 
 mod applications;
+mod manual;
 mod shop;

@@ -1,0 +1,54 @@
+//! Follows `docs/operate/sites.md` word for word, on two machines with TLS and users.
+
+use anyhow::Result;
+use orana_tests::manual_page::ManualPage;
+use orana_tests::page_machines::{PageMachines, TYPED_PASSWORD};
+use orana_tests::{network, run_scenario, tier};
+
+const SITES: [&str; 2] = ["east", "west"];
+
+/// The applications that the page assumes: site, service and address.
+const INSTANCES: [(&str, &str, &str); 3] = [
+    ("east", "shop", "10.1.0.5:8080"),
+    ("west", "shop", "10.2.0.5:8080"),
+    ("west", "mail", "10.2.0.6:25"),
+];
+
+#[tier(peers)]
+fn each_command_of_the_page_holds() -> Result<()> {
+    if !network::is_isolated() {
+        return network::run_test_inside("");
+    }
+    run_scenario("manual-sites", 0, |scenario| {
+        let machines = PageMachines::start_named(scenario, &SITES)?;
+        for site in SITES {
+            start_server(&machines, site)?;
+        }
+        for (site, service, address) in INSTANCES {
+            register(&machines, site, service, address)?;
+        }
+        machines.follow(&ManualPage::read("docs/operate/sites.md")?)
+    });
+    Ok(())
+}
+
+/// The steps of the page on clusters, for one member.
+fn start_server(machines: &PageMachines, site: &str) -> Result<()> {
+    for step in [
+        &format!("orana init --members {site}"),
+        &format!("cp -r orana-cluster/{site}/* /etc/orana && chown -R orana: /etc/orana/certificates"),
+        "systemctl enable --now orana",
+        "orana users setup admin",
+        "orana login --user admin",
+    ] {
+        machines.run(site, step)?;
+    }
+    Ok(())
+}
+
+fn register(machines: &PageMachines, site: &str, service: &str, address: &str) -> Result<()> {
+    let instance = serde_json::json!({"service": service, "address": address, "ttl": "1h"});
+    let curl = "curl --silent --show-error --fail --cacert /etc/orana/certificates/ca.pem";
+    let request = format!("--user admin:{TYPED_PASSWORD} --data '{instance}' https://{site}:7710/v1/instances");
+    machines.run(site, &format!("{curl} {request}")).map(drop)
+}
