@@ -45,8 +45,17 @@ impl PeerNetwork {
 
     /// Like [`PeerNetwork::start`], with the front-ends for all clients.
     pub fn start_with_frontends(scenario: &TestScenario) -> Result<(FrontendCluster, PeerNetwork)> {
+        PeerNetwork::start_with_setup(scenario, |setup| setup)
+    }
+
+    /// Like [`PeerNetwork::start_with_frontends`]. `configure` changes the setup of each member.
+    pub fn start_with_setup(
+        scenario: &TestScenario,
+        configure: impl Fn(ServerSetup) -> ServerSetup,
+    ) -> Result<(FrontendCluster, PeerNetwork)> {
         let network = PeerNetwork::new(scenario)?;
-        let cluster = FrontendCluster::start_with(scenario, MEMBERS, |member, setup| network.connect(member, setup))?;
+        let connect = |member, setup| network.connect(member, configure(setup));
+        let cluster = FrontendCluster::start_with(scenario, MEMBERS, connect)?;
         Ok((cluster, network))
     }
 
@@ -82,9 +91,17 @@ impl PeerNetwork {
         })
     }
 
-    /// Resets the connections between a member and the others, and refuses new ones for good. A firewall that
-    /// rejects packets does the same.
+    /// Rejects all packets between a member and the others for good, as a firewall does: open connections fall silent,
+    /// and new ones are refused.
     pub fn reject_packets_of(&self, member: usize) {
+        let proxies = self.proxies();
+        let cut = proxies.iter().filter(|(route, _)| route.reaches(member));
+        cut.for_each(|(_, proxy)| proxy.reject_packets());
+    }
+
+    /// Closes the connections between a member and the others, and refuses new ones for good. Each side takes the
+    /// processes of the other one for dead.
+    pub fn close_connections_of(&self, member: usize) {
         self.proxies().retain(|route, _| !route.reaches(member));
     }
 

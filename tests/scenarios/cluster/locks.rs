@@ -83,7 +83,7 @@ fn cut_off_the_holder(name: &str, member: CutMember, kind: CutKind) {
         let mut holder = owner_of(LOCK, port, HOLDER_SESSION_MS)?;
         match kind {
             CutKind::Drop => network.drop_packets_of(cut)?,
-            CutKind::Reject => network.reject_packets_of(cut),
+            CutKind::Reject => network.close_connections_of(cut),
         }
         eventually(PATIENCE, || {
             // The holder keeps renewing its session as well as it can.

@@ -10,5 +10,6 @@ mod manual;
 mod members;
 mod outage;
 mod partitions;
+mod provisional;
 mod rebalancing;
 mod sessions;

@@ -47,6 +47,8 @@ struct ProxyState {
 enum PacketFlow {
     Passes,
     Lost,
+    /// As `Lost`, but the listener has closed.
+    Rejected,
     Ended,
 }
 
@@ -98,6 +100,13 @@ impl BlackholeProxy {
         bail!("the proxy still accepts connections")
     }
 
+    /// Drops the packets of open connections, and refuses new ones for good.
+    pub fn reject_packets(&self) {
+        self.gate.set(PacketFlow::Rejected);
+        // Wakes the listener. It may have closed already.
+        let _ = TcpStream::connect_timeout(&self.address, CONNECT_TIMEOUT);
+    }
+
     /// Forwards packets again.
     pub fn forward_packets(&self) {
         self.fillers.lock().unwrap_or_else(PoisonError::into_inner).clear();
@@ -132,7 +141,9 @@ impl PacketGate {
     /// Waits until packets pass. Returns false if the proxy has ended.
     fn wait_open(&self) -> bool {
         let state = self.lock();
-        let state = self.changed.wait_while(state, |state| state.flow == PacketFlow::Lost);
+        let state = self.changed.wait_while(state, |state| {
+            matches!(state.flow, PacketFlow::Lost | PacketFlow::Rejected)
+        });
         state.unwrap_or_else(PoisonError::into_inner).flow == PacketFlow::Passes
     }
 }
@@ -152,7 +163,8 @@ fn listener() -> Result<TcpListener> {
 fn accept(listener: &TcpListener, port: u16, gate: &Arc<PacketGate>) {
     for client in listener.incoming().map_while(io::Result::ok) {
         gate.lock().closed = true;
-        if !gate.wait_open() {
+        let is_rejected = gate.lock().flow == PacketFlow::Rejected;
+        if is_rejected || !gate.wait_open() {
             return;
         }
         gate.lock().closed = false;

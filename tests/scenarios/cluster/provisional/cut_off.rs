@@ -1,0 +1,124 @@
+//! One member is cut off, and the others have a majority. Its clients are sent there first.
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::ensure;
+use orana_tests::http;
+use orana_tests::peer_network::PeerNetwork;
+use orana_tests::scenario::eventually;
+use orana_tests::{ServerSetup, run_scenario, tier};
+
+use super::client::Answer::{Done, Refused, Unknown};
+use super::client::{ClientGroup, LeasedClient, OVER_HTTP, Protocol, Request};
+use super::{LONG_LEASE, PATIENCE, ensure_listed, listed, wait_for_list, wait_for_merge, wait_for_refusals};
+
+/// Lasts while the proxies begin to drop packets. A member keeps no connection so long that it must send away.
+const SHORT_LEASE: Duration = Duration::from_secs(8);
+
+#[tier(basic)]
+fn each_client_is_sent_away_once_and_served_when_it_returns() {
+    run_scenario("provisional-cut", 0, |scenario| {
+        let (mut cluster, network) = PeerNetwork::start_with_frontends(scenario)?;
+        let (followers, leader) = cluster.members.roles()?;
+        let cut = cluster.ports[followers[0]];
+        let majority = cluster.ports[leader];
+        let mut old = ClientGroup::new(OVER_HTTP, "shop", 10, LONG_LEASE, cut).registered()?;
+        let mut connected = ClientGroup::new(&[Protocol::NacosGrpc], "cart", 10, LONG_LEASE, cut).registered()?;
+        network.drop_packets_of(followers[0])?;
+        wait_for_refusals(cut)?;
+
+        let mut new = ClientGroup::new(OVER_HTTP, "shop", 20, LONG_LEASE, cut);
+        new.expect(LeasedClient::register, &[Refused, Done])?;
+        for group in [&mut old, &mut new] {
+            group.expect(LeasedClient::renew, &[Refused, Done, Refused, Done])?;
+        }
+        ensure_listed(cut, "shop", &(&old.ports() | &new.ports()))?;
+        ensure_listed(majority, "shop", &old.ports())?;
+        old.expect(LeasedClient::leave, &[Done])?;
+        old.expect(LeasedClient::renew, &[Refused, Unknown])?;
+
+        // The member answers a client that has a later list from the majority, but not with an older one.
+        ClientGroup::new(&[Protocol::Http], "mail", 10, LONG_LEASE, majority).registered()?;
+        let (_, list) = http::request(majority.http, "GET", "/v1/instances/mail", "", "")?;
+        let revision = &serde_json::from_str::<serde_json::Value>(&list)?["revision"];
+        let poll = || {
+            http::request(
+                cut.http,
+                "GET",
+                &format!("/v1/instances/mail?revision={revision}"),
+                "",
+                "",
+            )
+        };
+        ensure!([poll()?.0, poll()?.0] == [503, 304]);
+
+        eventually(PATIENCE, || connected.expect(LeasedClient::renew, &[Unknown]))?;
+        let mut returned = ClientGroup::new(&[Protocol::NacosGrpc], "shop", 20, LONG_LEASE, cut).registered()?;
+        let expected = &new.ports() | &returned.ports();
+        returned.renew_during(&[Done], || {
+            // These instances outlive their lease by a renewal that is refused.
+            let mut rare = ClientGroup::new(OVER_HTTP, "pay", 10, SHORT_LEASE, cut);
+            rare.expect(LeasedClient::register, &[Refused, Done])?;
+            thread::sleep(SHORT_LEASE * 5 / 8);
+            rare.expect(LeasedClient::renew, &[Refused])?;
+            thread::sleep(SHORT_LEASE / 2);
+            ensure_listed(cut, "pay", &rare.ports())?;
+            network.repair();
+            wait_for_merge(&mut cluster, "shop", &expected)
+        })?;
+        new.expect(LeasedClient::renew, &[Done, Done])
+    });
+}
+
+#[tier(basic)]
+fn the_last_action_of_each_client_decides_after_a_cut() {
+    run_scenario("provisional-conflicts", 0, |scenario| {
+        let (mut cluster, network) = PeerNetwork::start_with_setup(scenario, ServerSetup::without_mass_expiry_hold)?;
+        let (followers, leader) = cluster.members.roles()?;
+        let cut = cluster.ports[followers[0]];
+        let majority = cluster.ports[leader];
+        // The spelling of an application is not part of the request that ends a Eureka instance.
+        let group = |base, period| ClientGroup::new(OVER_HTTP, "myShop", base, period, cut);
+        let mut ended_here = group(10, LONG_LEASE).registered()?;
+        let mut ended_there = group(20, LONG_LEASE).registered()?;
+        let mut registered_again = group(30, LONG_LEASE).registered()?;
+        let _renewed_nowhere = group(40, SHORT_LEASE).registered()?;
+        let mut renewed_here = group(50, SHORT_LEASE).registered()?;
+        let expected = &registered_again.ports() | &renewed_here.ports();
+
+        renewed_here.renew_during(&[Done, Refused], || {
+            network.drop_packets_of(followers[0])?;
+            wait_for_refusals(cut)?;
+            ended_here.expect(LeasedClient::leave, &[Done])?;
+
+            ended_there.expect(LeasedClient::renew, &[Refused, Done])?;
+            ended_there.move_to(majority);
+            ended_there.expect(LeasedClient::leave, &[Done])?;
+
+            registered_again.expect(LeasedClient::deregister, &[Done])?;
+            registered_again.move_to(majority);
+            registered_again.expect(LeasedClient::register, &[Done])?;
+
+            // The majority has never seen these instances, and one of their services.
+            let endings: [(u16, Request); 2] = [(60, LeasedClient::deregister), (70, LeasedClient::leave)];
+            for service in ["myShop", "myCart"] {
+                for (base, ending) in endings {
+                    let mut unknown = ClientGroup::new(OVER_HTTP, service, base, LONG_LEASE, cut);
+                    unknown.expect(LeasedClient::register, &[Refused, Done])?;
+                    unknown.move_to(majority);
+                    unknown.send(ending)?;
+                }
+            }
+
+            wait_for_list(majority, "myShop", &(&ended_here.ports() | &registered_again.ports()))?;
+            ensure!(listed(cut, "myCart")?.len() == 12);
+            network.repair();
+            wait_for_merge(&mut cluster, "myShop", &expected)?;
+            wait_for_merge(&mut cluster, "myCart", &BTreeSet::new())
+        })?;
+        renewed_here.move_to(majority);
+        renewed_here.expect(LeasedClient::renew, &[Done])
+    });
+}

@@ -1,0 +1,204 @@
+//! The other members are known to be down. So no client is refused or disconnected.
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::scenario::eventually;
+use orana_tests::{TreeClient, run_scenario, tier};
+
+use super::client::{ALL, Answer, ClientGroup, LeasedClient, OVER_HTTP, Protocol, repeat_during};
+use super::{LONG_LEASE, PATIENCE, ensure_listed, listed, stop, wait_for_list, wait_for_merge, wait_for_outage};
+
+/// Lasts while a member stops.
+const SHORT_LEASE: Duration = Duration::from_secs(8);
+const READ_INTERVAL: Duration = Duration::from_millis(20);
+/// A member that starts is not known to be down any more, and the majority may be with it.
+const WHILE_MEMBERS_START: &[Answer] = &[Answer::Done, Answer::Refused];
+
+fn nodes(member: FrontendPorts) -> Result<usize> {
+    let tree = TreeClient::new(format!("127.0.0.1:{}", member.zookeeper))?;
+    Ok(tree.children("/services/shop")?.len())
+}
+
+fn suspects(member: FrontendPorts, service: &str) -> Result<usize> {
+    let list = member.http_list(service)?;
+    Ok(list.iter().filter(|instance| instance["suspect"] == true).count())
+}
+
+#[tier(basic)]
+fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
+    run_scenario("provisional-down", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let survivor = cluster.ports[0];
+        let group = |base, period| ClientGroup::new(ALL, "shop", base, period, survivor).registered();
+        let mut old = group(10, LONG_LEASE)?;
+        let mut deregistering = group(20, LONG_LEASE)?;
+        let mut leaving = group(30, LONG_LEASE)?;
+        let nodes_before = nodes(survivor)?;
+
+        stop(&mut cluster, &[1, 2])?;
+        let mut new = group(40, SHORT_LEASE)?;
+        let expected = &old.ports() | &new.ports();
+        new.renew_during(&[Answer::Done], || {
+            deregistering.expect(LeasedClient::deregister, &[Answer::Done])?;
+            ensure_listed(survivor, "shop", &(&expected | &leaving.ports()))?;
+            leaving.expect(LeasedClient::leave, &[Answer::Done])?;
+            wait_for_list(survivor, "shop", &expected)?;
+            // A client that is sent away is gone by then, and an instance that is not renewed has expired.
+            old.renew_during(&[Answer::Done], || {
+                wait_for_outage(&mut cluster, 0)?;
+                thread::sleep(SHORT_LEASE / 2 + Duration::from_secs(1));
+                Ok(())
+            })?;
+            group(50, LONG_LEASE)?.expect(LeasedClient::leave, &[Answer::Done])?;
+            wait_for_list(survivor, "shop", &expected)?;
+            ensure!(
+                nodes(survivor)? == nodes_before,
+                "ZooKeeper clients see provisional changes"
+            );
+
+            Ok(())
+        })?;
+
+        new.renew_during(WHILE_MEMBERS_START, || {
+            let read = || ensure_listed(survivor, "shop", &expected);
+            repeat_during(READ_INTERVAL, read, || {
+                cluster.members.restart(&[1, 2])?;
+                wait_for_merge(&mut cluster, "shop", &expected)?;
+                for member in &cluster.ports {
+                    eventually(PATIENCE, || {
+                        ensure!(nodes(*member)? == expected.len(), "ZooKeeper clients have another list");
+                        Ok(())
+                    })?;
+                }
+                thread::sleep(Duration::from_secs(2));
+                Ok(())
+            })
+        })?;
+
+        // They are ordinary instances now, which any member renews and removes.
+        for group in [&mut old, &mut new] {
+            group.move_to(cluster.ports[1]);
+            group.expect(LeasedClient::renew, &[Answer::Done])?;
+            group.expect(LeasedClient::leave, &[Answer::Done])?;
+        }
+        wait_for_list(cluster.ports[2], "shop", &BTreeSet::new())
+    });
+}
+
+#[tier(basic)]
+fn unheard_instances_are_suspects_until_half_are_known_to_live() {
+    run_scenario("provisional-suspects", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let survivor = cluster.ports[0];
+        let group = |protocols, service, base, period| {
+            ClientGroup::new(protocols, service, base, period, survivor).registered()
+        };
+        stop(&mut cluster, &[1])?;
+        let unheard = group(OVER_HTTP, "shop", 10, SHORT_LEASE)?;
+        let mut late = group(OVER_HTTP, "cart", 10, SHORT_LEASE)?;
+        stop(&mut cluster, &[2])?;
+        // An earlier registration can wait in the log, and gets a whole lease when the majority returns.
+        wait_for_outage(&mut cluster, 0)?;
+        let expiring = group(OVER_HTTP, "mail", 10, SHORT_LEASE)?;
+        ensure_listed(survivor, "mail", &expiring.ports())?;
+
+        eventually(PATIENCE, || {
+            ensure!(suspects(survivor, "shop")? == 6 && suspects(survivor, "cart")? == 6);
+            Ok(())
+        })?;
+        wait_for_list(survivor, "mail", &BTreeSet::new())?;
+        late.expect(LeasedClient::renew, &[Answer::Done])?;
+        ensure!(suspects(survivor, "cart")? == 0, "a renewal has not ended a suspicion");
+
+        late.renew_during(WHILE_MEMBERS_START, || {
+            let five = group(&OVER_HTTP[..5], "shop", 20, LONG_LEASE)?;
+            // The member has looked at its suspects several times by then.
+            thread::sleep(Duration::from_secs(1));
+            ensure_listed(survivor, "shop", &(&unheard.ports() | &five.ports()))?;
+            let sixth = group(&[Protocol::Http], "shop", 30, LONG_LEASE)?;
+            let living = &five.ports() | &sixth.ports();
+            wait_for_list(survivor, "shop", &living)?;
+
+            let read = || ensure_listed(survivor, "shop", &living);
+            repeat_during(READ_INTERVAL, read, || {
+                cluster.members.restart(&[1, 2])?;
+                wait_for_merge(&mut cluster, "shop", &living)
+            })
+        })?;
+        wait_for_merge(&mut cluster, "cart", &late.ports())?;
+        wait_for_merge(&mut cluster, "mail", &BTreeSet::new())
+    });
+}
+
+#[tier(basic)]
+fn clients_register_again_after_a_restart_of_the_last_member() {
+    run_scenario("provisional-restart", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let survivor = cluster.ports[0];
+        stop(&mut cluster, &[1, 2])?;
+        let mut clients = ClientGroup::new(ALL, "shop", 10, LONG_LEASE, survivor).registered()?;
+        stop(&mut cluster, &[0])?;
+        cluster.members.restart(&[0])?;
+
+        ensure!(listed(survivor, "shop")?.is_empty());
+        clients.expect(LeasedClient::renew, &[Answer::Unknown])?;
+        clients.expect(LeasedClient::register, &[Answer::Done])?;
+        ensure_listed(survivor, "shop", &clients.ports())?;
+        cluster.members.restart(&[1])?;
+        wait_for_merge(&mut cluster, "shop", &clients.ports())
+    });
+}
+
+#[tier(basic)]
+fn two_of_five_members_share_their_registrations() {
+    run_scenario("provisional-five", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 5, &[])?;
+        let first = cluster.ports[0];
+        let second = cluster.ports[1];
+        stop(&mut cluster, &[2, 3, 4])?;
+        let mut staying = ClientGroup::new(ALL, "shop", 10, LONG_LEASE, second).registered()?;
+        let mut leaving = ClientGroup::new(OVER_HTTP, "shop", 20, LONG_LEASE, second).registered()?;
+        let mut moving = ClientGroup::new(OVER_HTTP, "shop", 30, SHORT_LEASE, first).registered()?;
+        let expected = &staying.ports() | &moving.ports();
+        for member in [first, second] {
+            wait_for_list(member, "shop", &(&expected | &leaving.ports()))?;
+        }
+
+        moving.move_to(second);
+        leaving.move_to(first);
+        moving.renew_during(&[Answer::Done], || {
+            leaving.expect(LeasedClient::leave, &[Answer::Done])?;
+            wait_for_list(second, "shop", &expected)?;
+            // The first member hears of these renewals from the second one.
+            thread::sleep(SHORT_LEASE + Duration::from_secs(1));
+            ensure_listed(first, "shop", &expected)
+        })?;
+        moving.renew_during(WHILE_MEMBERS_START, || {
+            cluster.members.restart(&[2])?;
+            wait_for_merge(&mut cluster, "shop", &expected)
+        })?;
+        staying.expect(LeasedClient::renew, &[Answer::Done])
+    });
+}
+
+#[tier(basic)]
+fn a_new_nacos_connection_replaces_the_registrations_of_its_former_one() {
+    run_scenario("provisional-former", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let connect = |member| ClientGroup::new(&[Protocol::NacosGrpc], "shop", 10, LONG_LEASE, member).registered();
+        let survivor = cluster.ports[0];
+        let former = connect(cluster.ports[1])?;
+        wait_for_list(survivor, "shop", &former.ports())?;
+        stop(&mut cluster, &[1, 2])?;
+
+        let mut moved = connect(survivor)?;
+        // The member removes the former registration a moment later.
+        thread::sleep(Duration::from_secs(2));
+        moved.expect(LeasedClient::deregister, &[Answer::Done])?;
+        ensure_listed(survivor, "shop", &BTreeSet::new())
+    });
+}

@@ -1,0 +1,100 @@
+//! A member without a majority registers leased instances by itself. The scenarios are tables over all protocols:
+//! each has one instance for each of them, whose port tells the protocol and the role in the scenario.
+
+mod client;
+mod cut_off;
+mod members_down;
+mod rules;
+mod sdk;
+mod subscribers;
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::http;
+use orana_tests::scenario::eventually;
+
+const PATIENCE: Duration = Duration::from_secs(45);
+/// Longer than any scenario.
+const LONG_LEASE: Duration = Duration::from_secs(600);
+/// A little longer than a member lets writes wait.
+const ELECTION_TIME: Duration = Duration::from_secs(5);
+/// The product's promise.
+const MERGE_TIME: Duration = Duration::from_secs(5);
+
+/// Stops members as their machines would see a crash: their ports refuse connections.
+fn stop(cluster: &mut FrontendCluster, members: &[usize]) -> Result<()> {
+    members.iter().try_for_each(|member| cluster.members.terminate(*member))
+}
+
+/// Waits until a member has been without a majority for longer than an election takes.
+fn wait_for_outage(cluster: &mut FrontendCluster, member: usize) -> Result<()> {
+    eventually(PATIENCE, || {
+        let summary = cluster.members.server(member).four_letter_word("srvr")?;
+        ensure!(summary.contains("Mode: read-only"), "the member has a majority");
+        Ok(())
+    })?;
+    thread::sleep(ELECTION_TIME);
+    Ok(())
+}
+
+/// Waits until a member that is cut off sends clients away.
+fn wait_for_refusals(member: FrontendPorts) -> Result<()> {
+    eventually(PATIENCE, || {
+        let (status, _) = http::request(member.eureka, "GET", "/eureka/apps/delta", "", "")?;
+        ensure!(status == 503, "the member serves each poll");
+        Ok(())
+    })
+}
+
+/// The ports in the list of each protocol, which must be the same.
+fn listed(member: FrontendPorts, service: &str) -> Result<BTreeSet<u16>> {
+    let mut http = BTreeSet::new();
+    for instance in member.http_list(service)? {
+        let address = instance["address"].as_str().and_then(|address| address.split_once(':'));
+        http.insert(address.context("an address")?.1.parse()?);
+    }
+    let number = |port: &serde_json::Value| port.to_string().trim_matches('"').parse::<u16>();
+    let nacos = member.nacos_list(service)?;
+    let nacos: BTreeSet<u16> = nacos
+        .iter()
+        .map(|host| number(&host["port"]))
+        .collect::<Result<_, _>>()?;
+    let eureka = member.eureka_list(service)?;
+    let eureka: BTreeSet<u16> = eureka
+        .iter()
+        .map(|one| number(&one["port"]["$"]))
+        .collect::<Result<_, _>>()?;
+    ensure!(
+        http == nacos && http == eureka,
+        "HTTP lists {http:?}, Nacos {nacos:?}, Eureka {eureka:?}"
+    );
+    Ok(http)
+}
+
+fn ensure_listed(member: FrontendPorts, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
+    let ports = listed(member, service)?;
+    ensure!(ports == *expected, "`{service}` has {ports:?} instead of {expected:?}");
+    Ok(())
+}
+
+fn wait_for_list(member: FrontendPorts, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
+    eventually(PATIENCE, || ensure_listed(member, service, expected))
+}
+
+/// Waits for a leader, and then until each member has this list.
+fn wait_for_merge(cluster: &mut FrontendCluster, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
+    eventually(PATIENCE, || {
+        for member in cluster.members.running() {
+            ensure!(cluster.members.server(member).status()?["cluster"]["majority"] == true);
+        }
+        Ok(())
+    })?;
+    eventually(MERGE_TIME, || {
+        let mut members = cluster.members.running().into_iter();
+        members.try_for_each(|member| ensure_listed(cluster.ports[member], service, expected))
+    })
+}

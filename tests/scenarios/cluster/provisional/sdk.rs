@@ -1,0 +1,134 @@
+//! The SDK on `orana://` at a member without a majority.
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use orana::{Application, Provider, RegisterMode, ServiceInstance};
+use orana_tests::admin_client::AdminClient;
+use orana_tests::frontends::FrontendCluster;
+use orana_tests::peer_network::PeerNetwork;
+use orana_tests::protocol_clients::HOST;
+use orana_tests::scenario::eventually;
+use orana_tests::sdk_drill::BlackholeProxy;
+use orana_tests::sdk_drill::greeter::{Greeter, GreeterClient, GreeterProvider, GreeterService};
+use orana_tests::{ServerProduct, ServerSetup, run_scenario, tier};
+use tokio::runtime::Runtime;
+
+use super::client::repeat_during;
+use super::{PATIENCE, ensure_listed, stop, wait_for_list, wait_for_merge, wait_for_outage, wait_for_refusals};
+
+const INTERFACE: &str = "org.orana.interop.Greeter";
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The provider answers with `number`.
+async fn provide(application: &Application, number: u16) -> Result<Provider> {
+    let builder = application
+        .provider()
+        .listen(format!("{HOST}:0"))
+        .parameter("warmup", 1);
+    Ok(builder
+        .export(GreeterService::new(GreeterProvider(number)))
+        .start()
+        .await?)
+}
+
+fn wait_for_answers(runtime: &Runtime, greeter: &GreeterClient, numbers: &[u16]) -> Result<()> {
+    let mut missing: BTreeSet<String> = numbers.iter().map(|number| format!("{number} Ada")).collect();
+    eventually(PATIENCE, || {
+        missing.remove(&runtime.block_on(greeter.greet("Ada".to_owned(), 0))?);
+        ensure!(missing.is_empty(), "no answer {missing:?}");
+        Ok(())
+    })
+}
+
+#[tier(basic)]
+fn providers_start_and_are_called_and_write_their_documents_later() {
+    run_scenario("provisional-sdk", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let registry = cluster.registry("orana", |ports| ports.http) + "&file-cache=false";
+        let api = AdminClient::new(cluster.ports[0].http);
+        let runtime = Runtime::new()?;
+        let application = |name: &str| Application::new(name).registry(&registry);
+        let known = || application("known").register_mode(RegisterMode::Instance);
+        let first_start = known();
+        runtime.block_on(async {
+            provide(&first_start, 1).await?.stop().await;
+            first_start.close().await;
+            anyhow::Ok(())
+        })?;
+        let definition = |name: &str| format!("documents/dubbo/metadata/{INTERFACE}/provider/{name}");
+        api.expect(204, &format!("DELETE /v1/{}", definition("known")), "")?;
+        stop(&mut cluster, &[1, 2])?;
+        wait_for_outage(&mut cluster, 0)?;
+
+        // The interface is not mapped to the second application, so consumers find its provider by interface.
+        let by_instance = known();
+        let _known = runtime.block_on(provide(&by_instance, 2))?;
+        let caller = runtime.block_on(async { by_instance.consumer().refer::<GreeterClient>().retries(0).await })?;
+        wait_for_answers(&runtime, &caller, &[2])?;
+        let by_default = application("new");
+        let _new = runtime.block_on(provide(&by_default, 3))?;
+        let web = application("web");
+        let greeter = runtime.block_on(async { web.consumer().refer::<GreeterClient>().retries(0).await })?;
+        wait_for_answers(&runtime, &greeter, &[3])?;
+
+        let call = || Ok(runtime.block_on(greeter.greet("Ada".to_owned(), 0)).map(drop)?);
+        repeat_during(CHECK_INTERVAL, call, || {
+            cluster.members.restart(&[1, 2])?;
+            wait_for_answers(&runtime, &caller, &[2, 3])?;
+            eventually(PATIENCE, || {
+                ensure!(api.get(&format!("documents/dubbo/mapping/{INTERFACE}"))?["text"] == "known,new");
+                for name in ["known", "new"] {
+                    ensure!(
+                        api.get(&definition(name))?["text"].is_string(),
+                        "`{name}` has no definition"
+                    );
+                }
+                Ok(())
+            })
+        })
+    });
+}
+
+#[tier(basic)]
+fn a_client_moves_to_the_majority_if_it_can_and_stays_registered_if_not() {
+    run_scenario("provisional-sdk-cut", 0, |scenario| {
+        // Nothing listens at the addresses that the members name to their clients.
+        let (mut cluster, network) = PeerNetwork::start_with_setup(scenario, |setup: ServerSetup| {
+            setup.setting(ServerProduct::Orana, "client-address", "127.0.0.9:1")
+        })?;
+        let (followers, leader) = cluster.members.roles()?;
+        let cut = cluster.ports[followers[0]];
+        let majority = cluster.ports[leader];
+        let unreachable = BlackholeProxy::new(majority.http)?;
+        unreachable.drop_packets()?;
+        network.drop_packets_of(followers[0])?;
+        wait_for_refusals(cut)?;
+
+        let runtime = Runtime::new()?;
+        let register = |service: &str, backup: u16| {
+            let registry = format!("orana://{HOST}:{}?backup={HOST}:{backup}&file-cache=false", cut.http);
+            let application = Application::new("web").registry(&registry);
+            let registration =
+                runtime.block_on(application.register_instance(&ServiceInstance::new(service, HOST, 1)))?;
+            anyhow::Ok((application, registration))
+        };
+        let one = BTreeSet::from([1]);
+        let _staying = register("shop", unreachable.port())?;
+        let _moving = register("cart", majority.http)?;
+        repeat_during(
+            CHECK_INTERVAL,
+            || ensure_listed(cut, "shop", &one),
+            || {
+                wait_for_list(majority, "cart", &one)?;
+                // Longer than the session, together with the time before.
+                thread::sleep(Duration::from_secs(12));
+                ensure_listed(majority, "shop", &BTreeSet::new())?;
+                network.repair();
+                wait_for_merge(&mut cluster, "shop", &one)
+            },
+        )
+    });
+}
