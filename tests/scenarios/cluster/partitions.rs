@@ -1,5 +1,5 @@
-//! One member is cut off. A client that can reach the majority ends up there, whichever protocol it uses, and the
-//! member confirms nothing that the majority will not honour.
+//! One member is cut off. A client that can reach the majority ends up there, whichever protocol it uses. The
+//! folder `provisional` has the registrations of those that cannot.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -124,7 +124,7 @@ fn for_each_cut(name: &str, jvms: usize, test: PartitionTest) {
 }
 
 #[tier(quick)]
-fn every_subscriber_is_sent_away_once_and_no_renewal_is_confirmed() {
+fn every_subscriber_and_every_renewal_is_sent_away_once() {
     for_each_cut("partition", 0, |_, cluster, member, cut_off| {
         let ports = cluster.ports[member];
         let clients = ProtocolClients::new(ports)?;
@@ -142,12 +142,14 @@ fn every_subscriber_is_sent_away_once_and_no_renewal_is_confirmed() {
             ensure!(staying.is_empty(), "{staying:?} stay at the member");
             Ok(())
         })?;
-        let renewals = [
-            clients.try_nacos("PUT ns/instance/beat", "", &nacos_instance)?,
-            clients.try_eureka("PUT apps/SHOP/eureka-2", "")?,
-            http::request(ports.http, "PUT", "/v1/instances/shop/3/lease", "", "")?,
-        ];
-        ensure!(renewals.iter().all(|(status, _)| *status == 503), "{renewals:?}");
+        for expected in [[503, 503, 503], [200, 200, 204]] {
+            let renewals = [
+                clients.try_nacos("PUT ns/instance/beat", "", &nacos_instance)?.0,
+                clients.try_eureka("PUT apps/SHOP/eureka-2", "")?.0,
+                http::request(ports.http, "PUT", "/v1/instances/shop/3/lease", "", "")?.0,
+            ];
+            ensure!(renewals == expected, "{renewals:?}");
+        }
         let polls = [
             clients.try_eureka("GET apps/delta", "")?,
             clients.try_eureka("GET apps/delta", "")?,
