@@ -75,8 +75,9 @@ impl LeaseDeadlines {
     pub(crate) fn disconnect_holders(&self, state: &State, now: Instant, wakeups: &mut PendingWakeups) {
         let mut deadlines = self.deadlines.lock();
         let previous = deadlines.clone();
-        let exists =
-            |id: LeaseId, deadline: &LeaseDeadline| state.lease(id).is_some() || deadline.unwritten_secret().is_some();
+        let exists = |id: LeaseId, deadline: &LeaseDeadline| {
+            state.lease(id).is_some() || deadline.unwritten_secret().is_some() || deadline.is_retained()
+        };
         deadlines.retain(|id, deadline| exists(*id, deadline));
         for (id, lease) in state.leases() {
             let new = || Arc::new(LeaseDeadline::new(lease.period_ms, now));
@@ -86,7 +87,8 @@ impl LeaseDeadlines {
             self.mark_written(deadline);
         }
         drop(deadlines);
-        for (id, deadline) in previous {
+        // The end of its connection would end the instances that the merge is about to write.
+        for (id, deadline) in previous.into_iter().filter(|(_, deadline)| !deadline.is_retained()) {
             let Some(holder) = deadline.take_holder() else {
                 continue;
             };
@@ -225,6 +227,10 @@ impl LeaseDeadlines {
 
     /// Prepares a lease whose command is on its way. Returns false if there are too many of them.
     pub(crate) fn insert_unwritten(&self, id: LeaseId, period_ms: u32, secret: [u8; 16], now: Instant) -> bool {
+        // A merge grants a lease whose holder renews this deadline.
+        if self.get(id).is_some() {
+            return true;
+        }
         if self.unwritten.fetch_add(1, Ordering::Relaxed) >= MAX_UNWRITTEN_LEASES {
             self.unwritten.fetch_sub(1, Ordering::Relaxed);
             return false;
@@ -241,7 +247,30 @@ impl LeaseDeadlines {
         }
     }
 
+    /// Keeps the deadline and the holder of a lease of a fork until [`LeaseDeadlines::release`], even if the log ends
+    /// the lease or does not have it.
+    pub(crate) fn retain(&self, id: LeaseId, period_ms: u32, now: Instant) {
+        let new = || Arc::new(LeaseDeadline::new(period_ms, now));
+        let mut deadlines = self.deadlines.lock();
+        let deadline = deadlines.entry(id).or_insert_with(new);
+        deadline.is_retained.store(true, Ordering::Release);
+    }
+
+    /// No fork has the lease any more. Its deadline ends, unless `state` has it.
+    pub(crate) fn release(&self, id: LeaseId, state: &State, wakeups: &mut PendingWakeups) {
+        if let Some(deadline) = self.get(id) {
+            deadline.is_retained.store(false, Ordering::Release);
+        }
+        if state.lease(id).is_none() {
+            self.remove(id, wakeups);
+        }
+    }
+
+    /// The lease has left the state.
     pub(crate) fn remove(&self, id: LeaseId, wakeups: &mut PendingWakeups) {
+        if self.get(id).is_some_and(|deadline| deadline.is_retained()) {
+            return self.cancel_revocation(id);
+        }
         let deadline = self.deadlines.lock().remove(&id);
         if let Some(deadline) = deadline {
             self.mark_written(&deadline);
@@ -258,7 +287,10 @@ impl LeaseDeadlines {
         let now_ms = millis(now);
         let deadlines = self.deadlines.lock();
         let expired = deadlines.iter().filter(|(_, deadline)| {
-            deadline.is_expired(now_ms) && !deadline.is_suspect() && deadline.unwritten_secret().is_none()
+            deadline.is_expired(now_ms)
+                && !deadline.is_suspect()
+                && !deadline.is_retained()
+                && deadline.unwritten_secret().is_none()
         });
         let started = expired.filter(|(_, deadline)| !deadline.revoking.swap(true, Ordering::AcqRel));
         started.map(|(id, _)| *id).collect()
@@ -431,6 +463,29 @@ mod tests {
         deadlines.renew_all(at(11));
         let (overdue, _) = deadlines.overdue(at(41));
         assert_eq!(overdue.iter().map(|lease| lease.id).collect::<Vec<_>>(), [LeaseId(1)]);
+    }
+
+    #[test]
+    fn a_retained_deadline_outlives_the_expiry_in_the_log_until_its_merge() {
+        let (deadlines, t0) = deadlines();
+        let lease = LeaseId::drawn(1);
+        let mut wakeups = PendingWakeups::default();
+        let of_connection = deadlines.insert(lease, 4000, t0);
+        deadlines.retain(lease, 4000, t0);
+        assert!(
+            deadlines
+                .start_expired_revocations(t0 + Duration::from_secs(9))
+                .is_empty()
+        );
+        deadlines.remove(lease, &mut wakeups);
+        deadlines.disconnect_holders(&State::new(), t0, &mut wakeups);
+        assert!(deadlines.insert_unwritten(lease, 4000, [0; 16], t0));
+        assert!(Arc::ptr_eq(&deadlines.insert(lease, 4000, t0), &of_connection));
+        assert!(!of_connection.is_revoking());
+
+        deadlines.release(lease, &State::new(), &mut wakeups);
+        assert!(deadlines.get(lease).is_none());
+        assert!(of_connection.is_revoking());
     }
 
     #[test]

@@ -306,7 +306,11 @@ impl Replica {
             (
                 CommandAction::Grant { period_ms, .. } | CommandAction::GrantDrawn { period_ms, .. },
                 Ok(CommandEffect::Granted(id)),
-            ) => _ = self.lease_deadlines.insert(*id, *period_ms, now),
+            ) => {
+                // A deadline that a fork has retained can be that of a suspect.
+                let deadline = self.lease_deadlines.insert(*id, *period_ms, now);
+                deadline.follow(state, *id, now);
+            }
             // Registering again renews the lease, and can change its period.
             (
                 CommandAction::Register(Registration {

@@ -130,6 +130,15 @@ impl ClusterMember {
         contact.is_some_and(|contact| contact.is_stable(Instant::now()))
     }
 
+    /// Tells the leader of the renewals since this time at once. Returns whether a leader with a majority has them.
+    pub(crate) async fn report_renewals_since(&self, since: Instant) -> bool {
+        match self.raft.leader() {
+            Leadership::Own { .. } => self.raft.has_majority(),
+            Leadership::Other { leader, .. } => self.report_to(leader, since).await.majority_age.is_some(),
+            Leadership::Unknown => false,
+        }
+    }
+
     /// A leader that does not answer counts as one without a majority.
     async fn report_to(&self, leader: MemberId, since: Instant) -> RenewalAnswer {
         let renewed = self.replica.lease_deadlines.renewed_since(since);

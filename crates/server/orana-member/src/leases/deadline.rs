@@ -30,6 +30,8 @@ pub struct LeaseDeadline {
     pub(super) revoking: AtomicBool,
     /// The secret, until the command that creates the lease is applied.
     pub(super) unwritten_secret: Mutex<Option<[u8; 16]>>,
+    /// Whether a fork has the lease, and its merge would grant it again. Neither the log nor the leader ends it then.
+    pub(super) is_retained: AtomicBool,
     /// Whether a claim of this lease is on its way to the log.
     pub(crate) is_claimed: AtomicBool,
     pub(super) holder: Mutex<Option<Weak<dyn LeaseHolder>>>,
@@ -49,6 +51,7 @@ impl LeaseDeadline {
             was_renewed: AtomicBool::new(false),
             revoking: AtomicBool::new(false),
             unwritten_secret: Mutex::new(None),
+            is_retained: AtomicBool::new(false),
             is_claimed: AtomicBool::new(false),
             holder: Mutex::new(None),
         }
@@ -142,6 +145,10 @@ impl LeaseDeadline {
 
     pub(super) fn is_suspect(&self) -> bool {
         self.is_suspect.load(Ordering::Acquire)
+    }
+
+    pub(super) fn is_retained(&self) -> bool {
+        self.is_retained.load(Ordering::Acquire)
     }
 
     pub(super) fn was_renewed(&self) -> bool {

@@ -4,14 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use futures_util::StreamExt;
 use futures_util::future::join_all;
-use orana_state::{LeaseId, Zxid};
+use futures_util::stream::FuturesUnordered;
+use orana_state::{LeaseId, State, Zxid};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::overlay::{Change, Observers, Overlay, Subject};
-use super::recent_actions::ClientAction;
+use super::overlay::{Change, Observers, Overlay, Subject, is_ending};
+use super::recent_actions::{ClientAction, RecentActions};
 use super::{TICK, WriteMode};
+use crate::blocking::block_in_place;
+use crate::clock::unix_ms;
 use crate::cluster::MemberQueryHandler;
 use crate::local_member::LocalMember;
 use crate::peer::MemberId;
@@ -24,6 +28,8 @@ const MAX_UPDATE_BYTES: usize = 4 << 20;
 const MAX_SUBJECTS: usize = 2000;
 /// The shortest time between two requests for all changes of a member.
 const RESTART_INTERVAL: Duration = Duration::from_secs(10);
+/// The longest time for which a merge waits for members that the leader reaches, and that do not answer.
+const MAX_TESTIMONY_WAIT: Duration = Duration::from_secs(1);
 /// The longest time for which a starting member waits until the others have merged.
 const MAX_MERGE_WAIT: Duration = Duration::from_secs(3);
 
@@ -66,20 +72,30 @@ struct Statement {
     heard: Vec<LeaseId>,
     /// Zero if it has no majority.
     majority_for: Duration,
+    /// If it leads: the members that it reaches.
+    reached: Option<Vec<MemberId>>,
 }
 
-/// What all other members know that have answered.
+/// What this member knows, and all others that have answered.
 #[derive(Default)]
 pub(super) struct Testimony {
     actions: BTreeMap<Subject, ClientAction>,
     pub(super) heard: BTreeSet<LeaseId>,
     /// The longest time for which one of them has had a majority.
     pub(super) majority_for: Duration,
+    witnesses: BTreeSet<MemberId>,
+    reached: Option<Vec<MemberId>>,
 }
 
 impl Testimony {
     pub(super) fn last_action(&self, subject: &Subject) -> Option<ClientAction> {
         self.actions.get(subject).copied()
+    }
+
+    /// Whether the leader has answered, and each member at which a renewal counts for it.
+    pub(super) fn is_complete(&self) -> bool {
+        let reached = self.reached.as_ref();
+        reached.is_some_and(|reached| reached.iter().all(|member| self.witnesses.contains(member)))
     }
 
     fn add(&mut self, subjects: &[Subject], statement: Statement) {
@@ -90,6 +106,7 @@ impl Testimony {
         }
         self.heard.extend(statement.heard);
         self.majority_for = self.majority_for.max(statement.majority_for);
+        self.reached = statement.reached.or(self.reached.take());
     }
 }
 
@@ -102,11 +119,15 @@ impl Overlay {
         let known = if cursor.overlay == self.id { cursor.number } else { 0 };
         let mut entries = BTreeMap::new();
         if known < self.last_number {
-            for change in self.changes.values().filter(|change| change.number > known) {
-                entries.insert(change.number, Entry::Change(&change.entry));
+            for (subject, change) in &self.changes {
+                if change.number > known && change.entry.is_in_effect(subject, &self.state) {
+                    entries.insert(change.number, Entry::Change(&change.entry));
+                }
             }
-            for (lease, renewal) in self.renewals.iter().filter(|(_, renewal)| renewal.number > known) {
-                entries.insert(renewal.number, Entry::Renewal(*lease, renewal.entry));
+            for (lease, renewal) in &self.renewals {
+                if renewal.number > known && self.state.lease(*lease).is_some() {
+                    entries.insert(renewal.number, Entry::Renewal(*lease, renewal.entry));
+                }
             }
         }
         let mut update = Update {
@@ -141,15 +162,18 @@ impl Overlay {
     }
 
     /// Returns false if the update renews something that this fork does not have.
-    pub(super) fn receive_update(&mut self, update: Update, observers: &Observers) -> bool {
+    pub(super) fn receive_update(&mut self, update: Update, actions: &RecentActions, observers: &Observers) -> bool {
         for change in update.changes {
-            self.receive(change, observers);
+            self.receive(change, actions, observers);
         }
         let mut has_all = true;
         for (subject, at) in update.renewals {
             match subject.lease_in(&self.state) {
                 Some(lease) => _ = self.renew(lease, at, observers),
-                None => has_all &= self.changes.contains_key(&subject),
+                None => {
+                    let change = self.changes.get(&subject);
+                    has_all &= change.is_some_and(|change| is_ending(&change.entry.command.action));
+                }
             }
         }
         has_all
@@ -171,8 +195,10 @@ impl MemberQueryHandler for LocalMember {
 
 impl LocalMember {
     fn statement(&self, subjects: &[Subject], mut leases: Vec<LeaseId>) -> Statement {
-        let now = Instant::now();
-        leases.retain(|lease| self.replica.lease_deadlines.is_heard(*lease, now));
+        let replicated = self.replica.state.read().clone();
+        leases.retain(|lease| self.has_heard(*lease, &replicated));
+        let members = self.raft.members().into_iter().map(|(report, _)| report);
+        let reached = members.filter(|report| report.is_reachable).map(|report| report.member);
         let has_majority = self.cluster.has_majority() && !self.provisional.has_overlay();
         Statement {
             actions: subjects
@@ -185,7 +211,25 @@ impl LocalMember {
             } else {
                 Duration::ZERO
             },
+            reached: self.raft.leader().is_own().then(|| reached.collect()),
         }
+    }
+
+    /// Whether the client of a lease has renewed it or has registered within its period: at this member, in its
+    /// minority, or in the log.
+    fn has_heard(&self, lease: LeaseId, replicated: &State) -> bool {
+        if self.replica.lease_deadlines.is_heard(lease, Instant::now()) {
+            return true;
+        }
+        let now = unix_ms();
+        let subject = Subject::renewed_by(replicated, lease);
+        let period_ms = replicated.lease(lease).map_or(0, |lease| i64::from(lease.period_ms));
+        let last = self.replica.recent_actions.last(&subject);
+        let lives_in_fork = self.provisional.read(|overlay| {
+            let in_fork = subject.lease_in(&overlay.state);
+            in_fork.is_some_and(|lease| overlay.is_living(lease, now))
+        });
+        lives_in_fork == Some(true) || last.is_some_and(|last| now - last.at < period_ms)
     }
 
     /// `None` if the member does not answer, or has a version without provisional registrations.
@@ -204,7 +248,7 @@ pub(super) async fn follow_others(member: &LocalMember) {
 }
 
 async fn follow_member(member: &LocalMember, other: MemberId) {
-    let registry = &member.provisional;
+    let actions = &member.replica.recent_actions;
     let mut cursor = Cursor::default();
     let mut restarted_at = Instant::now();
     let mut lacks_subjects = false;
@@ -220,7 +264,8 @@ async fn follow_member(member: &LocalMember, other: MemberId) {
         if let Some(update) = update {
             cursor = update.next;
             has_more = !update.is_complete;
-            let has_all = registry.change(|overlay| overlay.receive_update(update, &member.observers()));
+            let has_all =
+                member.change_overlay(|overlay, observers| overlay.receive_update(update, actions, observers));
             lacks_subjects |= has_all == Some(false);
         }
         if !has_more {
@@ -231,31 +276,55 @@ async fn follow_member(member: &LocalMember, other: MemberId) {
 
 /// Asks the other members. This one may have got a snapshot in place of the commands.
 pub(super) async fn collect_testimony(member: &LocalMember, subjects: &[Subject], leases: &[LeaseId]) -> Testimony {
-    let ask_member = async |other: MemberId| {
-        let mut statements = Vec::new();
-        let mut leases = leases.to_vec();
-        let without_subjects = subjects.is_empty().then_some(subjects);
-        for subjects in subjects.chunks(MAX_SUBJECTS).chain(without_subjects) {
-            let question = Question::Actions {
-                subjects: subjects.to_vec(),
-                leases: std::mem::take(&mut leases),
-            };
-            let Some(statement) = member.ask::<Statement>(other, &question).await else {
-                break;
-            };
-            statements.push((subjects, statement));
-        }
-        statements
-    };
-    let mut questions = Vec::new();
-    for other in member.cluster.other_members() {
-        questions.push(ask_member(other));
-    }
+    let started = Instant::now();
     let mut testimony = Testimony::default();
-    for (subjects, statement) in join_all(questions).await.into_iter().flatten() {
-        testimony.add(subjects, statement);
+    // A member that has just returned can be in the majority before it answers questions.
+    while started.elapsed() < MAX_TESTIMONY_WAIT {
+        let mut questions = FuturesUnordered::new();
+        for other in member.cluster.other_members() {
+            if !testimony.witnesses.contains(&other) {
+                questions.push(async move { (other, question_member(member, other, subjects, leases).await) });
+            }
+        }
+        let own = block_in_place(|| member.statement(subjects, leases.to_vec()));
+        testimony.add(subjects, own);
+        testimony.witnesses.insert(member.raft.status().member);
+        // A member that the leader does not reach may never answer.
+        while !testimony.is_complete()
+            && let Some((other, statements)) = questions.next().await
+        {
+            let Some(statements) = statements else { continue };
+            testimony.witnesses.insert(other);
+            for (subjects, statement) in statements {
+                testimony.add(subjects, statement);
+            }
+        }
+        if testimony.is_complete() {
+            break;
+        }
+        tokio::time::sleep(TICK).await;
     }
     testimony
+}
+
+/// The statements of a member with their subjects. `None` if it has left a question unanswered.
+async fn question_member<'s>(
+    member: &LocalMember,
+    other: MemberId,
+    subjects: &'s [Subject],
+    leases: &[LeaseId],
+) -> Option<Vec<(&'s [Subject], Statement)>> {
+    let mut statements = Vec::new();
+    let mut leases = leases.to_vec();
+    let without_subjects = subjects.is_empty().then_some(subjects);
+    for subjects in subjects.chunks(MAX_SUBJECTS).chain(without_subjects) {
+        let question = Question::Actions {
+            subjects: subjects.to_vec(),
+            leases: std::mem::take(&mut leases),
+        };
+        statements.push((subjects, member.ask(other, &question).await?));
+    }
+    Some(statements)
 }
 
 /// Called at the start. If this member has restored the majority, it would serve lists without the provisional
@@ -274,4 +343,25 @@ pub(crate) async fn wait_for_merges(member: &LocalMember) {
         merges.push(wait_for(other));
     }
     let _ = tokio::time::timeout(MAX_MERGE_WAIT, join_all(merges)).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_testimony_needs_the_leader_and_each_member_that_it_reaches() {
+        for (reached, witnesses, is_complete) in [
+            (None, &[1, 2][..], false),
+            (Some(&[1, 2, 3][..]), &[1, 2], false),
+            (Some(&[1, 2]), &[1, 2], true),
+        ] {
+            let testimony = Testimony {
+                reached: reached.map(|reached| reached.iter().copied().map(MemberId).collect()),
+                witnesses: witnesses.iter().copied().map(MemberId).collect(),
+                ..Testimony::default()
+            };
+            assert_eq!(testimony.is_complete(), is_complete, "{reached:?}, {witnesses:?}");
+        }
+    }
 }

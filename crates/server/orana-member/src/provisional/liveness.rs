@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_state::{Command, CommandAction, LeaseId, ProviderEntry, ServiceDirectory, State};
 
-use super::overlay::{Observers, Overlay, Subject, is_ending};
+use super::overlay::{Observers, Overlay, Subject};
 
-/// After a longer time without a review, the process was paused and could not hear its clients.
-const MAX_REVIEW_GAP_MS: i64 = 5000;
-/// The time for which the end of something is kept that the replicated state does not have. The majority may have
-/// got it during the outage, and its lease has ended there by then.
-const UNKNOWN_ENDING_MS: i64 = 600_000;
+/// If the task of the overlay has not run for longer, the process was paused and could not hear its clients.
+const MAX_AWAKE_GAP_MS: i64 = 1500;
+/// The time for which the change of something is kept that neither the fork nor its base has. The majority may have
+/// got it during the outage.
+const UNKNOWN_SUBJECT_MS: i64 = 600_000;
 
 /// What a review depends on, besides the overlay.
 #[derive(Clone, Copy)]
@@ -23,7 +23,14 @@ pub(super) struct ReviewSituation {
     /// Milliseconds since 1970.
     pub(super) now: i64,
     pub(super) others_may_lead: bool,
-    pub(super) min_remaining_percent: usize,
+}
+
+/// A change of the lists in which a suspect is.
+pub(super) struct SuspectOrder {
+    lease: LeaseId,
+    /// Whether a list needs it from which it is hidden.
+    is_shown_again: bool,
+    hidden_from: Vec<ServiceDirectory>,
 }
 
 enum LeaseVerdict {
@@ -41,36 +48,47 @@ struct SuspectLists {
 }
 
 impl Overlay {
-    pub(super) fn review(&mut self, situation: ReviewSituation, observers: &Observers) {
-        let now = situation.now;
-        if now - std::mem::replace(&mut self.reviewed_at, now) > MAX_REVIEW_GAP_MS {
+    /// Called several times in a second. After a pause of the process, each lease gets its full period.
+    pub(super) fn note_awake(&mut self, now: i64) {
+        if now - std::mem::replace(&mut self.awake_at, now) > MAX_AWAKE_GAP_MS {
             self.resumed_at = now;
         }
-        let leases = self.state.leases();
-        let verdicts = leases.filter_map(|(id, lease)| Some((id, self.judge(id, lease.period_ms, situation)?)));
-        for (lease, verdict) in verdicts.collect::<Vec<_>>() {
-            match verdict {
-                LeaseVerdict::Silent => self.report_silence(lease, true, now, observers),
-                LeaseVerdict::Suspect => self.order(CommandAction::HoldBack { lease, term: 0 }, now, observers),
-                LeaseVerdict::Expired => {
+    }
+
+    /// The leases for [`Overlay::review`]. Visits all leases.
+    pub(super) fn overdue_leases(&self, situation: ReviewSituation) -> Vec<LeaseId> {
+        let leases = self.state.leases().map(|(id, _)| id);
+        leases.filter(|id| self.judge(*id, situation).is_some()).collect()
+    }
+
+    /// Ends these leases or puts them under suspicion, unless their clients have been heard in the meantime.
+    pub(super) fn review(&mut self, leases: &[LeaseId], situation: ReviewSituation, observers: &Observers) {
+        let now = situation.now;
+        for &lease in leases {
+            match self.judge(lease, situation) {
+                Some(LeaseVerdict::Silent) => self.report_silence(lease, true, now, observers),
+                Some(LeaseVerdict::Suspect) => self.order(CommandAction::HoldBack { lease, term: 0 }, now, observers),
+                Some(LeaseVerdict::Expired) => {
                     self.order(CommandAction::Expire { lease, term: 0 }, now, observers);
                     if self.base.lease(lease).is_some() {
                         self.lapsed.insert(lease);
                     }
                 }
+                None => {}
             }
-        }
-        if self.judged != Some(self.state.zxid()) {
-            self.hide_spare_suspects(situation, observers);
-            self.forget_ended(now);
-            self.judged = Some(self.state.zxid());
         }
     }
 
-    fn judge(&self, lease: LeaseId, period_ms: u32, situation: ReviewSituation) -> Option<LeaseVerdict> {
+    /// A copy of the fork for [`suspect_orders`], if it has changed since the last one.
+    pub(super) fn take_unjudged(&mut self) -> Option<State> {
+        let zxid = self.state.zxid();
+        (self.judged.replace(zxid) != Some(zxid)).then(|| self.state.clone())
+    }
+
+    fn judge(&self, lease: LeaseId, situation: ReviewSituation) -> Option<LeaseVerdict> {
+        let period_ms = i64::from(self.state.lease(lease)?.period_ms);
         let renewed_at = self.renewed_at(lease);
         let quiet_ms = situation.now - renewed_at.unwrap_or(self.based_at).max(self.resumed_at);
-        let period_ms = i64::from(period_ms);
         if quiet_ms < period_ms {
             let silence = self.state.silence(lease).filter(|_| renewed_at.is_some())?;
             let has_fallen_silent = !silence.is_silent && quiet_ms >= i64::from(silence.after_ms);
@@ -88,41 +106,61 @@ impl Overlay {
         (is_overdue && self.state.has_listed_providers(lease)).then_some(LeaseVerdict::Suspect)
     }
 
-    fn hide_spare_suspects(&mut self, situation: ReviewSituation, observers: &Observers) {
-        let now = situation.now;
-        for (lease, lists) in lists_of_suspects(&self.state, situation.min_remaining_percent) {
-            if !lists.needed.is_subset(&self.state.listed_directories(lease)) {
+    /// Skips the leases whose clients have been heard in the meantime.
+    pub(super) fn follow_orders(&mut self, orders: &[SuspectOrder], now: i64, observers: &Observers) {
+        for order in orders {
+            let lease = order.lease;
+            if !self.state.is_suspect(lease) {
+                continue;
+            }
+            if order.is_shown_again {
                 // Only the end of a suspicion shows hidden registrations.
                 self.report_silence(lease, false, now, observers);
                 self.order(CommandAction::HoldBack { lease, term: 0 }, now, observers);
             }
-            let mut directories = self.state.listed_directories(lease);
-            directories.retain(|directory| lists.spare.contains(directory) && !lists.needed.contains(directory));
-            if !directories.is_empty() {
-                let directories = Vec::from_iter(directories);
+            if !order.hidden_from.is_empty() {
+                let directories = order.hidden_from.clone();
                 self.order(CommandAction::Hide { lease, directories }, now, observers);
             }
         }
     }
 
-    /// Drops the entries of what the fork does not have any more.
-    fn forget_ended(&mut self, now: i64) {
+    /// Drops the entries of what the fork does not have any more. Visits all entries.
+    pub(super) fn forget_ended(&mut self, now: i64) {
         let state = &self.state;
         let base = &self.base;
         self.renewals.retain(|lease, _| state.lease(*lease).is_some());
         let outdated = self.changes.extract_if(.., |subject, change| {
-            if is_ending(&change.entry.command.action) {
-                now - change.entry.at > UNKNOWN_ENDING_MS && subject.lease_in(base).is_none()
-            } else {
-                subject.lease_in(state).is_none()
-            }
+            now - change.entry.at > UNKNOWN_SUBJECT_MS
+                && subject.lease_in(state).is_none()
+                && subject.lease_in(base).is_none()
         });
         self.change_bytes -= outdated.map(|(_, change)| change.entry.bytes()).sum::<usize>();
     }
 
-    fn order(&mut self, action: CommandAction, now: i64, observers: &Observers) {
+    pub(super) fn order(&mut self, action: CommandAction, now: i64, observers: &Observers) {
         self.execute(&Command::of_server(action), now, observers);
     }
+}
+
+/// Decides which suspects of a fork leave or enter lists. Visits all services with suspects.
+pub(super) fn suspect_orders(fork: &State, min_remaining_percent: usize) -> Vec<SuspectOrder> {
+    let mut orders = Vec::new();
+    for (lease, lists) in lists_of_suspects(fork, min_remaining_percent) {
+        let listed = fork.listed_directories(lease);
+        let is_shown_again = !lists.needed.is_subset(&listed);
+        let spare = lists.spare.difference(&lists.needed);
+        let hidden_from = spare.filter(|directory| is_shown_again || listed.contains(directory));
+        let order = SuspectOrder {
+            lease,
+            is_shown_again,
+            hidden_from: hidden_from.cloned().collect(),
+        };
+        if order.is_shown_again || !order.hidden_from.is_empty() {
+            orders.push(order);
+        }
+    }
+    orders
 }
 
 fn lists_of_suspects(state: &State, min_remaining_percent: usize) -> BTreeMap<LeaseId, SuspectLists> {

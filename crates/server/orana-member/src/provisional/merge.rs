@@ -7,17 +7,18 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason, State};
 
-use super::WriteMode;
 use super::exchange::{self, Testimony};
-use super::overlay::Subject;
+use super::overlay::{Overlay, Subject};
 use super::plan::{MergeStep, StepKind, repeated_ending, retirement};
+use super::{TICK, WriteMode};
 use crate::blocking::block_in_place;
-use crate::clock::unix_ms;
 use crate::error::MemberError;
 use crate::local_member::LocalMember;
 
 /// Each round finds what clients and the leader have done during the previous one.
 const MAX_ROUNDS: usize = 4;
+/// The longest time for which a merge waits until the leader lists the instances again that it has not heard.
+const MAX_LISTING_WAIT: Duration = Duration::from_millis(1500);
 /// The commands that wait for the log together.
 const BATCH_SIZE: usize = 1000;
 /// A member that has had a majority for longer did not lose it with this one. Its leader has ended silent leases.
@@ -26,6 +27,8 @@ const MAX_COMMON_RETURN: Duration = Duration::from_secs(15);
 /// One attempt.
 struct Merge<'m> {
     member: &'m LocalMember,
+    /// When it began, in milliseconds since 1970. A lease that lived then is written, however long that takes.
+    began_at: i64,
     /// The subjects of earlier rounds.
     written: BTreeSet<Subject>,
     /// Those that need no further attempt, because they were refused or superseded.
@@ -35,22 +38,32 @@ struct Merge<'m> {
 }
 
 /// Returns false if the majority was lost again. The overlay then continues.
-pub(super) async fn run(member: &LocalMember) -> bool {
+pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
+    #[cfg(test)]
+    if crate::simulation::has_bug(crate::simulation::Bug::DroppedOverlay) {
+        return true;
+    }
     let registry = &member.provisional;
-    registry.change(|_| registry.mode.send_replace(WriteMode::Merging));
+    member.change_overlay(|_, _| registry.mode.send_replace(WriteMode::Merging));
     let started = Instant::now();
     let mut merge = Merge {
         member,
+        began_at: now,
         written: BTreeSet::new(),
         settled: BTreeSet::new(),
         applied: 0,
         refused: 0,
     };
-    let result = merge.write_all().await;
+    // Registrations must not wait for a majority that has gone again.
+    let result = tokio::select! {
+        biased;
+        result = merge.write_all() => result,
+        () = wait_for_lost_majority(member) => Err(MemberError::NoMajority),
+    };
     registry.merged_commands.fetch_add(merge.applied, Ordering::Relaxed);
     if let Err(error) = result {
-        tracing::warn!(%error, "the provisional registrations are not in the log yet: the next majority gets them");
-        registry.change(|_| registry.mode.send_replace(WriteMode::Provisional));
+        tracing::debug!(%error, "the provisional registrations are not in the log yet: the next majority gets them");
+        member.change_overlay(|_, _| registry.mode.send_replace(WriteMode::Provisional));
         return false;
     }
     tracing::info!(
@@ -62,29 +75,80 @@ pub(super) async fn run(member: &LocalMember) -> bool {
     true
 }
 
+async fn wait_for_lost_majority(member: &LocalMember) {
+    while member.cluster.has_majority() {
+        tokio::time::sleep(TICK).await;
+    }
+}
+
 impl Merge<'_> {
     async fn write_all(&mut self) -> Result<(), MemberError> {
-        self.renew_living();
-        // It follows the commands that have waited since the outage began, so the state is current afterwards.
-        let barrier = Command::of_server(CommandAction::Refuse(RefusalReason::NotAttempted));
-        if let Err(error) = self.member.propose(barrier).await
-            && is_outage(&error)
-        {
-            return Err(error);
-        }
-        let mut silent = self
-            .member
-            .provisional
-            .read(|overlay| overlay.silent_leases())
-            .unwrap_or_default();
+        self.wait_for_log().await?;
+        let living = self.report_living().await?;
+        // The leader may have decided on expiries before the report. It decides on none for a period now.
+        self.wait_for_log().await?;
+        self.wait_until_listed(&living).await?;
+        let silent = self.member.provisional.read(Overlay::silent_leases);
+        let mut silent = silent.unwrap_or_default();
         for _ in 0..MAX_ROUNDS {
-            self.renew_living();
             if !self.write_round(std::mem::take(&mut silent)).await? {
                 break;
             }
         }
+        // Clients have renewed the ids of the fork until now.
         self.renew_living();
         Ok(())
+    }
+
+    /// Waits until the state is current. It then has the commands that have waited here since the outage began.
+    async fn wait_for_log(&self) -> Result<(), MemberError> {
+        let barrier = Command::of_server(CommandAction::Refuse(RefusalReason::NotAttempted));
+        match self.member.propose(barrier).await {
+            Ok(_) => Ok(()),
+            Err(error) if is_outage(&error) => Err(error),
+            Err(_) => self.member.cluster.synchronize().await.map_err(MemberError::NoLeader),
+        }
+    }
+
+    /// Tells the leader of the clients that have renewed here. Returns their leases in the replicated state.
+    async fn report_living(&self) -> Result<Vec<LeaseId>, MemberError> {
+        let since = Instant::now();
+        let living = self.renew_living();
+        if self.member.cluster.report_renewals_since(since).await {
+            Ok(living)
+        } else {
+            Err(MemberError::NoMajority)
+        }
+    }
+
+    fn renew_living(&self) -> Vec<LeaseId> {
+        let member = self.member;
+        let replicated = member.replica.state.read().clone();
+        let find = |overlay: &Overlay| overlay.healthy_leases_in(&replicated, self.began_at);
+        let living = block_in_place(|| member.provisional.read(find)).unwrap_or_default();
+        let now = Instant::now();
+        for lease in &living {
+            if let Some(deadline) = member.replica.lease_deadlines.get(*lease) {
+                deadline.touch(now);
+            }
+        }
+        living
+    }
+
+    /// The majority may have hidden these leases, or marked them as silent. Its leader undoes that in its next sweep.
+    async fn wait_until_listed(&self, living: &[LeaseId]) -> Result<(), MemberError> {
+        let started = Instant::now();
+        loop {
+            let state = self.member.replica.state.read().clone();
+            let is_doubted = |lease: &LeaseId| {
+                state.suspicion(*lease).is_some() || state.silence(*lease).is_some_and(|silence| silence.is_silent)
+            };
+            if !living.iter().any(is_doubted) || started.elapsed() > MAX_LISTING_WAIT {
+                return Ok(());
+            }
+            self.report_living().await?;
+            tokio::time::sleep(TICK).await;
+        }
     }
 
     /// Returns false if there was nothing to write.
@@ -113,7 +177,7 @@ impl Merge<'_> {
     fn plan(&self, replicated: &State) -> (Vec<MergeStep>, Vec<Command>) {
         let actions = &self.member.replica.recent_actions;
         let planned = self.member.provisional.read(|overlay| {
-            let mut steps = overlay.plan(replicated, actions, unix_ms());
+            let mut steps = overlay.plan(replicated, actions, self.began_at);
             steps.retain(|step| !self.settled.contains(&step.subject));
             let mut subjects: BTreeSet<&Subject> = overlay.changes.keys().chain(&self.written).collect();
             for step in &steps {
@@ -134,7 +198,7 @@ impl Merge<'_> {
             self.written.insert(step.subject.clone());
             let reason = match result {
                 // Another member can have granted the same lease a moment ago.
-                Ok(outcome) if step.kind == StepKind::End || matches!(step.subject, Subject::Lease(_)) => {
+                Ok(outcome) if matches!(step.kind, StepKind::Grant(_) | StepKind::End) => {
                     self.applied += u64::from(outcome.result.is_ok());
                     continue;
                 }
@@ -171,30 +235,13 @@ impl Merge<'_> {
 
     /// Keeps instances out of the lists that have renewed nowhere.
     async fn retire(&self, silent: &[LeaseId], testimony: &Testimony) -> Result<(), MemberError> {
-        if testimony.majority_for > MAX_COMMON_RETURN {
+        if !testimony.is_complete() || testimony.majority_for > MAX_COMMON_RETURN {
             return Ok(());
         }
         let replicated = self.member.replica.state.read().clone();
-        let deadlines = &self.member.replica.lease_deadlines;
-        let now = Instant::now();
-        let is_unheard = |lease: &&LeaseId| !testimony.heard.contains(lease) && !deadlines.is_heard(**lease, now);
-        let unheard = silent.iter().filter(is_unheard);
-        // A later registration of the same instance keeps its lease.
-        let unheard = unheard.filter(|lease| !self.is_written_again(&replicated, **lease));
+        let unheard = silent.iter().filter(|lease| !testimony.heard.contains(lease));
         let commands = unheard.flat_map(|lease| retirement(*lease, &replicated)).collect();
         self.propose_all(commands).await.map(drop)
-    }
-
-    fn is_written_again(&self, replicated: &State, lease: LeaseId) -> bool {
-        let subject = Subject::renewed_by(replicated, lease);
-        let last = self.member.replica.recent_actions.last(&subject);
-        let period_ms = replicated.lease(lease).map_or(0, |lease| i64::from(lease.period_ms));
-        let now = unix_ms();
-        let lives_in_fork = self.member.provisional.read(|overlay| {
-            let in_fork = subject.lease_in(&overlay.state);
-            in_fork.is_some_and(|lease| !overlay.state.is_suspect(lease))
-        });
-        lives_in_fork == Some(true) || last.is_some_and(|last| now - last.at < period_ms)
     }
 
     /// The outer error says that the majority is lost, the inner ones why single commands were not admitted.
@@ -207,13 +254,7 @@ impl Merge<'_> {
         while commands.peek().is_some() {
             let batch = commands.by_ref().take(BATCH_SIZE);
             let batch: Vec<_> = batch.map(|command| self.member.propose(command)).collect();
-            // A drawn lease would wait for any time.
-            let outcomes = tokio::select! {
-                biased;
-                outcomes = join_all(batch) => outcomes,
-                () = self.wait_for_outage() => return Err(MemberError::NoMajority),
-            };
-            for outcome in outcomes {
+            for outcome in join_all(batch).await {
                 match outcome {
                     Err(error) if is_outage(&error) => return Err(error),
                     outcome => results.push(outcome),
@@ -221,27 +262,6 @@ impl Merge<'_> {
             }
         }
         Ok(results)
-    }
-
-    async fn wait_for_outage(&self) {
-        while !self.member.cluster.has_lost_majority() {
-            tokio::time::sleep(super::TICK).await;
-        }
-    }
-
-    /// Tells the leader of the clients that have renewed here.
-    fn renew_living(&self) {
-        let member = self.member;
-        let now = Instant::now();
-        member.provisional.read(|overlay| {
-            let replicated = member.replica.state.read_recursive().clone();
-            for (lease, _) in overlay.living_leases(unix_ms()) {
-                let stored = Subject::renewed_by(&overlay.state, lease).lease_in(&replicated);
-                if let Some(deadline) = stored.and_then(|lease| member.replica.lease_deadlines.get(lease)) {
-                    deadline.assume_renewal(now);
-                }
-            }
-        });
     }
 }
 

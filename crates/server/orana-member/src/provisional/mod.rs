@@ -23,12 +23,12 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{InstanceObserver, Zxid};
+use orana_state::{LeaseId, Zxid};
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
-use self::liveness::ReviewSituation;
-use self::overlay::Overlay;
+use self::liveness::{ReviewSituation, suspect_orders};
+use self::overlay::{Observers, Overlay};
 use crate::blocking::block_in_place;
 use crate::clock::unix_ms;
 use crate::local_member::LocalMember;
@@ -39,8 +39,12 @@ pub(crate) use recent_actions::RecentActions;
 
 /// The time between two looks at the majority, and between two questions to another member.
 const TICK: Duration = Duration::from_millis(100);
-/// A review locks the fork. The pause after it is this many times as long as the review.
+/// The pause after a review is this many times as long as the review.
 const REVIEW_PAUSE_FACTOR: u32 = 5;
+/// The commands of a review for which readers of the fork wait together.
+const REVIEW_SLICE: usize = 500;
+/// The time between two searches for entries of the overlay that have no use any more.
+const CLEANING_INTERVAL: Duration = Duration::from_secs(10);
 /// The shortest time between two forks. A member that only receives the log makes one after another.
 const REBASE_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -76,7 +80,7 @@ pub(crate) struct ProvisionalRegistry {
     is_enabled: bool,
     /// As in [`MassExpiryConfig::min_remaining_percent`](crate::MassExpiryConfig::min_remaining_percent).
     min_remaining_percent: usize,
-    /// Locked before the state.
+    /// Its holder never waits for the state, so a reader of the state may lock it.
     overlay: RwLock<Option<Overlay>>,
     /// Whether there is an overlay, for readers that must not pay for its lock.
     has_overlay: AtomicBool,
@@ -115,14 +119,6 @@ impl ProvisionalRegistry {
         }
         self.overlay.read_recursive().as_ref().map(read)
     }
-
-    /// `None` if there is no overlay.
-    fn change<R>(&self, change: impl FnOnce(&mut Overlay) -> R) -> Option<R> {
-        if !self.has_overlay() {
-            return None;
-        }
-        self.overlay.write().as_mut().map(change)
-    }
 }
 
 /// Runs until its member stops.
@@ -141,29 +137,33 @@ pub(crate) async fn run(member: Weak<LocalMember>) {
 }
 
 /// Returns when the overlay has ended.
-async fn follow_outage(member: &LocalMember) {
+async fn follow_outage(member: &Arc<LocalMember>) {
     let mut next_review = Instant::now();
     let mut next_rebase = Instant::now();
+    let mut next_cleaning = Instant::now();
     let mut collected_at = Instant::now();
-    loop {
+    // This task must not keep a member alive whose handles are gone.
+    while member.cluster.removal().is_none() && Arc::strong_count(member) > 1 {
         let now = Instant::now();
         member.collect_renewals(std::mem::replace(&mut collected_at, now), now);
-        if member.cluster.removal().is_some() {
-            return member.end_overlay();
-        }
         if member.cluster.has_majority() {
-            if merge::run(member).await {
-                return member.end_overlay();
+            if merge::run(member, unix_ms()).await {
+                break;
             }
         } else if now >= next_review {
             if now >= next_rebase && block_in_place(|| member.rebase_overlay()) {
                 next_rebase = Instant::now() + REBASE_INTERVAL;
             }
             block_in_place(|| member.review_overlay());
+            if now >= next_cleaning {
+                block_in_place(|| member.change_overlay(|overlay, _| overlay.forget_ended(unix_ms())));
+                next_cleaning = now + CLEANING_INTERVAL;
+            }
             next_review = Instant::now() + now.elapsed() * REVIEW_PAUSE_FACTOR;
         }
         tokio::time::sleep(TICK).await;
     }
+    block_in_place(|| member.end_overlay());
 }
 
 impl LocalMember {
@@ -185,9 +185,9 @@ impl LocalMember {
         if !cluster.has_lost_majority() && cluster.can_majority_form() {
             return false;
         }
+        let base = self.replica.state.read_recursive().clone();
         let mut overlay = registry.overlay.write();
         if overlay.is_none() {
-            let base = self.replica.state.read_recursive().clone();
             // Without random numbers, the time tells two forks apart.
             let random = getrandom::u64().unwrap_or_else(|_| unix_ms().unsigned_abs());
             *overlay = Some(Overlay::new(base, Zxid::of_new_fork(random), unix_ms()));
@@ -199,6 +199,23 @@ impl LocalMember {
             );
         }
         true
+    }
+
+    /// `None` if there is no overlay. `change` gets the observers of instances.
+    fn change_overlay<R>(&self, change: impl FnOnce(&mut Overlay, &Observers) -> R) -> Option<R> {
+        if !self.provisional.has_overlay() {
+            return None;
+        }
+        let observers = self.replica.instance_observers.read().clone();
+        let mut overlay = self.provisional.overlay.write();
+        let overlay = overlay.as_mut()?;
+        let result = change(overlay, &observers);
+        for id in overlay.newly_retained.drain(..) {
+            if let Some(lease) = overlay.state.lease(id) {
+                self.replica.lease_deadlines.retain(id, lease.period_ms, Instant::now());
+            }
+        }
+        Some(result)
     }
 
     /// Readers get the replicated state again.
@@ -215,13 +232,13 @@ impl LocalMember {
             registry.mode.send_replace(WriteMode::Replicated);
             ended
         };
-        self.release_deadlines(ended.iter().flat_map(|ended| &ended.drawn).copied());
+        self.release_deadlines(ended.iter().flat_map(|ended| &ended.retained).copied());
     }
 
     /// Makes the fork again if the replicated state has changed. Returns whether it has.
     fn rebase_overlay(&self) -> bool {
         let base = self.replica.state.read().clone();
-        let is_rebased = self.provisional.change(|overlay| {
+        let is_rebased = self.change_overlay(|overlay, _| {
             if overlay.state.replicated_zxid() == base.zxid() {
                 return false;
             }
@@ -232,55 +249,64 @@ impl LocalMember {
         is_rebased.unwrap_or(false)
     }
 
+    /// The searches take long with many leases, so readers of the fork wait only for their results.
     fn review_overlay(&self) {
+        let registry = &self.provisional;
         let situation = ReviewSituation {
             now: unix_ms(),
             others_may_lead: self.cluster.can_others_lead(),
-            min_remaining_percent: self.provisional.min_remaining_percent,
         };
-        let ended = self.provisional.change(|overlay| {
+        self.change_overlay(|overlay, _| {
             if overlay.state.suspects_may_live() != situation.others_may_lead {
                 overlay.state.set_suspects_may_live(situation.others_may_lead);
                 if overlay.state.suspects().next().is_some() {
                     self.report_new_fork();
                 }
             }
-            overlay.review(situation, &self.observers());
-            overlay.take_ended_drawn()
         });
-        self.release_deadlines(ended.into_iter().flatten());
+        let overdue = registry.read(|overlay| overlay.overdue_leases(situation));
+        for leases in overdue.unwrap_or_default().chunks(REVIEW_SLICE) {
+            self.change_overlay(|overlay, observers| overlay.review(leases, situation, observers));
+        }
+        let Some(fork) = self.change_overlay(|overlay, _| overlay.take_unjudged()).flatten() else {
+            return;
+        };
+        for orders in suspect_orders(&fork, registry.min_remaining_percent).chunks(REVIEW_SLICE) {
+            self.change_overlay(|overlay, observers| overlay.follow_orders(orders, situation.now, observers));
+        }
+        let ended = self.change_overlay(|overlay, _| overlay.take_ended_retained());
+        let ended = ended.unwrap_or_default();
+        self.release_deadlines(ended.iter().copied());
+        // The replicated state may still have these leases. Their clients register again when they reconnect.
+        for lease in ended {
+            self.replica.lease_deadlines.detach(lease);
+        }
     }
 
     /// Clients with a connection renew only the deadline of their lease.
     fn collect_renewals(&self, since: Instant, now: Instant) {
         let heard = self.replica.lease_deadlines.connected_heard_since(since, now);
         let now_ms = unix_ms();
-        self.provisional.change(|overlay| {
-            let observers = self.observers();
+        self.change_overlay(|overlay, observers| {
+            overlay.note_awake(now_ms);
             for (lease, silence) in heard {
-                overlay.renew(lease, now_ms - silence.as_millis() as i64, &observers);
+                overlay.renew(lease, now_ms - silence.as_millis() as i64, observers);
             }
         });
     }
 
-    /// Disconnects the clients of provisional leases that the log does not have.
-    fn release_deadlines(&self, leases: impl Iterator<Item = orana_state::LeaseId>) {
+    /// Disconnects the clients of those retained leases that the log does not have.
+    fn release_deadlines(&self, leases: impl Iterator<Item = LeaseId>) {
         let mut wakeups = PendingWakeups::default();
         for lease in leases {
-            let state = self.replica.state.read_recursive();
-            if state.lease(lease).is_none() {
-                self.replica.lease_deadlines.remove(lease, &mut wakeups);
-            }
+            let state = self.replica.state.read();
+            self.replica.lease_deadlines.release(lease, &state, &mut wakeups);
         }
         wakeups.wake_all();
     }
 
-    fn observers(&self) -> Vec<Arc<dyn InstanceObserver>> {
-        self.replica.instance_observers.read().clone()
-    }
-
     fn report_new_fork(&self) {
-        for observer in self.observers() {
+        for observer in self.replica.instance_observers.read_recursive().iter() {
             observer.fork_replaced();
         }
     }

@@ -10,6 +10,8 @@ use orana_state::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::recent_actions::RecentActions;
+
 /// The memory of a change besides the names and the record in its command.
 const CHANGE_BYTES: usize = 400;
 
@@ -41,11 +43,14 @@ pub(super) struct Overlay {
     pub(super) state: State,
     /// The replicated state from which it was forked.
     pub(super) base: State,
+    /// They outlive their leases here, because the client may renew them at the majority.
     pub(super) changes: BTreeMap<Subject, Numbered<Change>>,
     /// When a member of this minority has last heard the client of each lease of the fork.
     pub(super) renewals: BTreeMap<LeaseId, Numbered<i64>>,
-    /// The provisional leases that have a deadline at this member.
-    pub(super) drawn: BTreeSet<LeaseId>,
+    /// The shared leases that a merge would grant again. This member keeps their deadlines and connections.
+    pub(super) retained: BTreeSet<LeaseId>,
+    /// Those of them whose deadlines are not marked yet.
+    pub(super) newly_retained: Vec<LeaseId>,
     /// The leases of `base` that have expired in the fork.
     pub(super) lapsed: BTreeSet<LeaseId>,
     /// Differs from that of any other overlay.
@@ -55,7 +60,8 @@ pub(super) struct Overlay {
     pub(super) began_at: i64,
     /// When `base` was current.
     pub(super) based_at: i64,
-    pub(super) reviewed_at: i64,
+    /// When this process was last seen to run.
+    pub(super) awake_at: i64,
     /// The end of the last pause of this process.
     pub(super) resumed_at: i64,
     /// The last command of the fork when its suspects were judged.
@@ -82,6 +88,14 @@ impl Subject {
         let is_own = state.sole_registration(lease).is_some_and(|sole| sole.client.is_none());
         let key = is_own.then(|| state.registration_keys(lease, None).pop()).flatten();
         key.map_or(Subject::Lease(lease), Subject::Registration)
+    }
+
+    /// When a state has last changed it, if it is a registration there.
+    pub(super) fn stored_at(&self, state: &State) -> Option<i64> {
+        match self {
+            Subject::Lease(_) => None,
+            Subject::Registration(key) => state.registration(key).map(|stored| stored.changed_at),
+        }
     }
 
     /// An estimate of its memory.
@@ -114,6 +128,11 @@ pub(super) fn owns_only_registrations(state: &State, lease: LeaseId) -> bool {
 }
 
 impl Change {
+    /// Whether the client still wants it, as far as a state can tell.
+    pub(super) fn is_in_effect(&self, subject: &Subject, state: &State) -> bool {
+        is_ending(&self.command.action) || subject.lease_in(state).is_some()
+    }
+
     pub(super) fn bytes(&self) -> usize {
         let of_subject = Subject::of(&self.command.action).map_or(0, |subject| subject.bytes());
         CHANGE_BYTES + of_subject + self.command.data_len()
@@ -128,14 +147,15 @@ impl Overlay {
             base,
             changes: BTreeMap::new(),
             renewals: BTreeMap::new(),
-            drawn: BTreeSet::new(),
+            retained: BTreeSet::new(),
+            newly_retained: Vec::new(),
             lapsed: BTreeSet::new(),
             id,
             last_number: 0,
             change_bytes: 0,
             began_at: now,
             based_at: now,
-            reviewed_at: now,
+            awake_at: now,
             resumed_at: now,
             judged: None,
         }
@@ -162,21 +182,35 @@ impl Overlay {
         is_leased && Subject::of(action).is_some()
     }
 
-    /// Applies the command of a client of this member, which [`Overlay::accepts`].
+    /// Applies the command of a client of this member, which [`Overlay::accepts`]. It may have waited for a majority
+    /// since its [`Command::client_time`].
     pub(super) fn write(&mut self, command: &Command, now: i64, observers: &Observers) -> CommandOutcome {
+        let heard_at = command.client_time().unwrap_or(now);
         let previous = Subject::of(&command.action).and_then(|subject| self.changed_at(&subject));
+        if previous.is_some_and(|previous| heard_at < previous && previous < now) {
+            // A later command of the client has overtaken this one, and has replaced its effect.
+            return self.state.clone().apply_command(command, &mut Vec::new());
+        }
         let change = Change {
             // The clock of the member that has got the previous command may be ahead.
-            at: previous.map_or(now, |previous| now.max(previous + 1)),
+            at: previous.map_or(heard_at, |previous| heard_at.max(previous + 1)),
             command: command.clone(),
         };
         self.apply(change, observers)
     }
 
-    /// Applies a change of another member, unless this one has a later change of the subject.
-    pub(super) fn receive(&mut self, change: Change, observers: &Observers) {
-        let known = Subject::of(&change.command.action).and_then(|subject| self.changed_at(&subject));
-        if known < Some(change.at) && self.accepts(&change.command.action) {
+    /// Applies a change of another member, unless this one or its log has a later change of the subject. The other
+    /// member can have lost the majority long before this one.
+    pub(super) fn receive(&mut self, change: Change, actions: &RecentActions, observers: &Observers) {
+        let Some(subject) = Subject::of(&change.command.action) else {
+            return;
+        };
+        let is_known = self.changes.get(&subject).is_some_and(|Numbered { entry: known, .. }| {
+            known.at > change.at || (known.at == change.at && known.is_in_effect(&subject, &self.state))
+        });
+        let logged_at = actions.last(&subject).map(|last| last.at);
+        let is_outdated = logged_at.or_else(|| subject.stored_at(&self.base)) > Some(change.at);
+        if !is_known && !is_outdated && self.accepts(&change.command.action) {
             self.apply(change, observers);
         }
     }
@@ -185,6 +219,10 @@ impl Overlay {
     pub(super) fn renew(&mut self, lease: LeaseId, at: i64, observers: &Observers) -> bool {
         if self.state.lease(lease).is_none() {
             return false;
+        }
+        if !self.retained.contains(&lease) && self.can_grant_again(lease) {
+            self.retained.insert(lease);
+            self.newly_retained.push(lease);
         }
         if self.renewed_at(lease) >= Some(at) {
             return true;
@@ -206,12 +244,30 @@ impl Overlay {
         self.renewals.get(&lease).map(|renewal| renewal.entry)
     }
 
-    /// Those of [`Overlay::drawn`] that have ended.
-    pub(super) fn take_ended_drawn(&mut self) -> Vec<LeaseId> {
-        let state = &self.state;
-        self.drawn
-            .extract_if(.., |lease| state.lease(*lease).is_none())
-            .collect()
+    /// Whether the client of a lease knows its id, and uses it for registrations. A ZooKeeper session never is such a
+    /// lease, so none returns after its expiry.
+    pub(super) fn is_shared(&self, lease: LeaseId) -> bool {
+        #[cfg(test)]
+        if crate::simulation::has_bug(crate::simulation::Bug::RevivedSession) && lease.0 < Zxid::ORIGIN.0 {
+            return true;
+        }
+        let is_used = || {
+            let keys = self.state.registration_keys(lease, None);
+            keys.iter()
+                .any(|key| key.client == Some(lease) && !key.protocol.is_copy())
+        };
+        self.changes.contains_key(&Subject::Lease(lease)) || is_used()
+    }
+
+    /// Only a drawn id can be granted again. The client of another one gets a new lease after its next renewal.
+    fn can_grant_again(&self, lease: LeaseId) -> bool {
+        lease.0 < Zxid::ORIGIN.0 && owns_only_registrations(&self.state, lease) && self.is_shared(lease)
+    }
+
+    /// Removes those of [`Overlay::retained`] that have ended.
+    pub(super) fn take_ended_retained(&mut self) -> Vec<LeaseId> {
+        let ended = self.retained.extract_if(.., |lease| self.state.lease(*lease).is_none());
+        ended.collect()
     }
 
     pub(super) fn report_silence(&mut self, lease: LeaseId, is_silent: bool, now: i64, observers: &Observers) {

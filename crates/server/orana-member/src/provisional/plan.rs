@@ -3,12 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use orana_state::{
-    Command, CommandAction, Lease, LeaseId, Registration, RegistrationKey, RegistrationOwner, RegistrationRef, State,
-    Zxid,
-};
+use orana_state::{Command, CommandAction, LeaseId, Registration, RegistrationKey, RegistrationOwner, State, Zxid};
 
-use super::overlay::{Numbered, Overlay, Subject, is_ending, owns_only_registrations};
+use super::overlay::{Change, Numbered, Overlay, Subject, is_ending, owns_only_registrations};
 use super::recent_actions::{ClientAction, RecentActions};
 
 /// What the replicated state lacks for one subject.
@@ -16,30 +13,45 @@ use super::recent_actions::{ClientAction, RecentActions};
 pub(super) struct MergeStep {
     pub(super) subject: Subject,
     pub(super) kind: StepKind,
-    /// When the client has last shown that it wants this.
-    pub(super) at: i64,
+    /// When the client has asked for this.
+    at: i64,
     /// When the replicated state has last changed the subject, if it has it.
-    pub(super) stored_at: Option<i64>,
-    pub(super) command: Command,
+    stored_at: Option<i64>,
+    /// The last command of the log that the fork contains.
+    base: Zxid,
+    command: Command,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StepKind {
-    /// The subject is new, or the majority has expired it.
+    /// The shared lease is new, or the majority has expired it. With the times of its provisional registrations.
+    Grant(Vec<i64>),
+    /// The same for a registration.
     Create,
     /// Its client has changed it.
     Update,
+    /// Its client has registered the same again. The log needs the time, or an earlier ending at a third member wins.
+    Repeat,
     /// Its client has ended it.
     End,
 }
 
 impl MergeStep {
     /// Whether the client has done something else at the majority since. `last` is its last action there.
+    ///
+    /// If the fork has missed a registration of the client, nothing outdated takes its place after an expiry. The
+    /// client learns of the expiry, and registers what is right.
     pub(super) fn is_superseded(&self, last: Option<ClientAction>) -> bool {
-        match (self.kind, last) {
-            (StepKind::Create, Some(last)) => last.is_ending && last.at >= self.at,
-            (StepKind::Update | StepKind::End, Some(last)) => last.at >= self.at,
-            (_, None) => self.stored_at > Some(self.at),
+        let Some(last) = last else {
+            return self.stored_at > Some(self.at);
+        };
+        let is_missed = last.zxid > self.base;
+        match &self.kind {
+            StepKind::Grant(times) => last.is_ending || (is_missed && !times.contains(&last.at)),
+            StepKind::Create if !last.is_ending => is_missed && last.at > self.at,
+            // With equal times, an older command that had waited for a majority has overwritten this one.
+            StepKind::Update => last.at > self.at,
+            StepKind::Create | StepKind::Repeat | StepKind::End => last.at >= self.at,
         }
     }
 
@@ -52,32 +64,50 @@ impl MergeStep {
 impl Overlay {
     /// The steps in the order in which they must be applied, without those that `actions` supersede.
     pub(super) fn plan(&self, replicated: &State, actions: &RecentActions, now: i64) -> Vec<MergeStep> {
+        let is_current = |step: &MergeStep| !step.is_superseded(actions.last(&step.subject));
         let mut steps = Vec::new();
-        for (lease, renewed_at) in self.living_leases(now) {
-            self.plan_lease(lease, renewed_at, replicated, &mut steps);
-        }
-        // After the registrations, so that a lease does not end with what its client has replaced.
-        for (subject, change) in &self.changes {
-            if is_ending(&change.entry.command.action) {
-                steps.push(MergeStep {
-                    subject: subject.clone(),
-                    kind: StepKind::End,
-                    at: change.entry.at,
-                    stored_at: stored_at(replicated, subject),
-                    command: change.entry.command.clone(),
-                });
+        for lease in self.living_leases(now) {
+            let mut of_lease = self.plan_lease(lease, replicated);
+            let is_grant_superseded = |step: &MergeStep| matches!(step.kind, StepKind::Grant(_)) && !is_current(step);
+            if !of_lease.first().is_some_and(is_grant_superseded) {
+                steps.append(&mut of_lease);
             }
         }
-        steps.retain(|step| !step.is_superseded(actions.last(&step.subject)));
+        let mut endings = Vec::new();
+        for (subject, Numbered { entry: change, .. }) in &self.changes {
+            let step = |kind| self.step_of_change(kind, subject, change, replicated);
+            if is_ending(&change.command.action) {
+                endings.push(step(StepKind::End));
+            } else if let Some(kind) = self.kind_of_change(&change.command.action, replicated, now) {
+                steps.push(step(kind));
+            }
+        }
+        // After the registrations, so that a lease does not end with what its client has replaced.
+        steps.append(&mut endings);
+        steps.retain(is_current);
         steps
     }
 
-    /// The leases whose clients this minority has heard within their periods, with the time of that.
-    pub(super) fn living_leases(&self, now: i64) -> impl Iterator<Item = (LeaseId, i64)> + '_ {
-        self.renewals.iter().filter_map(move |(id, renewal)| {
-            let period_ms = i64::from(self.state.lease(*id)?.period_ms);
-            (now - renewal.entry.max(self.resumed_at) < period_ms).then_some((*id, renewal.entry))
-        })
+    /// The leases for which [`Overlay::is_living`] is true.
+    pub(super) fn living_leases(&self, now: i64) -> impl Iterator<Item = LeaseId> + '_ {
+        let leases = self.renewals.keys().copied();
+        leases.filter(move |lease| self.is_living(*lease, now))
+    }
+
+    /// Whether this minority has heard the client of a lease of the fork within its period.
+    pub(super) fn is_living(&self, id: LeaseId, now: i64) -> bool {
+        let (Some(lease), Some(renewed_at)) = (self.state.lease(id), self.renewed_at(id)) else {
+            return false;
+        };
+        now - renewed_at.max(self.resumed_at) < i64::from(lease.period_ms)
+    }
+
+    /// The ids that the living leases have in another state. Those whose clients have missed their beats are left out.
+    pub(super) fn healthy_leases_in(&self, replicated: &State, now: i64) -> Vec<LeaseId> {
+        let is_silent = |lease| self.state.silence(lease).is_some_and(|silence| silence.is_silent);
+        let healthy = self.living_leases(now).filter(|lease| !is_silent(*lease));
+        let stored = healthy.filter_map(|lease| Subject::renewed_by(&self.state, lease).lease_in(replicated));
+        stored.collect()
     }
 
     /// The leases from before the outage whose instances have left the lists of the fork for lack of renewals.
@@ -92,16 +122,31 @@ impl Overlay {
     /// Replaces the fork by one of a newer state, with the same provisional changes.
     pub(super) fn rebase(&mut self, base: State, actions: &RecentActions, now: i64) {
         let steps = self.plan(&base, actions, now);
+        // A later merge must not take an outdated change for the record that the new fork shows.
+        let outdated = self.changes.extract_if(.., |subject, change| {
+            actions
+                .last(subject)
+                .is_some_and(|last| !last.is_ending && last.at > change.entry.at)
+        });
+        self.change_bytes -= outdated.map(|(_, change)| change.entry.bytes()).sum::<usize>();
         let renewals: Vec<(Subject, Numbered<i64>)> = (self.renewals.iter())
+            .filter(|(lease, _)| self.state.lease(**lease).is_some())
             .map(|(lease, renewal)| (Subject::renewed_by(&self.state, *lease), *renewal))
             .collect();
+        // What has left the lists stays away, unless its client has registered at the majority since.
+        let is_unchanged = |lease: &LeaseId| {
+            let last = actions.last(&Subject::renewed_by(&base, *lease));
+            base.lease(*lease).is_some() && last.is_none_or(|last| last.zxid <= self.base.zxid())
+        };
+        self.lapsed.retain(is_unchanged);
+        let suspects = self.state.suspects().filter(is_unchanged);
+        let suspects: Vec<_> = suspects.map(|id| (id, self.state.listed_directories(id))).collect();
         let mut fork = base.fork(self.state.zxid());
         fork.set_suspects_may_live(self.state.suspects_may_live());
         fork.start_entry(0, self.state.at());
         self.state = fork;
         self.base = base;
         self.based_at = now;
-        self.lapsed.clear();
         self.judged = None;
         for step in steps {
             self.execute(&step.command, now, &[]);
@@ -109,116 +154,114 @@ impl Overlay {
         let renewals = renewals.into_iter();
         let renewals = renewals.filter_map(|(subject, renewal)| Some((subject.lease_in(&self.state)?, renewal)));
         self.renewals = BTreeMap::from_iter(renewals);
+        self.lapsed.retain(|lease| !self.renewals.contains_key(lease));
+        for lease in self.lapsed.clone() {
+            self.order(CommandAction::Expire { lease, term: 0 }, now, &[]);
+        }
+        for (lease, listed) in suspects {
+            let directories = self
+                .state
+                .listed_directories(lease)
+                .difference(&listed)
+                .cloned()
+                .collect();
+            self.order(CommandAction::HoldBack { lease, term: 0 }, now, &[]);
+            self.order(CommandAction::Hide { lease, directories }, now, &[]);
+        }
         // The majority does not hear these clients, and may have put them under suspicion.
-        for (lease, _) in self.living_leases(now).collect::<Vec<_>>() {
+        for lease in self.living_leases(now).collect::<Vec<_>>() {
             self.report_silence(lease, false, now, &[]);
         }
     }
 
-    fn plan_lease(&self, id: LeaseId, renewed_at: i64, replicated: &State, steps: &mut Vec<MergeStep>) {
+    /// Creates a living lease and those of its registrations that `replicated` lacks.
+    fn plan_lease(&self, id: LeaseId, replicated: &State) -> Vec<MergeStep> {
+        let mut steps = Vec::new();
         let Some(lease) = self.state.lease(id) else {
-            return;
+            return steps;
         };
-        let mut keys = self.state.registration_keys(id, None);
-        keys.retain(|key| !key.protocol.is_copy());
-        // A ZooKeeper session is neither, so none returns after its expiry.
-        let is_shared = self.changes.contains_key(&Subject::Lease(id)) || keys.iter().any(|key| key.client == Some(id));
-        if is_shared && replicated.lease(id).is_none() {
-            // Only a drawn id can be granted again. The client of another one gets a new lease after its next renewal.
-            if id.0 >= Zxid::ORIGIN.0 || !owns_only_registrations(&self.state, id) {
-                return;
-            }
-            steps.push(MergeStep {
-                subject: Subject::Lease(id),
-                kind: StepKind::Create,
-                at: renewed_at,
-                stored_at: None,
-                command: Command::of_server(CommandAction::GrantDrawn {
-                    lease: id,
-                    period_ms: lease.period_ms,
-                    secret: lease.secret,
-                }),
-            });
-        }
-        let holder = Holder {
-            id,
-            lease,
-            is_shared,
-            renewed_at,
-        };
-        steps.extend(
-            keys.into_iter()
-                .filter_map(|key| self.plan_registration(key, &holder, replicated)),
-        );
-    }
-
-    fn plan_registration(&self, key: RegistrationKey, holder: &Holder<'_>, replicated: &State) -> Option<MergeStep> {
-        let own = self.state.registration(&key)?;
-        let stored = replicated.registration(&key);
-        let subject = Subject::Registration(key.clone());
-        let change = self.changes.get(&subject).map(|change| &change.entry);
-        let written_at = change.map_or(own.changed_at, |change| change.at);
-        let (kind, at) = match &stored {
-            // The renewal of a shared lease says nothing about one of its registrations.
-            None if holder.is_shared => (StepKind::Create, written_at),
-            None => (StepKind::Create, holder.renewed_at),
-            Some(stored) if change.is_some() && self.differs(&own, stored, replicated) => {
-                (StepKind::Update, written_at)
-            }
-            Some(_) => return None,
-        };
-        let command = match change {
-            Some(change) => change.command.clone(),
-            None => Command::of_server(CommandAction::Register(Registration {
-                key,
-                kind: own.kind,
-                record: own.record.to_vec(),
-                owner: self.owner(holder),
-            })),
-        };
-        Some(MergeStep {
-            subject,
-            kind,
-            at,
-            stored_at: stored.map(|stored| stored.changed_at),
-            command,
-        })
-    }
-
-    fn differs(&self, own: &RegistrationRef<'_>, stored: &RegistrationRef<'_>, replicated: &State) -> bool {
-        let period = |state: &State, lease: Option<LeaseId>| Some(state.lease(lease?)?.period_ms);
-        own.kind != stored.kind
-            || own.record != stored.record
-            || period(&self.state, own.lease) != period(replicated, stored.lease)
-    }
-
-    fn owner(&self, holder: &Holder<'_>) -> RegistrationOwner {
-        let Lease { period_ms, secret, .. } = *holder.lease;
-        match self.state.silence(holder.id) {
-            _ if holder.is_shared => RegistrationOwner::Lease(holder.id),
+        let keys = self.state.registration_keys(id, None);
+        let period_ms = lease.period_ms;
+        let secret = lease.secret;
+        let owner = match self.state.silence(id) {
+            _ if self.is_shared(id) => RegistrationOwner::Lease(id),
             Some(silence) => RegistrationOwner::BeatLease {
                 silence_ms: silence.after_ms,
                 period_ms,
                 secret,
             },
             None => RegistrationOwner::OwnLease { period_ms, secret },
+        };
+        if owner == RegistrationOwner::Lease(id) && replicated.lease(id).is_none() {
+            if !self.retained.contains(&id) {
+                return steps;
+            }
+            let grant = CommandAction::GrantDrawn {
+                lease: id,
+                period_ms,
+                secret,
+            };
+            let change = Change {
+                at: self.began_at,
+                command: Command::of_server(grant),
+            };
+            let subjects = keys.iter().cloned().map(Subject::Registration);
+            let times = subjects.filter_map(|subject| self.changed_at(&subject)).collect();
+            steps.push(self.step_of_change(StepKind::Grant(times), &Subject::Lease(id), &change, replicated));
         }
+        for key in keys {
+            if !key.protocol.is_copy() && replicated.registration(&key).is_none() {
+                steps.extend(self.plan_creation(key, &owner, replicated));
+            }
+        }
+        steps
     }
-}
 
-/// A living lease of the fork.
-struct Holder<'s> {
-    id: LeaseId,
-    lease: &'s Lease,
-    /// Whether its client knows its id, and can use it for several registrations.
-    is_shared: bool,
-    renewed_at: i64,
-}
+    fn plan_creation(&self, key: RegistrationKey, owner: &RegistrationOwner, replicated: &State) -> Option<MergeStep> {
+        let subject = Subject::Registration(key.clone());
+        let change = self.changes.get(&subject).map(|change| &change.entry);
+        if let Some(change) = change.filter(|change| !is_ending(&change.command.action)) {
+            return Some(self.step_of_change(StepKind::Create, &subject, change, replicated));
+        }
+        let own = self.state.registration(&key)?;
+        let registration = Registration {
+            key,
+            kind: own.kind,
+            record: own.record.to_vec(),
+            owner: owner.clone(),
+        };
+        let change = Change {
+            at: own.changed_at,
+            command: Command::of_server(CommandAction::Register(registration)),
+        };
+        Some(self.step_of_change(StepKind::Create, &subject, &change, replicated))
+    }
 
-fn stored_at(replicated: &State, subject: &Subject) -> Option<i64> {
-    match subject {
-        Subject::Lease(_) => None,
-        Subject::Registration(key) => replicated.registration(key).map(|stored| stored.changed_at),
+    /// What a provisional registration needs besides [`Overlay::plan_lease`]. Its client may have moved to the majority,
+    /// and renew the lease there.
+    fn kind_of_change(&self, action: &CommandAction, replicated: &State, now: i64) -> Option<StepKind> {
+        let CommandAction::Register(Registration { key, kind, record, .. }) = action else {
+            return None;
+        };
+        if let Some(stored) = replicated.registration(key) {
+            let is_same = stored.kind == *kind && stored.record == record;
+            return stored
+                .lease
+                .map(|_| if is_same { StepKind::Repeat } else { StepKind::Update });
+        }
+        let lease = key.client?;
+        (replicated.lease(lease).is_some() && !self.is_living(lease, now)).then_some(StepKind::Create)
+    }
+
+    fn step_of_change(&self, kind: StepKind, subject: &Subject, change: &Change, replicated: &State) -> MergeStep {
+        MergeStep {
+            subject: subject.clone(),
+            kind,
+            at: change.at,
+            stored_at: subject.stored_at(replicated),
+            base: self.base.zxid(),
+            command: change.command.clone(),
+        }
     }
 }
 

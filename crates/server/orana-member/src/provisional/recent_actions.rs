@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use orana_state::{Command, CommandOutcome};
+use orana_state::{Command, CommandAction, CommandOutcome, Zxid};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -12,12 +12,15 @@ use super::overlay::{Subject, is_ending};
 /// At least this many subjects are remembered, and at most twice as many.
 const GENERATION_SIZE: usize = 100_000;
 
-/// The last command of a client for a subject.
+/// The last command of a client for a subject. Of two actions, the greater one counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct ClientAction {
-    /// As [`Command::client_time`].
+    /// As [`Command::client_time`]. For a shared lease, it is that of its last registration, or the highest
+    /// time if the lease has ended, because nothing undoes that.
     pub(super) at: i64,
     pub(super) is_ending: bool,
+    /// Its position in the log.
+    pub(super) zxid: Zxid,
 }
 
 /// The actions in the log entries that this process has applied.
@@ -40,20 +43,39 @@ impl RecentActions {
         let Some(at) = command.client_time() else {
             return;
         };
-        // A client can end what only a minority has.
-        let is_ending = is_ending(&command.action);
-        let Some(subject) = Subject::of(&command.action).filter(|_| is_ending || outcome.result.is_ok()) else {
+        #[cfg(test)]
+        if crate::simulation::has_bug(crate::simulation::Bug::BlindMerge) {
             return;
+        }
+        let action = ClientAction {
+            at,
+            is_ending: is_ending(&command.action),
+            zxid: outcome.zxid,
         };
-        let hash = self.hasher.hash_one(&subject);
+        match (&command.action, Subject::of(&command.action)) {
+            // A client can end what only a minority has.
+            (CommandAction::Revoke(_), Some(subject)) => self.insert(&subject, ClientAction { at: i64::MAX, ..action }),
+            (_, Some(subject)) if action.is_ending => self.insert(&subject, action),
+            (CommandAction::Register(registration), Some(subject)) if outcome.result.is_ok() => {
+                self.insert(&subject, action);
+                if let Some(lease) = registration.key.client {
+                    self.insert(&Subject::Lease(lease), action);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn insert(&self, subject: &Subject, action: ClientAction) {
+        let hash = self.hasher.hash_one(subject);
         let mut generations = self.generations.lock();
-        if generations.get(hash).is_some_and(|known| known.at > at) {
+        if generations.get(hash) > Some(action) {
             return;
         }
         if generations.current.len() >= GENERATION_SIZE {
             generations.previous = std::mem::take(&mut generations.current);
         }
-        generations.current.insert(hash, ClientAction { at, is_ending });
+        generations.current.insert(hash, action);
     }
 
     /// A snapshot has replaced entries that may contain later actions.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, State};
 
-use super::overlay::{Subject, is_ending};
+use super::overlay::{Observers, Overlay, Subject, is_ending};
 use super::{ProvisionalStatus, WriteMode};
 use crate::clock::unix_ms;
 use crate::error::MemberError;
@@ -41,17 +41,20 @@ impl MemberHandle {
     pub fn provisional_status(&self) -> Option<ProvisionalStatus> {
         let registry = &self.local.provisional;
         registry.read(|overlay| {
-            let changes = overlay.changes.values();
-            let deregistrations = changes.filter(|change| is_ending(&change.entry.command.action)).count();
-            let is_registration = |action: &CommandAction| matches!(action, CommandAction::Register(_));
-            let changes = overlay.changes.values();
+            let mut registrations = 0;
+            let mut deregistrations = 0;
+            for (subject, change) in &overlay.changes {
+                if is_ending(&change.entry.command.action) {
+                    deregistrations += 1;
+                } else if matches!(subject, Subject::Registration(_)) && subject.lease_in(&overlay.state).is_some() {
+                    registrations += 1;
+                }
+            }
             ProvisionalStatus {
                 since: overlay.began_at,
                 is_merging: registry.mode() == WriteMode::Merging,
                 others_may_lead: overlay.state.suspects_may_live(),
-                registrations: changes
-                    .filter(|change| is_registration(&change.entry.command.action))
-                    .count(),
+                registrations,
                 deregistrations,
                 suspects: overlay.state.suspects().count(),
             }
@@ -107,7 +110,6 @@ impl MemberHandle {
         if let Some(result) = local.write_to_overlay_when_ready(&command).await {
             return result;
         }
-        let mut mode = local.provisional.mode.subscribe();
         let mut proposal = pin!(local.propose_with_capacity(command.clone()));
         // The client must not wait until the member has given up the command.
         let failure = tokio::select! {
@@ -116,7 +118,7 @@ impl MemberHandle {
                 Ok(outcome) => return Ok(outcome),
                 Err(error) => Some(error),
             },
-            _ = mode.changed() => None,
+            () = local.wait_for_mode(|mode| mode == WriteMode::Provisional) => None,
         };
         match (local.write_to_overlay_when_ready(&command).await, failure) {
             (Some(result), _) => result,
@@ -125,15 +127,15 @@ impl MemberHandle {
         }
     }
 
-    /// Ends the lease of a closed connection, and does not wait. If that fails, the lease expires.
+    /// Ends the lease of a closed connection, and does not wait. If that fails, the lease expires. The caller must not
+    /// have locked the state for writing.
     pub fn revoke_instance_lease(&self, lease: LeaseId) {
         let command = Command::of_server(CommandAction::Revoke(lease));
         if !self.local.may_have_overlay() {
             return self.submit(command, 64, Arc::new(IgnoreOutcome), 0);
         }
         let command = command.with_client_time(unix_ms());
-        // A merge repeats an ending that it has overtaken.
-        if !matches!(self.local.write_to_overlay(&command), OverlayWrite::Done(_)) {
+        if !self.local.end_in_overlay(&command) {
             let fallback = ProvisionalFallback {
                 member: Arc::downgrade(&self.local),
                 command: command.clone(),
@@ -161,8 +163,7 @@ impl MemberHandle {
     pub fn renew_lease(&self, id: LeaseId, now: Instant) -> Result<bool, MemberError> {
         self.check_renewals()?;
         let is_renewed = self.lease_deadline(id).map(|deadline| deadline.touch(now)).is_some();
-        let local = &self.local;
-        let in_overlay = (local.provisional).change(|overlay| overlay.renew(id, unix_ms(), &local.observers()));
+        let in_overlay = (self.local).change_overlay(|overlay, observers| overlay.renew(id, unix_ms(), observers));
         Ok(in_overlay.unwrap_or(is_renewed))
     }
 
@@ -186,14 +187,13 @@ impl MemberHandle {
             return Ok(());
         }
         local.wait_for_merge().await;
-        let mut mode = local.provisional.mode.subscribe();
         if local.begin_overlay_if_due() {
             return Ok(());
         }
         tokio::select! {
             biased;
             result = self.catch_up() => result.or_else(|error| local.begin_overlay_if_due().then_some(()).ok_or(error)),
-            _ = mode.changed() => Ok(()),
+            () = local.wait_for_mode(|mode| mode == WriteMode::Provisional) => Ok(()),
         }
     }
 }
@@ -204,10 +204,28 @@ impl LocalMember {
         self.propose(command).await
     }
 
-    async fn wait_for_merge(&self) {
+    async fn wait_for_mode(&self, is_wanted: impl Fn(WriteMode) -> bool) {
         let mut mode = self.provisional.mode.subscribe();
         // This member owns the sender, so there is no error.
-        let _ = mode.wait_for(|mode| *mode != WriteMode::Merging).await;
+        let _ = mode.wait_for(|mode| is_wanted(*mode)).await;
+    }
+
+    async fn wait_for_merge(&self) {
+        self.wait_for_mode(|mode| mode != WriteMode::Merging).await;
+    }
+
+    /// Applies an ending that cannot wait, also during a merge, which can fail. Returns false if the log needs it, too.
+    /// A merge repeats an ending that it has overtaken there.
+    fn end_in_overlay(&self, command: &Command) -> bool {
+        self.begin_overlay_if_due();
+        let is_final = self.change_overlay(|overlay, observers| {
+            let is_written = matches!(
+                self.write_if_admitted(overlay, command, observers),
+                OverlayWrite::Done(_)
+            );
+            is_written && self.provisional.mode() == WriteMode::Provisional
+        });
+        is_final == Some(true)
     }
 
     /// `None` if the command belongs into the log.
@@ -225,34 +243,21 @@ impl LocalMember {
         if !self.begin_overlay_if_due() {
             return OverlayWrite::NotTaken;
         }
-        let registry = &self.provisional;
-        let written = registry.change(|overlay| {
-            if registry.mode() == WriteMode::Merging {
+        let written = self.change_overlay(|overlay, observers| {
+            if self.provisional.mode() == WriteMode::Merging {
                 return OverlayWrite::Merging;
             }
-            if !overlay.accepts(&command.action) {
-                return OverlayWrite::NotTaken;
-            }
-            if let Err(error) = self.admit_to_overlay(command, &overlay.state, overlay.memory_bytes()) {
-                return OverlayWrite::Done(Err(error));
-            }
-            if let CommandAction::GrantDrawn {
-                lease,
-                period_ms,
-                secret,
-            } = command.action
-            {
-                let deadlines = &self.replica.lease_deadlines;
-                if deadlines.get(lease).is_none()
-                    && !deadlines.insert_unwritten(lease, period_ms, secret, Instant::now())
-                {
-                    return OverlayWrite::Done(Err(MemberError::NoMajority));
-                }
-                overlay.drawn.insert(lease);
-            }
-            OverlayWrite::Done(Ok(overlay.write(command, unix_ms(), &self.observers())))
+            self.write_if_admitted(overlay, command, observers)
         });
         written.unwrap_or(OverlayWrite::NotTaken)
+    }
+
+    fn write_if_admitted(&self, overlay: &mut Overlay, command: &Command, observers: &Observers) -> OverlayWrite {
+        if !overlay.accepts(&command.action) {
+            return OverlayWrite::NotTaken;
+        }
+        let admitted = self.admit_to_overlay(command, &overlay.state, overlay.memory_bytes());
+        OverlayWrite::Done(admitted.map(|()| overlay.write(command, unix_ms(), observers)))
     }
 
     /// The limits of the state hold for its fork. An ending takes memory there, too.
@@ -278,7 +283,7 @@ impl Completion for ProvisionalFallback {
 
     fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {
         if let Some(member) = self.member.upgrade() {
-            member.write_to_overlay(&self.command);
+            member.end_in_overlay(&self.command);
         }
     }
 }

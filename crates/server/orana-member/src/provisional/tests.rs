@@ -1,5 +1,8 @@
 //! The decisions about provisional registrations, without members and clocks.
 
+mod moving_clients;
+mod shared_leases;
+
 use orana_state::{
     ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
     RegistrationOwner, ServiceDirectory, State, Zxid,
@@ -7,7 +10,7 @@ use orana_state::{
 
 use super::RecentActions;
 use super::exchange::Cursor;
-use super::liveness::ReviewSituation;
+use super::liveness::{ReviewSituation, suspect_orders};
 use super::overlay::Overlay;
 
 const PERIOD_MS: i64 = 3000;
@@ -95,12 +98,9 @@ fn renew(overlay: &mut Overlay, port: u16, at: i64) {
 }
 
 fn review(overlay: &mut Overlay, now: i64, others_may_lead: bool) {
-    let situation = ReviewSituation {
-        now,
-        others_may_lead,
-        min_remaining_percent: 50,
-    };
-    overlay.review(situation, &[]);
+    let situation = ReviewSituation { now, others_may_lead };
+    overlay.review(&overlay.overdue_leases(situation), situation, &[]);
+    overlay.follow_orders(&suspect_orders(&overlay.state, 50), now, &[]);
 }
 
 fn listed(state: &State) -> Vec<String> {
@@ -218,6 +218,7 @@ fn a_silent_instance_expires_unless_it_may_have_moved() {
         assert_eq!(listed(&overlay.state), ["new:2", "old:1"]);
         review(&mut overlay, CUT + PERIOD_MS, others_may_lead);
         assert_eq!(listed(&overlay.state), expected);
+        overlay.forget_ended(CUT + 3_600_000);
         assert_eq!(overlay.change_bytes, 0);
     }
 }
@@ -226,6 +227,7 @@ fn a_silent_instance_expires_unless_it_may_have_moved() {
 fn a_pause_of_the_process_expires_nothing() {
     let mut overlay = Majority::default().cut_off();
     overlay.write(&register(1, "new"), CUT, &[]);
+    overlay.note_awake(CUT + 60_000);
     review(&mut overlay, CUT + 60_000, false);
     assert_eq!(listed(&overlay.state), ["new:1"]);
 }
@@ -239,17 +241,17 @@ fn members_of_a_minority_share_changes_and_renewals() {
     first.write(&deregister(1), CUT, &[]);
     let update = first.update_after(Cursor::default());
     let cursor = update.next;
-    assert!(second.receive_update(update, &[]));
+    assert!(second.receive_update(update, &majority.actions, &[]));
     assert_eq!(listed(&second.state), ["new:2"]);
 
     renew(&mut first, 2, CUT + 2000);
-    assert!(second.receive_update(first.update_after(cursor), &[]));
+    assert!(second.receive_update(first.update_after(cursor), &majority.actions, &[]));
     review(&mut second, CUT + 4000, false);
     assert_eq!(listed(&second.state), ["new:2"]);
 
     // An echo changes nothing.
     let before = first.last_number;
-    first.receive_update(second.update_after(Cursor::default()), &[]);
+    first.receive_update(second.update_after(Cursor::default()), &majority.actions, &[]);
     assert_eq!(first.last_number, before);
 }
 

@@ -14,7 +14,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::history::{History, SHARED_NODES, shared_path};
+use super::instance_port::{self, InstanceRequest, InstanceResponse};
 use super::linearizability::{NodeAction, NodeResponse};
+use super::listings::Listings;
 use super::locks::{self, Ping, SessionConnection};
 use super::system::random;
 use super::watches::WatchingClient;
@@ -36,6 +38,7 @@ pub(super) enum ClientRequest {
     /// A client that competes for the lock connects to this member.
     Connect(LeaseId, oneshot::Sender<Option<Arc<SessionConnection>>>),
     Ping(Ping, oneshot::Sender<bool>),
+    Instance(InstanceRequest, oneshot::Sender<InstanceResponse>),
     /// Makes another member the leader.
     Transfer,
     /// Removes the member at the first address. The one at the second address takes its place, if there is
@@ -51,6 +54,7 @@ pub(super) struct ClientAccess {
     ports: Mutex<Vec<Option<mpsc::UnboundedSender<ClientRequest>>>>,
     handles: Mutex<Vec<Option<MemberHandle>>>,
     pub(super) history: Mutex<History>,
+    pub(super) listings: Mutex<Listings>,
     /// Set when clients only renew the leases that they have.
     pub(super) is_ending: AtomicBool,
     /// The addresses of members that were removed.
@@ -83,6 +87,7 @@ impl ClientAccess {
             ports: Mutex::new((0..members).map(|_| None).collect()),
             handles: Mutex::new((0..members).map(|_| None).collect()),
             history: Mutex::default(),
+            listings: Mutex::default(),
             is_ending: AtomicBool::new(false),
             removed: Mutex::default(),
         }
@@ -93,6 +98,7 @@ impl ClientAccess {
         let (port, mut requests) = mpsc::unbounded_channel();
         self.ports.lock()[member] = Some(port);
         self.handles.lock()[member] = Some(handle.clone());
+        self.listings.lock().follow_process(member, &handle);
         let mut watching = WatchingClient::new(&handle);
         let serving = async {
             while let Some(request) = requests.recv().await {
@@ -143,6 +149,7 @@ impl ClientAccess {
     pub(super) fn disconnect(&self, member: usize) {
         self.ports.lock()[member] = None;
         self.handles.lock()[member] = None;
+        self.listings.lock().end_process(member);
     }
 
     /// The next member that accepts clients.
@@ -258,6 +265,9 @@ async fn execute(access: Arc<ClientAccess>, handle: MemberHandle, request: Clien
         }
         ClientRequest::Connect(lease, response) => _ = response.send(locks::connect(&handle, lease)),
         ClientRequest::Ping(ping, response) => _ = response.send(locks::answer(&access, &handle, &ping)),
+        ClientRequest::Instance(request, response) => {
+            _ = response.send(instance_port::answer(&access, &handle, request).await);
+        }
         ClientRequest::Transfer => {
             let members = handle.members().into_iter().map(|(member, _)| member);
             let followers: Vec<_> = members.filter(|member| member.role == MemberRole::Follower).collect();

@@ -4,9 +4,12 @@
 //! ```text
 //! World ─┬─▶ members   one runtime each, as if they were processes: they crash, freeze and restart
 //!        ├─▶ clients   write, read, watch and hold leases and locks at the members, and record the History
+//!        ├─▶ instances register, renew and end, also at members without a majority, and record their Promises
 //!        ├─▶ faults    crashes, power failures, pauses, cuts of the network, slow disks, lost disks
 //!        └─▶ operator  adds, removes, replaces and moves members, changes the leader
 //! ```
+//!
+//! The worlds of odd seeds have long outages and clients with leased instances.
 //!
 //! Each world has a process of its own, because tokio counts the runtimes of a process for its random
 //! numbers.
@@ -18,7 +21,10 @@
 mod clients;
 mod disk;
 mod history;
+mod instance_port;
+mod instances;
 mod linearizability;
+mod listings;
 mod locks;
 mod network;
 mod system;
@@ -51,14 +57,23 @@ pub(crate) enum Bug {
     DeposedRevocation,
     /// A member serves the holder of a lock although no majority confirms its lease.
     UnfencedLock,
+    /// A merge ignores what the same clients have done at the majority later.
+    BlindMerge,
+    /// A member drops its provisional registrations when the majority returns.
+    DroppedOverlay,
+    /// A merge grants a ZooKeeper session again that the majority has expired.
+    RevivedSession,
 }
 
 impl Bug {
-    const ALL: [Bug; 4] = [
+    const ALL: [Bug; 7] = [
         Bug::VolatileVote,
         Bug::EarlyAcknowledgement,
         Bug::DeposedRevocation,
         Bug::UnfencedLock,
+        Bug::BlindMerge,
+        Bug::DroppedOverlay,
+        Bug::RevivedSession,
     ];
 
     /// A seed whose world has shown the fault. A change of the product changes the worlds; then the search for
@@ -66,9 +81,12 @@ impl Bug {
     fn known_seed(self) -> u64 {
         match self {
             Bug::VolatileVote => 0,
-            Bug::EarlyAcknowledgement => 6,
-            Bug::DeposedRevocation => 28,
-            Bug::UnfencedLock => 63,
+            Bug::EarlyAcknowledgement => 2,
+            Bug::DeposedRevocation => 12,
+            Bug::UnfencedLock => 28,
+            Bug::BlindMerge => 1,
+            Bug::DroppedOverlay => 1,
+            Bug::RevivedSession => 1,
         }
     }
 }
@@ -200,7 +218,7 @@ fn one_world() {
         let is_logging = std::env::var_os(QUIET).is_none();
         let _logging = is_logging.then(|| tracing::subscriber::set_default(logger()));
         BUG.set(bug);
-        world::run()
+        world::run(seed % 2 == 1)
     });
     match running.join().expect("no panic") {
         Ok(digest) => eprintln!("{DIGEST}{digest}"),
@@ -225,7 +243,7 @@ fn a_cluster_keeps_its_promises_in_every_world() {
 
 #[test]
 fn a_seed_determines_its_history() {
-    let [first, again, other] = [4, 4, 5].map(|seed| run_world(seed, None));
+    let [first, again, other] = [5, 5, 4].map(|seed| run_world(seed, None));
     assert_eq!(first, again);
     assert_ne!(first, other);
 }

@@ -1,5 +1,7 @@
 //! Runs the processes of a world in turn, and lets faults happen.
 
+mod outages;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,8 +18,8 @@ use super::disk::{self, ProcessEnd};
 use super::network::{Network, SimulatedTransport};
 use super::system::{now, random, run_until_idle, sleep_until};
 use super::{MAX_DISK_DELAY, RUNNING_MEMBER};
-use super::{locks, log};
-use crate::{ClusterConfig, MemberConfig, MemberHandle};
+use super::{instances, locks, log};
+use crate::{ClusterConfig, MassExpiryConfig, MemberConfig, MemberHandle};
 
 /// Number of members that form the cluster. The others may join it.
 const FIRST_MEMBERS: usize = 3;
@@ -54,6 +56,8 @@ struct Member {
 enum Event {
     /// The next fault.
     Fault,
+    /// The next loss of a majority.
+    Outage,
     Start(usize),
     End(usize),
     /// The operator ends a member that was removed, and deletes its files.
@@ -78,6 +82,10 @@ struct World {
     removing: Option<usize>,
     /// The longest time between two faults, in milliseconds. Some faults only show if none follows soon.
     max_calm: u64,
+    /// Whether it has long outages, and clients with leased instances.
+    has_outages: bool,
+    /// The log entries between two snapshots.
+    snapshot_entries: u64,
 }
 
 impl Process {
@@ -99,8 +107,12 @@ impl Process {
 }
 
 /// Runs a world. Returns the first broken promise, or a digest of its history.
-pub(super) fn run() -> Result<String, String> {
-    let mut world = World::new();
+pub(super) fn run(has_outages: bool) -> Result<String, String> {
+    let mut world = World::new(has_outages);
+    if has_outages {
+        world.run_outages()?;
+        return world.check();
+    }
     world.schedule(Duration::from_millis(random(300..1_500)), Event::Fault);
     world.run_until(FAULTS_END)?;
     world.end_faults();
@@ -109,7 +121,7 @@ pub(super) fn run() -> Result<String, String> {
 }
 
 impl World {
-    fn new() -> World {
+    fn new(has_outages: bool) -> World {
         let memory = Path::new("/dev/shm");
         // All worlds draw the same names. A name that is taken would cost random numbers, and change the history.
         let prefix = format!("world-{:010}-", std::process::id());
@@ -121,8 +133,11 @@ impl World {
             builder.tempdir()
         };
         let directory = directory.expect("a directory");
+        // Only a larger cluster has minorities of several members.
+        let is_large = has_outages && random(0..3) == 0;
+        let first_members = if is_large { MAX_MEMBERS } else { FIRST_MEMBERS };
         let members = (0..MAX_MEMBERS).map(|member| Member {
-            is_wanted: member < FIRST_MEMBERS,
+            is_wanted: member < first_members,
             address: format!("member-{member}:7711"),
             directory: directory.path().join(member.to_string()),
             process: None,
@@ -141,9 +156,22 @@ impl World {
             has_lost_disk: false,
             removing: None,
             max_calm: [500, 1_500, 6_000][random(0..3) as usize],
+            has_outages,
+            // Without snapshots, a member that was cut off gets the commands that it has missed.
+            snapshot_entries: if has_outages && random(0..2) == 0 { 5_000 } else { 50 },
         };
         for client in 0..CLIENTS {
             let (runtime, access) = (&world.clients.runtime, &world.access);
+            if has_outages {
+                instances::spawn_clients(runtime, access, client);
+                // These worlds are long, and their subject is another one.
+                if client == 0 {
+                    runtime.spawn(clients::write_and_read(access.clone(), client));
+                } else {
+                    runtime.spawn(locks::compete(access.clone(), client));
+                }
+                continue;
+            }
             runtime.spawn(clients::write_and_read(access.clone(), client));
             runtime.spawn(clients::hold_leases(access.clone(), client));
             runtime.spawn(clients::hold_leases(access.clone(), client + 1));
@@ -168,8 +196,13 @@ impl World {
         let process = Process::new();
         let config = MemberConfig {
             tick: Duration::from_millis(400),
-            snapshot_log_entries: 50,
-            write_timeout: Duration::from_secs(2),
+            snapshot_log_entries: self.snapshot_entries,
+            // As with the default settings, a write outlasts the time in which a member notices an outage.
+            write_timeout: Duration::from_secs(if self.has_outages { 5 } else { 2 }),
+            mass_expiry: MassExpiryConfig {
+                hold: outages::MASS_EXPIRY_HOLD,
+                ..MassExpiryConfig::default()
+            },
             reap_interval: Duration::from_secs(1),
             ..MemberConfig::new(&member.directory)
         };
@@ -231,6 +264,7 @@ impl World {
     fn run_until(&mut self, end: Duration) -> Result<(), String> {
         while now() < end {
             self.run_processes();
+            self.access.listings.lock().check_members()?;
             if let Some(promise) = self.access.history.lock().failure() {
                 return Err(promise);
             }
@@ -281,6 +315,7 @@ impl World {
                 self.cause_fault();
                 self.schedule(Duration::from_millis(random(10..self.max_calm)), Event::Fault);
             }
+            Event::Outage => self.cause_outage(),
             Event::Start(member) => self.start(member),
             Event::End(member) => {
                 self.crash(member, ProcessEnd::Killed);
@@ -450,7 +485,7 @@ impl World {
     fn end_faults(&mut self) {
         self.discard_removed();
         for ((_, _), event) in std::mem::take(&mut self.events) {
-            if !matches!(event, Event::Fault) {
+            if !matches!(event, Event::Fault | Event::Outage) {
                 self.handle(event);
             }
         }
