@@ -18,6 +18,7 @@ mod patterns;
 pub mod places;
 mod policy;
 mod setup_secret;
+mod site_key;
 mod ticket;
 
 pub use account::{Account, AccountKind, Role, random_text};
@@ -28,4 +29,5 @@ pub use login::Credentials;
 pub use patterns::{AccessPatterns, matches_wildcards, subject_of_key};
 pub use policy::{AccessPolicy, AnonymousPolicy};
 pub use setup_secret::SetupSecret;
+pub use site_key::{SITE_KEY_PREFIX, site_key_of_token};
 pub use ticket::{ENDED_SESSIONS, SessionTicket, TicketKey};

@@ -197,7 +197,12 @@ impl AccessControl {
         }
     }
 
-    fn refuse_login(self: &Arc<Self>, origin: ClientOrigin, name: &str, denial: AccessDenied) -> AccessDenied {
+    pub(crate) fn refuse_login(
+        self: &Arc<Self>,
+        origin: ClientOrigin,
+        name: &str,
+        denial: AccessDenied,
+    ) -> AccessDenied {
         *self.failed_logins.lock().entry(origin.frontend).or_default() += 1;
         // An unknown name may be a password in the wrong field.
         let subject = if self.user(name).is_some() { name } else { "" };
@@ -227,11 +232,15 @@ impl AccessControl {
             .member
             .read(|state| Account::read(state, AccountKind::Token, name).filter(|token| token.is_current(state, now)));
         let mut token = token.filter(|token| is_same_secret(&token.hash, &sha256(text)))?;
+        self.note_token_use(&mut token, now);
+        Some(token)
+    }
+
+    pub(crate) fn note_token_use(&self, token: &mut Account, now: i64) {
         if token.used_at.is_none_or(|used| now - used > TOKEN_USE_PRECISION_MS) {
             token.used_at = Some(now);
             self.write_if_possible(Command::of_server(CommandAction::WriteRecord(token.save())));
         }
-        Some(token)
     }
 
     async fn check_password(

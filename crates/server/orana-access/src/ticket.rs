@@ -58,6 +58,10 @@ impl TicketKey {
         URL_SAFE_NO_PAD.encode(self.0.public_key())
     }
 
+    pub(crate) fn sign(&self, text: &str) -> String {
+        URL_SAFE_NO_PAD.encode(self.0.sign(text.as_bytes()))
+    }
+
     /// Starts a session of the account at the time `now`, and returns its ticket.
     pub fn issue(&self, account: &Account, now: i64) -> String {
         let mut ticket = SessionTicket {
@@ -67,9 +71,23 @@ impl TicketKey {
             expires_at: now,
             proof: String::new(),
         };
-        ticket.proof = URL_SAFE_NO_PAD.encode(self.0.sign(ticket.login().as_bytes()));
+        ticket.proof = self.sign(&ticket.login());
         ticket.extend(account, now)
     }
+}
+
+/// Whether the [`TicketKey`] of the account has signed the text.
+pub(crate) fn is_signature(account: &Account, text: &str, signature: &str) -> bool {
+    let key = account
+        .ticket_key
+        .as_ref()
+        .and_then(|key| URL_SAFE_NO_PAD.decode(key).ok());
+    let (Some(key), Ok(signature)) = (key, URL_SAFE_NO_PAD.decode(signature)) else {
+        return false;
+    };
+    UnparsedPublicKey::new(&ED25519, key)
+        .verify(text.as_bytes(), &signature)
+        .is_ok()
 }
 
 fn key(account: &Account) -> hmac::Key {
@@ -106,15 +124,7 @@ impl SessionTicket {
     }
 
     pub(crate) fn is_signed_by(&self, account: &Account) -> bool {
-        let key = account
-            .ticket_key
-            .as_ref()
-            .and_then(|key| URL_SAFE_NO_PAD.decode(key).ok());
-        key.zip(URL_SAFE_NO_PAD.decode(&self.proof).ok())
-            .is_some_and(|(key, proof)| {
-                let key = UnparsedPublicKey::new(&ED25519, key);
-                key.verify(self.login().as_bytes(), &proof).is_ok()
-            })
+        is_signature(account, &self.login(), &self.proof)
     }
 
     /// Stands for everything that [`SessionTicket::is_signed_by`] looks at.

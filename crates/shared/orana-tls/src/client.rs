@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::client::WantsClientCert;
-use rustls::pki_types::ServerName;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, ConfigBuilder, RootCertStore, StreamOwned};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -67,6 +68,23 @@ impl TlsClient {
             (None, None) => builder.with_no_client_auth(),
         };
         Ok(TlsClient(Arc::new(config)))
+    }
+
+    /// A client that trusts the authorities in a text in PEM format.
+    ///
+    /// # Errors
+    /// [`TlsError::Client`] if the text has no certificate, or an invalid one.
+    pub fn with_authorities(pem: &str) -> Result<TlsClient, TlsError> {
+        let mut authorities = RootCertStore::empty();
+        for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
+            let certificate = certificate.map_err(|error| TlsError::Client(format!("invalid PEM: {error}")))?;
+            let added = authorities.add(certificate);
+            added.map_err(|error| TlsError::Client(format!("invalid certificate: {error}")))?;
+        }
+        if authorities.is_empty() {
+            return Err(TlsError::Client("expected a certificate in PEM format".to_owned()));
+        }
+        Ok(TlsClient(Arc::new(trusting(authorities)?.with_no_client_auth())))
     }
 
     /// A client that trusts no server, for a library that needs a configuration even for plain text.

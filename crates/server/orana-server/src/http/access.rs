@@ -5,13 +5,19 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, Method, Uri, header};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use orana_access::{AccessControl, AccessDenied, Caller, ClientOrigin, Credentials, Frontend};
+use orana_access::{AccessControl, AccessDenied, Caller, ClientOrigin, Credentials, Frontend, SITE_KEY_PREFIX};
+use orana_api::site_offer::SITE_KEY_PATHS;
 
 use super::PathAccess;
 use super::session_cookie::session_cookie;
 
 pub(crate) fn is_read(method: &Method) -> bool {
     method == Method::GET || method == Method::HEAD
+}
+
+/// The key of a link is valid for these requests only.
+fn is_of_site(method: &Method, path: &str) -> bool {
+    method == Method::POST && SITE_KEY_PATHS.contains(&path)
 }
 
 fn credentials(frontend: Frontend, uri: &Uri, headers: &HeaderMap) -> Option<Credentials> {
@@ -64,7 +70,13 @@ pub(super) async fn admit(
     let frontend = origin.frontend;
     let mut caller = None;
     if let Some(credentials) = credentials(frontend, uri, headers) {
-        match access.authenticate(origin, credentials).await {
+        let authenticated = match credentials {
+            Credentials::Bearer(key) if key.starts_with(SITE_KEY_PREFIX) && is_of_site(method, path) => {
+                access.authenticate_site(origin, &key)
+            }
+            credentials => access.authenticate(origin, credentials).await,
+        };
+        match authenticated {
             Ok(known) => caller = Some(known),
             Err(denial) if required != PathAccess::Public => return Err(denial),
             // An old token must not prevent a new login.

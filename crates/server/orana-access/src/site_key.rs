@@ -1,0 +1,65 @@
+//! The key with which another site reads the offer of this one.
+//!
+//! A follower must keep its credentials in its state, and so in its backups. It therefore keeps no token, but a
+//! signature that it makes with the [`TicketKey`] of the token. The signature does not lead back to the token, ends
+//! with it, and is valid only for the paths that sites use. This site has only the public half of the key.
+
+use std::io;
+use std::sync::Arc;
+
+use orana_member::unix_ms;
+
+use crate::account::{Account, AccountKind, Role, TOKEN_PREFIX};
+use crate::caller::{AccessDenied, Caller, ClientOrigin};
+use crate::control::AccessControl;
+use crate::ticket::{TicketKey, is_signature};
+
+/// The beginning of each key.
+pub const SITE_KEY_PREFIX: &str = "site.";
+/// No ticket signs this text.
+const SIGNED_TEXT: &str = "offer for another site";
+
+/// The key that a follower keeps instead of a token of the other site.
+///
+/// # Errors
+/// If the text is no token.
+pub fn site_key_of_token(token: &str) -> io::Result<String> {
+    let parts = token.strip_prefix(TOKEN_PREFIX).and_then(|rest| rest.rsplit_once('_'));
+    let Some((name, _)) = parts.filter(|_| token.bytes().all(|byte| byte.is_ascii_graphic())) else {
+        return Err(io::Error::other(format!(
+            "expected a token of the other site, which starts with `{TOKEN_PREFIX}`"
+        )));
+    };
+    let signature = TicketKey::of_token(token)?.sign(SIGNED_TEXT);
+    Ok(format!("{SITE_KEY_PREFIX}{name}.{signature}"))
+}
+
+impl AccessControl {
+    /// Checks the key of a link. The caller has the patterns of the token, and at most the role `viewer`. Only a
+    /// refusal is audited, because a follower asks without a pause.
+    ///
+    /// # Errors
+    /// If the key belongs to no valid token, or has come without TLS.
+    pub fn authenticate_site(self: &Arc<Self>, origin: ClientOrigin, key: &str) -> Result<Caller, AccessDenied> {
+        if !self.policy.accepts_secrets(origin) {
+            return Err(self.refuse_login(origin, "", AccessDenied::PlainText(origin.frontend)));
+        }
+        let token = self.token_of_site_key(key);
+        let token = token.ok_or_else(|| self.refuse_login(origin, "", AccessDenied::WrongCredentials))?;
+        let role = token.role.min(Role::Viewer);
+        Ok(Caller::new(self.clone(), origin, Some(role), Some(token)))
+    }
+
+    fn token_of_site_key(&self, key: &str) -> Option<Account> {
+        let (name, signature) = key.strip_prefix(SITE_KEY_PREFIX)?.rsplit_once('.')?;
+        let now = unix_ms();
+        let mut token = self.member.read(|state| {
+            Account::read(state, AccountKind::Token, name).filter(|token| token.is_current(state, now))
+        })?;
+        if !is_signature(&token, SIGNED_TEXT, signature) {
+            return None;
+        }
+        self.note_token_use(&mut token, now);
+        Some(token)
+    }
+}
