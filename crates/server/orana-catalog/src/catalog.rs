@@ -9,11 +9,11 @@ use orana_member::{MemberHandle, MemberQueryHandler};
 use orana_state::{Command, CommandAction, CommandEffect, RefusalReason, Zxid};
 use tokio::sync::watch;
 
-use crate::CatalogError;
 use crate::feed::ChangeFeed;
 use crate::index::{DirectoryIndex, ListCache};
 use crate::service::ServiceCache;
 use crate::subscriber::{self, ListReads, SubscriberSource};
+use crate::{CatalogError, Listing};
 
 /// Maximum number of attempts of a write if other clients change the same record.
 pub(crate) const MAX_ATTEMPTS: usize = 16;
@@ -47,6 +47,7 @@ pub struct Catalog {
     pub(crate) lists: ListCache,
     pub(crate) services: Mutex<ServiceCache>,
     pub(crate) sources: Mutex<Vec<Weak<dyn SubscriberSource>>>,
+    changes: watch::Sender<()>,
     /// The HTTP clients that follow lists.
     pub list_reads: ListReads,
     fork_changes: watch::Sender<()>,
@@ -77,6 +78,7 @@ impl Catalog {
             lists: ListCache::new(config.list_cache_bytes),
             services: Mutex::default(),
             sources: Mutex::default(),
+            changes: watch::Sender::new(()),
             list_reads: ListReads::default(),
             fork_changes: watch::Sender::new(()),
             member,
@@ -103,6 +105,17 @@ impl Catalog {
         self.fork_changes.subscribe()
     }
 
+    /// Signals each change of a service. [`Catalog::generation`] has grown by then.
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
+    /// The present listings of all directories, in no order. The caller of this function checks the patterns of its
+    /// clients. Blocks.
+    pub fn listings(&self) -> Vec<Arc<Listing>> {
+        self.index.listings(|_| true)
+    }
+
     /// Tells subscribers and listeners of changes, checks persistent instances, and removes what has outlived
     /// its use. Runs until the server stops.
     pub async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
@@ -123,6 +136,7 @@ impl Catalog {
             self.feed.has_marks.notified().await;
             // This call also wakes the subscribers of the changed directories.
             let previous = std::mem::replace(&mut replacements, self.replacements());
+            self.changes.send_replace(());
             if previous != replacements || self.member.is_provisional() {
                 self.fork_changes.send_replace(());
             }

@@ -25,6 +25,7 @@ mod maintenance;
 mod namespace;
 mod record;
 mod service;
+mod site_copy;
 mod site_link;
 mod subscriber;
 mod upgrade;
@@ -32,8 +33,8 @@ mod upgrade;
 pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
     Access, Audience, Config, ConfigAttributes, ConfigClient, ConfigId, ConfigPlan, ConfigSubscription, ConfigWrite,
-    GrayRelease, HistoryEntry, MAX_CONFIG_BYTES, Publication, RecordedWrite, Release, StoredVersion, Version,
-    check_rights, history, latest_change, recorded_writes,
+    GrayRelease, HistoryEntry, MAX_CONFIG_BYTES, Publication, REVISION_KEY, RecordedWrite, Release, StoredVersion,
+    Version, check_rights, history, latest_change, offered_document, recorded_writes,
 };
 pub use error::{CatalogError, DamagedRecord};
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
@@ -47,6 +48,7 @@ pub use service::{
     ClusterSettings, Consumer, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector, Service,
     ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
 };
+pub use site_copy::{DirectoryOffer, OfferedEntry, check_copy_directory, make_site_copy, site_copy_name};
 pub use site_link::LinkRecord;
 pub use subscriber::clients::{
     ClientCollector, ClientReport, ClientScope, CollectedClient, FollowedEntry, FollowedSubject, MemberClients,

@@ -3,6 +3,7 @@
 //! ```text
 //!  site-links / NAME     what the administrator has set, as JSON
 //!  site-leases / NAME    the id of the lease that owns the copies
+//!  site-silences / NAME  the time of the last answer, while the other site does not answer
 //! ```
 
 use std::time::Duration;
@@ -14,6 +15,7 @@ use crate::{Catalog, DamagedRecord, record};
 
 const LINK_AREA: &str = "site-links";
 const LEASE_AREA: &str = "site-leases";
+const SILENCE_AREA: &str = "site-silences";
 
 /// A site that this one follows. It has no `Debug`, because it contains a key.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -45,6 +47,11 @@ impl LinkRecord {
         let mut names: Vec<String> = state.record_names(&[LINK_AREA]).map(str::to_owned).collect();
         names.sort();
         names
+    }
+
+    /// The command that has last changed a link; `None` if there is no such link.
+    pub fn version(state: &State, name: &str) -> Option<Zxid> {
+        state.record(&[LINK_AREA, name]).map(|record| record.changed)
     }
 
     /// Reads one link.
@@ -82,6 +89,28 @@ impl LinkRecord {
     /// The write that stores the lease of a site, or forgets it.
     pub fn set_lease(name: &str, lease: Option<LeaseId>) -> RecordWrite {
         RecordWrite::new(&[LEASE_AREA, name], lease.map(|lease| lease.0.to_string().into()))
+    }
+
+    /// The last answer of a site that has stopped to answer, in milliseconds since 1970.
+    pub fn silent_since(state: &State, name: &str) -> Option<i64> {
+        str::from_utf8(state.record(&[SILENCE_AREA, name])?.data)
+            .ok()?
+            .parse()
+            .ok()
+    }
+
+    /// The write that sets [`LinkRecord::silent_since`].
+    pub fn set_silent_since(name: &str, time: Option<i64>) -> RecordWrite {
+        RecordWrite::new(&[SILENCE_AREA, name], time.map(|time| time.to_string().into()))
+    }
+
+    /// The removed links of which a lease or a time is left. A name can appear twice.
+    pub fn removed_names(state: &State) -> Vec<String> {
+        let names = state
+            .record_names(&[LEASE_AREA])
+            .chain(state.record_names(&[SILENCE_AREA]));
+        let removed = names.filter(|name| LinkRecord::version(state, name).is_none());
+        removed.map(str::to_owned).collect()
     }
 
     /// The site whose copies a lease owns.

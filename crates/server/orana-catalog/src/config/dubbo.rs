@@ -14,7 +14,7 @@ use super::id::MAPPING_GROUP;
 use super::{Config, ConfigId};
 
 /// Clients choose the names.
-const MAX_MAPPED_APPLICATIONS: usize = 1000;
+pub(super) const MAX_MAPPED_APPLICATIONS: usize = 1000;
 
 /// The applications that the interface in a directory of providers is mapped to.
 pub(crate) fn mapped_applications(state: &State, providers: &ServiceDirectory) -> Vec<String> {

@@ -53,7 +53,7 @@ pub struct Listing {
     /// Whether a registration has no lease, so that the instance may need health checks.
     pub(crate) has_persistent: bool,
     /// Of an interface: the applications that Dubbo 3 maps it to.
-    pub(crate) mapped_applications: Vec<String>,
+    pub mapped_applications: Vec<String>,
     /// Of an application: what its instances provide, once an interface has needed it.
     pub(crate) providers: OnceLock<Vec<ApplicationProvider>>,
 }

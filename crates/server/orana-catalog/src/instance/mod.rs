@@ -20,9 +20,11 @@ use smallvec::SmallVec;
 pub use health::{Health, StartPhase, SwitchCause, UnhealthyCause, health};
 pub use listed::{ListReader, ListedEntry, listed};
 pub use register::NewRegistration;
+pub(crate) use register::check_metadata_size;
 pub use registration::{EntryRole, Registration};
 pub(crate) use registration::{ProcessFacts, to_service_instance};
 pub use setting::SettingChange;
+pub(crate) use tree_node::omit_url_metadata;
 pub use tree_node::{copied_node_details, full_record, read_tree_node, session_tree_data, tree_data};
 
 /// The weight of an instance whose client names none.

@@ -163,7 +163,7 @@ impl Catalog {
 }
 
 /// Every subscriber of a service gets the metadata of all its instances.
-pub(super) fn check_metadata_size(
+pub(crate) fn check_metadata_size(
     directory: &str,
     metadata: &BTreeMap<String, String>,
     other_bytes: usize,

@@ -173,7 +173,7 @@ fn metadata_of_url(url: &ServiceUrl) -> Option<BTreeMap<String, String>> {
 }
 
 /// Leaves out the metadata that the URL in `name` has already. They are most of the memory of a provider.
-pub(super) fn omit_url_metadata(name: &str, record: &mut InstanceRecord) {
+pub(crate) fn omit_url_metadata(name: &str, record: &mut InstanceRecord) {
     let Some(of_url) = ServiceUrl::from_node_name(name)
         .ok()
         .and_then(|url| metadata_of_url(&url))

@@ -1,0 +1,357 @@
+//! Decides what a site offers, and makes the copies of what another site offers. The other site is not trusted: it
+//! can register providers, and nothing else.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use orana_access::places::MAX_DIRECTORY_BYTES;
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceUrl};
+use orana_state::setting::InstanceSetting;
+use orana_state::site::{SITE_KEY, SiteCopy};
+use orana_state::{ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, ServiceDirectory, path};
+
+use crate::instance::{check_metadata_size, omit_url_metadata};
+use crate::{DEFAULT_CLUSTER, EntryRole, Health, Instance, Listing, Registration, ServiceId, health};
+
+/// The metadata, or the parameter of a URL, with which Spring Cloud and Dubbo name a zone.
+const ZONE_KEY: &str = "zone";
+const MAX_NAMESPACE_BYTES: usize = 256;
+const MAX_HOST_BYTES: usize = 255;
+/// With these protocols, a URL changes or empties the list of a Dubbo consumer.
+const RULE_PROTOCOLS: [&str; 7] = [
+    "override",
+    "absent",
+    "route",
+    "condition",
+    "script",
+    "consumer",
+    "empty",
+];
+/// Below a root of Dubbo, these directories contain configurations.
+const CONFIG_DIRECTORIES: [&str; 3] = ["config", "mapping", "metadata"];
+
+/// A registration that other sites may copy. It shares its name and data with the state.
+#[derive(Clone, Debug)]
+pub struct OfferedEntry {
+    address: InstanceAddress<'static>,
+    registration: Registration,
+    setting: Option<Arc<InstanceSetting>>,
+}
+
+/// What a site offers of one directory.
+#[derive(Debug, Default)]
+pub struct DirectoryOffer {
+    /// Two of them can have the same name.
+    pub entries: Vec<OfferedEntry>,
+    /// The providers that are protected, or in a directory that cannot have copies.
+    pub skipped: usize,
+}
+
+impl OfferedEntry {
+    /// Its id, or its encoded URL.
+    pub fn name(&self) -> Cow<'_, str> {
+        self.registration.id()
+    }
+
+    /// The clients that can call it.
+    pub fn kind(&self) -> InstanceKind {
+        self.registration.kind
+    }
+
+    /// Its facts with the setting. The metadata of a provider lack what its URL says.
+    pub fn record(&self) -> InstanceRecord {
+        let mut record = self.registration.record(&self.address);
+        if let Some(setting) = &self.setting {
+            setting.apply_to(&mut record);
+        }
+        if self.kind() == InstanceKind::DubboProvider {
+            omit_url_metadata(&self.name(), &mut record);
+        }
+        record
+    }
+}
+
+/// Entries of two listings of one directory are equal if their copies are. Nothing is decoded.
+impl PartialEq for OfferedEntry {
+    fn eq(&self, other: &OfferedEntry) -> bool {
+        self.registration.version == other.registration.version && self.setting == other.setting
+    }
+}
+
+impl DirectoryOffer {
+    /// The providers that were registered at this site and take calls. If none of a service does, those that
+    /// consumers here still have.
+    pub fn of(listing: &Listing) -> DirectoryOffer {
+        let mut offer = DirectoryOffer::default();
+        let is_copyable = check_copy_directory(&listing.directory).is_ok();
+        for group in listing.groups.iter().filter(|group| group.role == EntryRole::Provider) {
+            let mut listed = Vec::new();
+            for instance in group.instances.iter() {
+                for (registration, health) in listed_registrations(instance) {
+                    if registration.is_protected || !is_copyable {
+                        offer.skipped += 1;
+                    } else {
+                        listed.push((instance, registration, health.takes_calls()));
+                    }
+                }
+            }
+            for kind in [
+                InstanceKind::Plain,
+                InstanceKind::DubboApplication,
+                InstanceKind::DubboProvider,
+            ] {
+                let of_kind = listed.iter().filter(|(_, registration, _)| registration.kind == kind);
+                let has_live = of_kind.clone().any(|(.., takes_calls)| *takes_calls);
+                let offered = of_kind.filter(|(.., takes_calls)| *takes_calls || !has_live);
+                offer
+                    .entries
+                    .extend(offered.map(|(instance, registration, _)| OfferedEntry {
+                        address: instance.address.clone(),
+                        registration: (*registration).clone(),
+                        setting: instance.setting.clone(),
+                    }));
+            }
+        }
+        offer
+    }
+}
+
+/// The local registrations of an instance that consumers have. An application needs only its best one of each kind,
+/// but one port of a provider can have a URL for each protocol.
+fn listed_registrations(instance: &Instance) -> impl Iterator<Item = (&Registration, Health)> {
+    let all = instance.registrations.iter();
+    let local = all.filter(|registration| registration.protocol != Some(ClientProtocol::Site));
+    local.clone().filter_map(move |registration| {
+        let is_rival =
+            |other: &&Registration| other.kind == registration.kind && other.is_protected == registration.is_protected;
+        let is_needed = registration.kind == InstanceKind::DubboProvider
+            || instance
+                .best_of(local.clone().filter(is_rival))
+                .is_some_and(|best| std::ptr::eq(best, registration));
+        let health = health(instance, registration, i64::MAX);
+        (is_needed && health.is_listed()).then_some((registration, health))
+    })
+}
+
+/// Checks that a directory is that of an application, or of the providers of an interface.
+///
+/// # Errors
+/// Why it cannot have copies.
+pub fn check_copy_directory(directory: &ServiceDirectory) -> Result<(), &'static str> {
+    let namespace = ServiceId::namespace_of(directory);
+    if directory.namespace.len() > MAX_NAMESPACE_BYTES || !path::is_valid_name(namespace) || namespace.contains('@') {
+        return Err("its namespace is invalid");
+    }
+    if directory.path.len() > MAX_DIRECTORY_BYTES || !path::is_valid(&directory.path) {
+        return Err("its path is invalid");
+    }
+    let is_service = match tree::category_of_directory(&directory.path) {
+        Some(category) => {
+            let is_reserved = |name: &str| CONFIG_DIRECTORIES.contains(&name) || Category::from_name(name).is_some();
+            let mut below_root = path::parent(&directory.path).split('/').skip(2);
+            category == Category::Providers
+                && !directory.path.starts_with("/zookeeper/")
+                && !below_root.any(is_reserved)
+        }
+        None => {
+            let id = ServiceId::of_directory(directory, None);
+            id.is_reachable_by_name() && dubbo_category(&id).is_none_or(|category| category == Category::Providers)
+        }
+    };
+    if is_service {
+        Ok(())
+    } else {
+        Err("it is no directory of providers")
+    }
+}
+
+/// Dubbo's consumers follow Nacos services such as `configurators:INTERFACE::`, and read their instances as URLs.
+fn dubbo_category(id: &ServiceId) -> Option<Category> {
+    Category::from_name(id.name.split_once(':')?.0)
+}
+
+/// The name of the copy of the instance that `site` offers as `name`. It differs from local names, and from those of
+/// other sites.
+///
+/// # Errors
+/// Why no provider can have this name.
+pub fn site_copy_name(site: &str, directory: &ServiceDirectory, name: &str) -> Result<String, String> {
+    let copied = if tree::category_of_directory(&directory.path).is_some() {
+        let url = ServiceUrl::from_node_name(name).map_err(|error| format!("its name is no valid URL: {error}"))?;
+        let is_callable = url.protocol().is_some_and(|protocol| !is_rule_protocol(protocol));
+        if !is_callable || url.host().is_none() || url.category() != Some(Category::Providers) {
+            return Err("its URL is no provider".to_owned());
+        }
+        if url.parameters().count() + 2 > ServiceUrl::MAX_PARAMETERS {
+            return Err("its URL has too many parameters".to_owned());
+        }
+        let copy = url.edit().set(SITE_KEY, site).set_if_absent(ZONE_KEY, site);
+        copy.build().to_node_name()
+    } else {
+        format!("{name}@{site}")
+    };
+    if name.is_empty() || !path::is_valid_name(&copied) {
+        return Err("its name is invalid".to_owned());
+    }
+    Ok(copied)
+}
+
+fn is_rule_protocol(protocol: &str) -> bool {
+    RULE_PROTOCOLS
+        .iter()
+        .any(|rule| rule.eq_ignore_ascii_case(protocol.trim()))
+}
+
+/// The copy of an instance that `site` offers. `name` comes from [`site_copy_name`], and the directory has passed
+/// [`check_copy_directory`].
+///
+/// # Errors
+/// Why the instance is refused.
+pub fn make_site_copy(
+    site: &str,
+    directory: &ServiceDirectory,
+    name: &str,
+    is_dubbo_application: bool,
+    mut record: InstanceRecord,
+) -> Result<SiteCopy, String> {
+    let is_host = |host: &str| !host.contains(|letter: char| letter.is_control() || letter.is_whitespace());
+    if !(1..=MAX_HOST_BYTES).contains(&record.host.len()) || !is_host(&record.host) {
+        return Err("its host is invalid".to_owned());
+    }
+    if !record.weight.is_finite() || record.weight < 0.0 {
+        return Err("its weight is invalid".to_owned());
+    }
+    let kind = match tree::category_of_directory(&directory.path) {
+        Some(_) => InstanceKind::DubboProvider,
+        None if is_dubbo_application => InstanceKind::DubboApplication,
+        None => InstanceKind::Plain,
+    };
+    let is_provider = kind == InstanceKind::DubboProvider;
+    if is_provider || dubbo_category(&ServiceId::of_directory(directory, None)).is_some() {
+        // A Dubbo consumer of Nacos makes its URL of the metadata.
+        let (protocol, category) = (record.metadata.get("protocol"), record.metadata.get("category"));
+        if protocol.is_some_and(|protocol| is_rule_protocol(protocol))
+            || category.is_some_and(|category| category != Category::Providers.name())
+        {
+            return Err("its metadata describe no provider".to_owned());
+        }
+    }
+    let own_zone = record
+        .zone
+        .take()
+        .filter(|zone| zone != DEFAULT_CLUSTER && !zone.is_empty());
+    let zone = own_zone.or_else(|| record.metadata.get(ZONE_KEY).cloned());
+    let zone = zone.unwrap_or_else(|| site.to_owned());
+    if is_provider {
+        record.metadata.remove(SITE_KEY);
+    } else {
+        record.metadata.insert(SITE_KEY.to_owned(), site.to_owned());
+        record
+            .metadata
+            .entry(ZONE_KEY.to_owned())
+            .or_insert_with(|| zone.clone());
+    }
+    record.has_url_metadata = is_provider;
+    let other_bytes = name.len() + zone.len() + record.details.as_ref().map_or(0, String::len);
+    record.zone = Some(zone);
+    check_metadata_size(&directory.path, &record.metadata, other_bytes).map_err(|error| error.to_string())?;
+    Ok(SiteCopy {
+        name: name.into(),
+        kind,
+        record: record.encode(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use orana_core::percent;
+
+    use super::*;
+
+    fn public(path: &str) -> ServiceDirectory {
+        ServiceDirectory::new("public", path)
+    }
+
+    fn record(metadata: &[(&str, &str)]) -> InstanceRecord {
+        let pairs = metadata
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+        InstanceRecord::new("10.0.0.1", 80, BTreeMap::from_iter(pairs))
+    }
+
+    #[test]
+    fn only_directories_of_providers_can_have_copies() {
+        for path in [
+            "/services/shop",
+            "/G/shop",
+            "/dubbo/a.B/providers",
+            "/one/two/a.B/providers",
+        ] {
+            assert_eq!(check_copy_directory(&public(path)), Ok(()), "{path}");
+        }
+        for path in [
+            "",
+            "/",
+            "/services",
+            "/services/../dubbo",
+            "/services/shop/below",
+            "/services/configurators:a.B::",
+            "/dubbo/config",
+            "/dubbo/config/dubbo",
+            "/dubbo/config/dubbo/providers",
+            "/dubbo/mapping/providers",
+            "/dubbo/a.B",
+            "/dubbo/a.B/routers",
+            "/dubbo/a.B/routers/providers",
+            "/dubbo/a.B/consumers",
+            "/zookeeper/quota",
+            "/zookeeper/quota/providers",
+        ] {
+            assert!(check_copy_directory(&public(path)).is_err(), "{path}");
+        }
+        for namespace in ["", "a/b", "a@b"] {
+            assert!(check_copy_directory(&ServiceDirectory::new(namespace, "/services/shop")).is_err());
+        }
+    }
+
+    #[test]
+    fn a_url_names_its_site_and_is_never_a_rule() {
+        let directory = public("/dubbo/a.B/providers");
+        let name = |url: &str| site_copy_name("west", &directory, &percent::encode(url));
+        let copy = ServiceUrl::from_node_name(&name("tri://10.0.0.1:80/a.B?orana.site=east").unwrap()).unwrap();
+        assert_eq!(copy.parameter(SITE_KEY), Some("west"));
+        assert_eq!(copy.parameter("zone"), Some("west"));
+        for url in [
+            "override://0.0.0.0/a.B?disabled=true",
+            "empty://0.0.0.0/a.B",
+            "dubbo://10.0.0.1:80/a.B?category=routers",
+            "nonsense",
+        ] {
+            assert!(name(url).is_err(), "{url}");
+        }
+        for metadata in [("category", "configurators"), ("protocol", "override")] {
+            assert!(make_site_copy("west", &directory, "name", false, record(&[metadata])).is_err());
+        }
+    }
+
+    #[test]
+    fn the_site_is_the_zone_of_a_copy_without_one() {
+        for (cluster, in_metadata, expected_cluster, expected_zone) in [
+            (None, None, "west", "west"),
+            (Some("DEFAULT"), None, "west", "west"),
+            (Some("rack"), None, "rack", "rack"),
+            (Some("DEFAULT"), Some("west-a"), "west-a", "west-a"),
+        ] {
+            let mut original = record(&Vec::from_iter(in_metadata.map(|zone| ("zone", zone))));
+            original.zone = cluster.map(str::to_owned);
+            let copy = make_site_copy("west", &public("/services/shop"), "1@west", false, original).unwrap();
+            let copied = InstanceRecord::decode(&copy.record).unwrap();
+            assert_eq!(copied.zone.as_deref(), Some(expected_cluster));
+            assert_eq!(copied.metadata["zone"], expected_zone);
+            assert_eq!(copied.metadata[SITE_KEY], "west");
+        }
+    }
+}
