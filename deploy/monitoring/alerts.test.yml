@@ -192,6 +192,19 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="OranaCertificateExpires", severity="warning", job="orana", instance="a", certificate="member"}'}
 
+  # A short cut is silent, and a change of leader does not end the alert.
+  - name: OranaSiteLinkDown
+    interval: 1m
+    input_series:
+      - {series: 'orana_site_link_up{job="orana", instance="a", site="west"}', values: 1 0 1 1 0 0 stale}
+      - {series: 'orana_site_link_up{job="orana", instance="b", site="west"}', values: _ _ _ _ _ _ 0 0 0}
+    promql_expr_test:
+      - {eval_time: 3m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 7m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaSiteLinkDown", severity="warning", job="orana", site="west"}'}
+
   # A failure that the next attempt mends is silent.
   - name: OranaBackupFails
     interval: 1m

@@ -118,6 +118,15 @@ groups:
           summary: 'The certificate "{{ $labels.certificate }}" of {{ $labels.instance }} expires within 30 days.'
           runbook: docs/operate/monitoring.md#oranacertificateexpires
 
+      # Only the leader has the metric, so the alert must not depend on the member.
+      - alert: OranaSiteLinkDown
+        expr: max by (cluster, namespace, job, site) (orana_site_link_up) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The link to the site {{ $labels.site }} is down.'
+          runbook: docs/operate/monitoring.md#oranasitelinkdown
+
       - alert: OranaBackupFails
         expr: orana_scheduled_backup_failed == 1
         for: 15m

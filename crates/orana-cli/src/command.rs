@@ -30,6 +30,8 @@ mod rule;
 mod server;
 mod services;
 mod shell;
+mod site_policy;
+mod sites;
 mod status;
 mod suspects;
 mod tree;
@@ -140,6 +142,8 @@ commands! {
         Status(status::StatusCommand),
         /// List the members of a cluster, or change them
         Cluster(cluster::ClusterCommand),
+        /// List the other sites that this one follows, or change the links to them
+        Sites(sites::SitesCommand),
         /// Save the state of a running server in a file
         Backup(backup::BackupCommand),
         /// Create a data directory from a backup

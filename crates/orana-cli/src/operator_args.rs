@@ -44,6 +44,11 @@ impl OperatorArgs {
         self.json
     }
 
+    /// For a command that gives some of these arguments another meaning, before its first request.
+    pub(crate) fn server_mut(&mut self) -> &mut ServerArgs {
+        &mut self.server
+    }
+
     /// A client for requests that are no [`Endpoint`]. Use it within [`OperatorArgs::wait`].
     pub(crate) fn api(&self) -> Result<ApiClient, CommandError> {
         self.server.api(ANSWER_TIMEOUT)

@@ -139,6 +139,18 @@ impl ServerArgs {
         self.server = Some(server);
     }
 
+    /// Takes the `--token` of the command line, which belongs to another server. This one keeps `ORANA_TOKEN`.
+    pub(crate) fn take_given_token(&mut self) -> Option<String> {
+        let own = std::env::var("ORANA_TOKEN").ok();
+        let given = std::mem::replace(&mut self.token, own.clone());
+        given.filter(|given| Some(given) != own.as_ref())
+    }
+
+    /// Takes the `--ca` of the command line, which belongs to another server.
+    pub(crate) fn take_authority(&mut self) -> Option<PathBuf> {
+        self.tls.take_authority()
+    }
+
     /// The server with its TLS and its account. May ask for a password.
     pub(crate) fn target(&self) -> Result<&ServerTarget, CommandError> {
         if let Some(target) = self.target.get() {

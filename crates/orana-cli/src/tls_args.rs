@@ -38,6 +38,11 @@ impl TlsArgs {
         self.tls || self.ca.is_some() || self.certificate.is_some() || self.key.is_some()
     }
 
+    /// Takes `--ca`, so that it no longer counts for this server.
+    pub(crate) fn take_authority(&mut self) -> Option<PathBuf> {
+        self.ca.take()
+    }
+
     /// The files of the command line.
     pub(crate) fn files(&self) -> TlsClientFiles {
         TlsClientFiles {

@@ -80,6 +80,10 @@ fn served_metrics(scenario: &TestScenario) -> Result<Vec<MetricFamily>> {
             help: help.to_owned(),
             ..MetricFamily::default()
         };
+        // The metrics of sites have no sample without a link.
+        if kind == "gauge" {
+            family.sample_names.insert(name.to_owned());
+        }
         for sample in lines.filter(|line| !line.starts_with('#')) {
             family.add_sample(sample)?;
         }

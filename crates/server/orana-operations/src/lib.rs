@@ -33,6 +33,7 @@ mod provisional;
 mod search_words;
 mod self_check;
 mod server_problems;
+mod sites;
 mod suspects;
 mod tree;
 

@@ -24,6 +24,8 @@ pub(crate) enum MemberQuery {
     Journal(JournalQuery),
     Series(SeriesQuery),
     Load,
+    /// Only the leader answers with a row.
+    SiteLinks,
     /// Only the member with this id answers with a row.
     History(String),
 }
@@ -40,6 +42,7 @@ impl MemberQueryHandler for Operations {
         let rows = match serde_json::from_slice(question).map_err(|error| error.to_string())? {
             MemberQuery::Journal(query) => serde_json::to_vec(&self.journal.search(&query)),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
+            MemberQuery::SiteLinks => serde_json::to_vec(self.link_statuses().as_slice()),
             MemberQuery::Load => serde_json::to_vec(&[self.load()]),
             MemberQuery::History(member) => {
                 let is_asked = self.member.status().member.to_string() == member;

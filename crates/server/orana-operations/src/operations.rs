@@ -21,6 +21,7 @@ use crate::metric_history::{FrontendReport, SampleRing};
 use crate::monitor::SeriesStore;
 use crate::paging::PageSelector;
 use crate::server_problems::ProblemStarts;
+use crate::sites::SiteLinks;
 use crate::{OperationError, OperationResult, members, shorten};
 
 /// How often the journal is asked whether it has enough to write.
@@ -69,6 +70,7 @@ pub struct Operations {
     pub(crate) frontend_load: FrontendLoad,
     pub(crate) samples: SampleRing,
     pub(crate) problem_starts: ProblemStarts,
+    pub(crate) sites: SiteLinks,
     pub(crate) journal: Arc<InstanceJournal>,
     pub(crate) statistics: SeriesStore,
     pub(crate) drains: DrainObservations,
@@ -90,6 +92,7 @@ impl Operations {
             member: catalog.member().clone(),
             samples: SampleRing::default(),
             problem_starts: ProblemStarts::default(),
+            sites: SiteLinks::default(),
             journal: Arc::new(journal),
             statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
@@ -112,6 +115,7 @@ impl Operations {
         tokio::select! {
             () = self.write_journal() => {}
             () = self.expire() => {}
+            () = self.follow_sites() => {}
             () = self.sample_metrics() => {}
             () = self.watch_members() => {}
             () = self.stopped() => {}

@@ -188,6 +188,17 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
                 "Replace its files. The member uses the new ones without a restart."
             ),
         ),
+        OpenProblemKind::SiteLinkDown => (
+            message!(
+                "check-site-link",
+                "The link to this site is down: {reason}.",
+                reason = problem.reason.as_ref()?
+            ),
+            message!(
+                "advice-site-link",
+                "`orana sites` shows how long its instances stay. `orana sites add` changes the link."
+            ),
+        ),
         OpenProblemKind::BackupFailed => (
             message!(
                 "check-backup-failed",

@@ -95,7 +95,9 @@ fn find_problems(members: &[CentreMember], no_majority: Option<OpenProblem>, now
 impl Operations {
     /// The problems of members and cluster, the most urgent one first.
     pub(crate) async fn server_problems(self: &Arc<Self>, caller: &Caller) -> Vec<OpenProblem> {
-        let mut problems = self.problems_of(&self.describe_members().await);
+        let (members, of_links) = tokio::join!(self.describe_members(), Box::pin(self.link_problems(caller)));
+        let mut problems = self.problems_of(&members);
+        problems.extend(of_links);
         if !caller.is_guest() && !self.access.has_administrator() {
             problems.push(OpenProblem::new(OpenProblemKind::NoAdministrator, &self.own_name()));
         }

@@ -147,3 +147,7 @@ changes-did-create-config = <b>{ $user }</b> created { $subject }
 message-undo-already-undone = This change is already undone.
 changes-unknown-receivers = It is not known who will receive this
 changes-did-import-stats = <b>{ $user }</b> imported counters, versions and times from <code>{ $subject }</code>
+changes-did-add-site = <b>{ $user }</b> made this site follow { $subject }
+changes-did-change-site = <b>{ $user }</b> changed the link to the site { $subject }
+changes-did-remove-site = <b>{ $user }</b> removed the link to the site { $subject }
+changes-did-copy-metadata = <b>{ $user }</b> copied { $subject } from another site

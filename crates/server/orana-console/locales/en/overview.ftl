@@ -161,3 +161,6 @@ search-kind-rule = Rules
 problem-backup-failed = The scheduled backup failed
 problem-cause-backup-failed = The earlier backups stay. The reason: { $reason }.
 problem-action-backup-failed = Open the cluster
+problem-site-link-down = The link to this site is down
+problem-cause-site-link-down = Changes of its instances do not arrive. The reason: { $reason }.
+problem-action-site-link-down = Open the cluster

@@ -129,3 +129,7 @@ changes-did-create-config = <b>{ $user }</b> 创建了 { $subject }
 message-undo-already-undone = 此变更已被撤销。
 changes-unknown-receivers = 无法确定哪些客户端会收到
 changes-did-import-stats = <b>{ $user }</b> 从 <code>{ $subject }</code> 导入了序号计数、版本号和时间
+changes-did-add-site = <b>{ $user }</b> 让本站点跟随 { $subject }
+changes-did-change-site = <b>{ $user }</b> 修改了与站点 { $subject } 的连接
+changes-did-remove-site = <b>{ $user }</b> 移除了与站点 { $subject } 的连接
+changes-did-copy-metadata = <b>{ $user }</b> 从其他站点复制了 { $subject }

@@ -143,3 +143,6 @@ search-kind-rule = 规则
 problem-backup-failed = 定时备份失败
 problem-cause-backup-failed = 之前的备份仍然保留。原因：{ $reason }。
 problem-action-backup-failed = 查看集群
+problem-site-link-down = 与该站点的连接已中断
+problem-cause-site-link-down = 该站点的实例变更无法同步到本站点。原因：{ $reason }。
+problem-action-site-link-down = 查看集群

@@ -144,13 +144,16 @@ impl Frontends {
                 let for_metrics = self.connected.clone();
                 let catalog = self.instances.catalog.clone();
                 let access = self.access.clone();
+                let operations = self.operations.clone();
                 let of_api = api::routes(ApiParts {
                     operations: self.operations.clone(),
                     instances: self.instances.clone(),
                     guard: site.guard.clone(),
                     prefix: site.prefix.clone(),
                     status: Arc::new(move || status::read(&for_status)),
-                    metrics: Arc::new(move || metrics::render(&for_metrics, &catalog, &access)),
+                    metrics: Arc::new(move || {
+                        metrics::render(&for_metrics, &catalog, &access, &operations.followed_links())
+                    }),
                 });
                 of_api
                     .merge(self.connected.nacos.routes(&self.operations))

@@ -3,10 +3,12 @@
 
 mod families;
 mod labelled;
+mod sites;
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use orana_access::AccessControl;
+use orana_api::sites::SiteLink;
 use orana_catalog::Catalog;
 use orana_member::MemberHandle;
 use orana_member::panic_policy::PANICKED_REQUESTS;
@@ -20,7 +22,12 @@ use crate::admission::{Admission, PortKind};
 use crate::frontend::dubbo;
 
 /// Blocks, because it counts all instances and clients.
-pub(super) fn render(server: &ConnectedFrontends, catalog: &Catalog, access: &AccessControl) -> String {
+pub(super) fn render(
+    server: &ConnectedFrontends,
+    catalog: &Catalog,
+    access: &AccessControl,
+    links: &[SiteLink],
+) -> String {
     let member = &server.member;
     let status = member.status();
     let census = member.state_stats();
@@ -132,6 +139,7 @@ pub(super) fn render(server: &ConnectedFrontends, catalog: &Catalog, access: &Ac
     page.add_frontends(server, access);
     page.add_clients(catalog);
     page.add_inventory(catalog);
+    page.add_sites(links);
     page.add_writes(member);
     page.add_upkeep(server);
     if let Some(bytes) = resident_bytes() {

@@ -57,11 +57,11 @@ pub(super) fn add_process(registry: &mut Registry) {
 }
 
 impl MetricEntry<'_> {
-    fn metric(self, name: &str, metric: impl Metric) {
+    pub(super) fn metric(self, name: &str, metric: impl Metric) {
         self.page.register(name, self.help, metric);
     }
 
-    fn in_seconds(self, name: &str, metric: impl Metric) {
+    pub(super) fn in_seconds(self, name: &str, metric: impl Metric) {
         self.page.register_with_unit(name, self.help, Unit::Seconds, metric);
     }
 

@@ -22,6 +22,7 @@ mod open_streams;
 mod operator;
 mod routing;
 mod shared_lease;
+mod sites;
 
 use std::sync::Arc;
 
@@ -108,7 +109,7 @@ fn answer_when_down(path: &str, reason: &str) -> Response {
 /// The routes of a running server.
 pub(crate) fn routes(parts: ApiParts) -> Router {
     let member = parts.instances.catalog.member().clone();
-    let administrators = RouteAccess::AdminOrServerUser(parts.guard);
+    let administrators = RouteAccess::AdminOrServerUser(parts.guard.clone());
     let backups = backup::BackupSource::new(member.clone());
     let mut api = ApiRouter::new().add(&parts.status, route(Viewer, status)).add_handlers(
         &backups,
@@ -118,6 +119,7 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
     api = cluster::add_routes(api, &member, &administrators);
     api = api.add(&member, route(administrators.clone(), imported_stats::import_stats));
     api = operator::add_routes(api, &parts.operations);
+    api = sites::add_routes(api, &parts.operations, &parts.guard);
     api = api.add_handlers(
         &parts.operations,
         RouteAccess::ViewerButNoGuest,

@@ -1,0 +1,191 @@
+//! `orana sites`: the links to other sites.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use orana_api::TimeSpan;
+use orana_api::sites::{AddSite, ListSites, RemoveSite, SiteLink};
+
+use super::site_policy::SitePolicyCommand;
+use crate::failure::{CommandError, FailureKind};
+use crate::grammar::parse_duration;
+use crate::operator_args::OperatorArgs;
+use crate::print;
+use crate::table_cell::{Time, row};
+
+#[derive(Args)]
+pub(crate) struct SitesCommand {
+    #[command(subcommand)]
+    action: Option<SitesAction>,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+#[derive(Subcommand)]
+enum SitesAction {
+    /// Follow another site, or change the link to it
+    ///
+    /// --token and --ca belong to the other site here. The account and the authority of this site come from the
+    /// context that `orana login` has saved, or from --user, ORANA_TOKEN and SSL_CERT_FILE.
+    #[command(mut_arg("token", |token| token
+        .help("A token of the other site with the role viewer. The link stores only a key that reads its instances")
+        .help_heading(None::<&str>)
+        .env(None::<&str>)))]
+    #[command(mut_arg("ca", |ca| ca
+        .help("File with the authority of the other site [default: the authorities of the system of each member]")
+        .help_heading(None::<&str>)))]
+    Add(Box<AddArgs>),
+    /// Stop following a site, and remove its instances from all lists
+    Remove {
+        /// The name of the other site
+        name: String,
+        /// Reason for the audit log
+        #[arg(long)]
+        reason: Option<String>,
+    },
+    /// Show or choose when the clients of a service get the instances of other sites
+    Policy(SitePolicyCommand),
+}
+
+#[derive(Args)]
+struct AddArgs {
+    /// The name of the other site, as in its setting `site`
+    name: String,
+    /// The HTTP port of each of its members, or of a load balancer, such as https://west:7710
+    #[arg(long, required = true, value_delimiter = ',', value_name = "URL,…")]
+    url: Vec<String>,
+    /// File with the token of the other site
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
+    /// Copy only this namespace; can be repeated [default: all]
+    #[arg(short = 'n', long, value_delimiter = ',', value_name = "NAMESPACE")]
+    namespace: Vec<String>,
+    /// Copy only the applications and interfaces that match, such as 'shop*'; can be repeated [default: all]
+    #[arg(long, value_delimiter = ',', value_name = "PATTERN")]
+    service: Vec<String>,
+    /// How long the copies stay after the last answer of the other site [default: 10m]
+    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
+    keep: Option<Duration>,
+    /// Copy no more instances than this [default: 200000]
+    #[arg(long, value_name = "N")]
+    max_instances: Option<usize>,
+    /// Allow http:// for another machine. Everybody on the way can then read and change the instances
+    #[arg(long)]
+    allow_plain_link: bool,
+    /// Reason for the audit log
+    #[arg(long)]
+    reason: Option<String>,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+impl SitesCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let client = &self.client;
+        match self.action {
+            None => list(client),
+            Some(SitesAction::Add(arguments)) => add(*arguments),
+            Some(SitesAction::Remove { name, reason }) => {
+                let link = client.send(&RemoveSite { name, reason })?;
+                let summary = format!("this site no longer follows `{}`; its copies are removed", link.name);
+                client.report(&link, &summary)
+            }
+            Some(SitesAction::Policy(policy)) => policy.run(client),
+        }
+    }
+}
+
+fn read_text(file: &Path) -> Result<String, CommandError> {
+    let unreadable = |error| format!("cannot read `{}`: {error}", file.display());
+    std::fs::read_to_string(file).map_err(|error| CommandError::new(FailureKind::Usage, unreadable(error)))
+}
+
+fn add(mut arguments: AddArgs) -> Result<(), CommandError> {
+    let server = arguments.client.server_mut();
+    let authority = server.take_authority();
+    let token = match (server.take_given_token(), &arguments.token_file) {
+        (Some(_), Some(_)) => {
+            let message = "--token and --token-file both name the token of the other site; leave out one of them";
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
+        (None, Some(file)) => Some(read_text(file)?),
+        (token, None) => token,
+    };
+    let added = arguments.client.send(&AddSite {
+        name: arguments.name,
+        urls: arguments.url,
+        token: token.map(|token| token.trim().to_owned()),
+        ca: authority.as_deref().map(read_text).transpose()?,
+        allow_plain: arguments.allow_plain_link,
+        namespaces: arguments.namespace,
+        services: arguments.service,
+        keep: arguments.keep.map(TimeSpan),
+        max_instances: arguments.max_instances,
+        reason: arguments.reason,
+    })?;
+    for warning in &added.warnings {
+        print::note(format_args!("warning: {warning}"));
+    }
+    let name = &added.link.name;
+    let summary = if added.replaced {
+        format!("the link to `{name}` is changed; `orana sites` shows its state")
+    } else {
+        format!("this site follows `{name}`; `orana sites` shows the state of the link")
+    };
+    arguments.client.report(&added, &summary)
+}
+
+fn list(client: &OperatorArgs) -> Result<(), CommandError> {
+    let list = client.send(&ListSites {})?;
+    if client.is_json() {
+        return print::json(&list);
+    }
+    let own = match &list.site {
+        Some(name) => format!("this site is `{name}`"),
+        None => "this site has no name (`orana server --site NAME` gives it one)".to_owned(),
+    };
+    if list.links.is_empty() {
+        return print::text(&format!("{own}, and follows no other site"));
+    }
+    print::text(&own)?;
+    let headings = [
+        "SITE",
+        "STATE",
+        "LAG",
+        "AGE",
+        "SERVICES",
+        "INSTANCES",
+        "SHOWN",
+        "SKIPPED",
+        "COPIES UNTIL",
+        "URL",
+    ];
+    client.print_rows(&list, headings, list.links.iter().map(link_row), None)?;
+    for link in &list.links {
+        for (what, names) in [("namespaces", &link.namespaces), ("services", &link.services)] {
+            if !names.is_empty() {
+                print::text(&format!("{}: only the {what} {}", link.name, names.join(", ")))?;
+            }
+        }
+        if let Some(error) = &link.error {
+            print::text(&format!("{}: {error}", link.name))?;
+        }
+    }
+    Ok(())
+}
+
+fn link_row(link: &SiteLink) -> [String; 10] {
+    row([
+        &link.name,
+        &link.state.to_string(),
+        &link.lag_ms.map(|millis| format!("{millis}ms")),
+        &link.age_ms.map(|millis| format!("{}s", millis / 1000)),
+        &link.service_count,
+        &link.instance_count,
+        &link.shown_count,
+        &link.skipped_count,
+        &link.copies_end_at.map(Time),
+        &link.urls,
+    ])
+}

@@ -1,0 +1,191 @@
+//! Writes the pages of another site into the state, and keeps count of the copies.
+
+use std::collections::HashSet;
+use std::hash::RandomState;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use orana_api::site_offer::OfferedDirectory;
+use orana_catalog::{Author, CatalogError, ConfigPlan, LinkRecord};
+use orana_member::MemberError;
+use orana_state::{Command, CommandAction, LeaseId, RefusalReason, State};
+
+use super::connection::LinkFailure;
+use super::copy_plan::{ApplicationDescription, CopyPlan, CopyPlanner, CopyTally, PlannedWrite, Shortfall, place};
+use super::settings::link_filter;
+use crate::Operations;
+use crate::operations::audit_note;
+
+/// Local applications can add themselves to a mapping at the same time.
+const MAX_DESCRIPTION_ATTEMPTS: usize = 16;
+
+/// One pass over the offer of a site: all its instances, and then their changes. After an error, the state may differ
+/// from the count, so the follower starts a new pass.
+pub(super) struct SiteCopier {
+    operations: Arc<Operations>,
+    planner: Arc<CopyPlanner>,
+    tally: CopyTally,
+    /// The keys of the copies that the other site has named in this pass, until it has named all.
+    confirmed: Option<HashSet<u64>>,
+    pub(super) shortfall: Shortfall,
+}
+
+impl SiteCopier {
+    /// The next page must be the first one of the offer.
+    pub(super) async fn start(
+        operations: &Arc<Operations>,
+        link: &LinkRecord,
+        lease: LeaseId,
+    ) -> Result<SiteCopier, LinkFailure> {
+        let mut copier = SiteCopier {
+            operations: operations.clone(),
+            planner: Arc::new(CopyPlanner {
+                site: link.name.clone(),
+                lease,
+                filter: link_filter(&link.namespaces, &link.services).map_err(LinkFailure::refused)?,
+                max_instances: link.max_instances,
+                hasher: RandomState::new(),
+            }),
+            tally: CopyTally::default(),
+            confirmed: Some(HashSet::new()),
+            shortfall: Shortfall::default(),
+        };
+        copier.tally = copier.with_state(|planner, state| planner.tally(state)).await?;
+        Ok(copier)
+    }
+
+    pub(super) fn lease(&self) -> LeaseId {
+        self.planner.lease
+    }
+
+    /// Whether the state has the copies that this pass has written. A command of an earlier leader can arrive late.
+    pub(super) async fn matches_state(&self) -> Result<bool, LinkFailure> {
+        Ok(self.with_state(|planner, state| planner.tally(state)).await? == self.tally)
+    }
+
+    /// Writes one page. `has_more` tells whether another one is ready.
+    pub(super) async fn copy(&mut self, directories: Vec<OfferedDirectory>, has_more: bool) -> Result<(), LinkFailure> {
+        if !directories.is_empty() {
+            let count = self.tally.count;
+            // The rest of the state is for local clients.
+            let has_room = !self.operations.member.state_usage().is_nearly_full();
+            let plan = self.with_state(move |planner, state| planner.plan_page(state, directories, count, has_room));
+            let plan = plan.await?.map_err(|reason| {
+                LinkFailure::refused(format!("`{}` sends an invalid offer: {reason}", self.planner.site))
+            })?;
+            self.execute(plan).await?;
+        }
+        if !has_more && let Some(confirmed) = self.confirmed.take() {
+            let sweep = self.with_state(move |planner, state| planner.plan_sweep(state, &confirmed));
+            let sweep = sweep.await?;
+            self.execute(sweep).await?;
+        }
+        Ok(())
+    }
+
+    async fn with_state<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&CopyPlanner, &State) -> T + Send + 'static,
+    ) -> Result<T, LinkFailure> {
+        let planner = self.planner.clone();
+        let work = move |operations: &Operations| Ok(work(&planner, &operations.member.clone_state()));
+        self.operations.blocking(work).await.map_err(LinkFailure::local)
+    }
+
+    async fn execute(&mut self, plan: CopyPlan) -> Result<(), LinkFailure> {
+        self.shortfall.add(plan.shortfall);
+        if let Some(confirmed) = &mut self.confirmed {
+            confirmed.extend(plan.unchanged);
+        }
+        for description in plan.descriptions {
+            let application = place(&description.directory);
+            match self.describe_application(Arc::new(description)).await? {
+                Ok(()) => {}
+                Err(CatalogError::Unavailable(error)) if !is_full(&error) => return Err(LinkFailure::local(error)),
+                Err(error) => {
+                    let reason = format!("the mapping and the metadata of {application} are not copied: {error}");
+                    self.shortfall.add(Shortfall::new(0, reason));
+                }
+            }
+        }
+        let member = self.operations.member.clone();
+        member.wait_for_capacity().await;
+        let propose = |planned: &PlannedWrite| {
+            let action = CommandAction::WriteSiteCopies(Box::new(planned.write.clone()));
+            member.propose(Command::of_server(action))
+        };
+        let proposals: Vec<_> = plan.writes.iter().map(propose).collect();
+        let outcomes = join_all(proposals).await;
+        for (planned, outcome) in plan.writes.into_iter().zip(outcomes) {
+            self.note_outcome(planned, outcome.map(|outcome| outcome.result.map(drop)))?;
+        }
+        Ok(())
+    }
+
+    fn note_outcome(
+        &mut self,
+        planned: PlannedWrite,
+        outcome: Result<Result<(), RefusalReason>, MemberError>,
+    ) -> Result<(), LinkFailure> {
+        let count = planned.write.copies.len();
+        let not_copied = |cause: &str| {
+            let service = place(&planned.write.directory);
+            format!("the instances of {service} are not copied: {cause}")
+        };
+        match outcome {
+            Ok(Ok(())) => {
+                self.tally.add(planned.added);
+                self.tally.subtract(planned.dropped);
+                match &mut self.confirmed {
+                    Some(confirmed) if count > 0 => confirmed.extend(planned.keys),
+                    Some(confirmed) => planned.keys.iter().for_each(|key| _ = confirmed.remove(key)),
+                    None => {}
+                }
+            }
+            Ok(Err(RefusalReason::NoAuth)) => {
+                let reason = not_copied("an access list of this site protects the directory");
+                self.shortfall.add(Shortfall::new(count, reason));
+            }
+            Ok(Err(refusal)) if refusal != RefusalReason::LeaseGone && count > 0 => {
+                self.shortfall
+                    .add(Shortfall::new(count, not_copied(&refusal.to_string())));
+            }
+            Ok(Err(refusal)) => return Err(LinkFailure::local(refusal)),
+            Err(error) if is_full(&error) => {
+                self.shortfall
+                    .add(Shortfall::over_limit(count, not_copied(&error.to_string())));
+            }
+            Err(error) => return Err(LinkFailure::local(error)),
+        }
+        Ok(())
+    }
+
+    /// The inner error concerns only this application.
+    async fn describe_application(
+        &self,
+        description: Arc<ApplicationDescription>,
+    ) -> Result<Result<(), CatalogError>, LinkFailure> {
+        let path = description.directory.path.clone();
+        let reason = format!("the site `{}` offers this application", self.planner.site);
+        for _ in 0..MAX_DESCRIPTION_ATTEMPTS {
+            let wanted = description.clone();
+            let plan = self.with_state(move |_, state| {
+                ConfigPlan::for_site_copies(state, &wanted.directory, &wanted.interfaces, &wanted.documents)
+            });
+            let plan = match plan.await? {
+                Ok(plan) if !plan.is_empty() => plan,
+                unwritten => return Ok(unwritten.map(drop)),
+            };
+            let note = audit_note("copy metadata", &path, Some(&reason));
+            match self.operations.catalog.commit(Author::Server, note, plan).await {
+                Err(CatalogError::Replaced(_)) => {}
+                committed => return Ok(committed.map(drop)),
+            }
+        }
+        Ok(Err(CatalogError::Contested(path.to_string())))
+    }
+}
+
+fn is_full(error: &MemberError) -> bool {
+    matches!(error, MemberError::StateFull { .. } | MemberError::QuotaExceeded { .. })
+}

@@ -1,0 +1,322 @@
+//! Decides which commands make the copies of a link equal to a page of the other site. A copy that is right already
+//! causes none.
+
+use std::collections::{BTreeMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
+
+use orana_access::AccessPatterns;
+use orana_api::site_offer::{OfferedDirectory, OfferedInstance};
+use orana_catalog::{check_copy_directory, make_site_copy, site_copy_name};
+use orana_state::site::{CopyWrite, SiteCopy};
+use orana_state::{InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State};
+
+/// Keeps the time short for which one command delays local writes.
+const MAX_COPIES_OF_COMMAND: usize = 256;
+
+/// Makes the plans of one link.
+#[derive(Clone)]
+pub(super) struct CopyPlanner {
+    pub(super) site: String,
+    pub(super) lease: LeaseId,
+    pub(super) filter: AccessPatterns,
+    pub(super) max_instances: usize,
+    pub(super) hasher: RandomState,
+}
+
+/// Stands for a set of copies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct CopyTally {
+    pub(super) count: usize,
+    checksum: u64,
+}
+
+/// One command, with its effect on the copies.
+pub(super) struct PlannedWrite {
+    pub(super) write: CopyWrite,
+    /// The keys of the copies that it writes or removes.
+    pub(super) keys: Vec<u64>,
+    pub(super) added: CopyTally,
+    pub(super) dropped: CopyTally,
+}
+
+/// What Dubbo 3 needs before the instances of an application.
+pub(super) struct ApplicationDescription {
+    pub(super) directory: ServiceDirectory,
+    pub(super) interfaces: Vec<String>,
+    pub(super) documents: BTreeMap<String, String>,
+}
+
+/// What a link has not copied.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Shortfall {
+    /// The number of instances.
+    pub(super) count: usize,
+    pub(super) reason: Option<String>,
+    /// Whether the other site has more than this one takes.
+    pub(super) is_over_limit: bool,
+}
+
+/// The plan for one page.
+#[derive(Default)]
+pub(super) struct CopyPlan {
+    pub(super) descriptions: Vec<ApplicationDescription>,
+    /// In each directory, the new copies come before the removals.
+    pub(super) writes: Vec<PlannedWrite>,
+    /// The keys of the copies that are right already.
+    pub(super) unchanged: Vec<u64>,
+    pub(super) shortfall: Shortfall,
+}
+
+/// What a page wants of one copy, and what the state has.
+#[derive(Default)]
+struct CopyChange {
+    wanted: Option<SiteCopy>,
+    present: Option<CopyTally>,
+}
+
+impl CopyTally {
+    pub(super) fn add(&mut self, other: CopyTally) {
+        self.count += other.count;
+        self.checksum ^= other.checksum;
+    }
+
+    pub(super) fn subtract(&mut self, other: CopyTally) {
+        self.count = self.count.saturating_sub(other.count);
+        self.checksum ^= other.checksum;
+    }
+}
+
+impl Shortfall {
+    pub(super) fn new(count: usize, reason: String) -> Shortfall {
+        Shortfall {
+            count,
+            reason: Some(reason),
+            is_over_limit: false,
+        }
+    }
+
+    pub(super) fn over_limit(count: usize, reason: String) -> Shortfall {
+        Shortfall {
+            is_over_limit: true,
+            ..Shortfall::new(count, reason)
+        }
+    }
+
+    /// Keeps the first reason, unless the other one is a limit.
+    pub(super) fn add(&mut self, other: Shortfall) {
+        self.count = self.count.saturating_add(other.count);
+        if self.reason.is_none() || (other.is_over_limit && !self.is_over_limit) {
+            self.reason = other.reason;
+            self.is_over_limit = other.is_over_limit;
+        }
+    }
+}
+
+/// A directory in a message.
+pub(super) fn place(directory: &ServiceDirectory) -> String {
+    format!("`{}` in the namespace `{}`", directory.path, directory.namespace)
+}
+
+impl CopyPlanner {
+    /// Counts the copies that the state has.
+    pub(super) fn tally(&self, state: &State) -> CopyTally {
+        let mut tally = CopyTally::default();
+        for directory in state.directories_with_site_copies() {
+            for copy in self.stored(state, &directory) {
+                tally.add(self.tally_of(&copy.name, copy.kind, copy.record));
+            }
+        }
+        tally
+    }
+
+    /// Plans a page for a link that has `count` copies. Without `has_room`, the state takes no further ones.
+    ///
+    /// # Errors
+    /// Why the whole page is nonsense.
+    pub(super) fn plan_page(
+        &self,
+        state: &State,
+        directories: Vec<OfferedDirectory>,
+        mut count: usize,
+        has_room: bool,
+    ) -> Result<CopyPlan, String> {
+        let mut plan = CopyPlan::default();
+        let mut planned = HashSet::new();
+        for offered in directories {
+            let directory = ServiceDirectory::new(&offered.namespace, &offered.path);
+            check_copy_directory(&directory).map_err(|reason| format!("{}: {reason}", place(&directory)))?;
+            if !self.filter.permit_reading(&directory.namespace, &directory.path) {
+                return Err(format!("{}: the link does not include it", place(&directory)));
+            }
+            if !planned.insert(directory.clone()) {
+                return Err(format!("{}: it appears twice", place(&directory)));
+            }
+            let mut changes = self.changes(&directory, offered.instances, &offered.removed, &mut plan.shortfall);
+            for copy in self.stored(state, &directory) {
+                if let Some(change) = changes.get_mut(&*copy.name) {
+                    change.present = Some(self.tally_of(&copy.name, copy.kind, copy.record));
+                }
+            }
+            self.apply_limits(&mut changes, &mut count, has_room, &mut plan.shortfall);
+            let mut wanted = changes.values().filter_map(|change| change.wanted.as_ref());
+            if has_room && wanted.any(|copy| copy.kind == InstanceKind::DubboApplication) {
+                plan.descriptions.push(ApplicationDescription {
+                    directory: directory.clone(),
+                    interfaces: offered.interfaces,
+                    documents: offered.documents,
+                });
+            }
+            self.plan_changes(&directory, changes, &mut plan);
+        }
+        Ok(plan)
+    }
+
+    /// Plans the removal of the copies whose keys a complete read of the offer has not confirmed.
+    pub(super) fn plan_sweep(&self, state: &State, confirmed: &HashSet<u64>) -> CopyPlan {
+        let mut plan = CopyPlan::default();
+        for directory in state.directories_with_site_copies() {
+            let mut changes = BTreeMap::new();
+            for copy in self.stored(state, &directory) {
+                if !confirmed.contains(&self.key(&directory, &copy.name)) {
+                    let present = Some(self.tally_of(&copy.name, copy.kind, copy.record));
+                    changes.insert(copy.name.into_owned(), CopyChange { wanted: None, present });
+                }
+            }
+            self.plan_changes(&directory, changes, &mut plan);
+        }
+        plan
+    }
+
+    /// By the name of the copy. An instance that is refused loses its earlier copy.
+    fn changes(
+        &self,
+        directory: &ServiceDirectory,
+        instances: Vec<OfferedInstance>,
+        removed: &[String],
+        shortfall: &mut Shortfall,
+    ) -> BTreeMap<String, CopyChange> {
+        let mut changes = BTreeMap::new();
+        for name in removed {
+            // A name that cannot be copied has no copy.
+            if let Ok(name) = site_copy_name(&self.site, directory, name) {
+                changes.insert(name, CopyChange::default());
+            }
+        }
+        for instance in instances {
+            let record = InstanceRecord {
+                weight: instance.weight,
+                tls_port: instance.tls_port,
+                zone: instance.zone,
+                details: instance.details,
+                ..InstanceRecord::new(&instance.host, instance.port, instance.metadata)
+            };
+            let accepted = site_copy_name(&self.site, directory, &instance.name).and_then(|name| {
+                let copy = make_site_copy(&self.site, directory, &name, instance.dubbo_application, record);
+                changes.entry(name).or_default().wanted = copy.as_ref().ok().cloned();
+                copy
+            });
+            if let Err(reason) = accepted {
+                let reason = format!("an instance of {} is not copied: {reason}", place(directory));
+                shortfall.add(Shortfall::new(1, reason));
+            }
+        }
+        changes
+    }
+
+    /// Drops the new copies that do not fit. Changes and removals go on, so that the others stay right.
+    fn apply_limits(
+        &self,
+        changes: &mut BTreeMap<String, CopyChange>,
+        count: &mut usize,
+        has_room: bool,
+        shortfall: &mut Shortfall,
+    ) {
+        let is_removal = |change: &&CopyChange| change.wanted.is_none() && change.present.is_some();
+        *count = count.saturating_sub(changes.values().filter(is_removal).count());
+        for change in changes.values_mut() {
+            if change.wanted.is_none() || change.present.is_some() {
+                continue;
+            }
+            let reason = if !has_room {
+                "the state of this site is nearly full, so further instances are not copied; raise `max-state-bytes`, \
+                 or limit the link"
+                    .to_owned()
+            } else if *count >= self.max_instances {
+                format!(
+                    "`{}` offers more than {} instances, so the others are not copied; add the site again with a \
+                     higher `--max-instances`, or with `--namespace` or `--service`",
+                    self.site, self.max_instances
+                )
+            } else {
+                *count += 1;
+                continue;
+            };
+            change.wanted = None;
+            shortfall.add(Shortfall::over_limit(1, reason));
+        }
+    }
+
+    fn plan_changes(&self, directory: &ServiceDirectory, changes: BTreeMap<String, CopyChange>, plan: &mut CopyPlan) {
+        // Removals have their own commands, because a full state accepts those.
+        let mut writes = Vec::new();
+        let mut removals = Vec::new();
+        for (name, CopyChange { wanted, present }) in changes {
+            let key = self.key(directory, &name);
+            let added = wanted
+                .as_ref()
+                .map(|copy| self.tally_of(&name, copy.kind, &copy.record));
+            if added == present {
+                plan.unchanged.extend(present.and(Some(key)));
+                continue;
+            }
+            let commands = if wanted.is_some() { &mut writes } else { &mut removals };
+            let open = commands.pop_if(|last: &mut PlannedWrite| last.keys.len() < MAX_COPIES_OF_COMMAND);
+            let mut command = open.unwrap_or_else(|| self.empty_write(directory));
+            match wanted {
+                Some(copy) => command.write.copies.push(copy),
+                None => command.write.removed.push(name.into()),
+            }
+            command.keys.push(key);
+            command.added.add(added.unwrap_or_default());
+            command.dropped.add(present.unwrap_or_default());
+            commands.push(command);
+        }
+        plan.writes.extend(writes.into_iter().chain(removals));
+    }
+
+    fn empty_write(&self, directory: &ServiceDirectory) -> PlannedWrite {
+        PlannedWrite {
+            write: CopyWrite {
+                lease: self.lease,
+                directory: directory.clone(),
+                is_complete: false,
+                copies: Vec::new(),
+                removed: Vec::new(),
+            },
+            keys: Vec::new(),
+            added: CopyTally::default(),
+            dropped: CopyTally::default(),
+        }
+    }
+
+    fn stored<'s>(
+        &self,
+        state: &'s State,
+        directory: &ServiceDirectory,
+    ) -> impl Iterator<Item = RegistrationRef<'s>> + use<'s> {
+        let lease = Some(self.lease);
+        let all = state.site_copies(directory).map(|copy| copy.registration);
+        all.filter(move |copy| copy.lease == lease)
+    }
+
+    fn key(&self, directory: &ServiceDirectory, name: &str) -> u64 {
+        self.hasher.hash_one((directory, name))
+    }
+
+    fn tally_of(&self, name: &str, kind: InstanceKind, record: &[u8]) -> CopyTally {
+        CopyTally {
+            count: 1,
+            checksum: self.hasher.hash_one((name, kind, record)),
+        }
+    }
+}

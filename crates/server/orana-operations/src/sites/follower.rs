@@ -1,0 +1,309 @@
+//! Follows one other site. It runs at the leader, and no local write waits for it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_api::client::ApiClient;
+use orana_api::site_offer::OfferPage;
+use orana_api::sites::LinkState;
+use orana_catalog::LinkRecord;
+use orana_member::unix_ms;
+use orana_state::{State, Zxid};
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::connection::{LinkFailure, SiteConnection, printable};
+use super::copier::SiteCopier;
+use crate::Operations;
+
+/// The other site answers after this time if nothing changes.
+const MAX_WAIT: Duration = Duration::from_secs(2);
+/// A site that answers at once cannot keep this one busy.
+const MIN_ROUND: Duration = Duration::from_millis(10);
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(100);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// The other site audits each refusal.
+const MAX_DELAY_AFTER_REFUSAL: Duration = Duration::from_secs(15);
+/// Behind a load balancer, the next request may reach the member that knows the cursor.
+const MAX_CURSOR_ATTEMPTS: usize = 6;
+/// Instances that were not copied are tried again in a new pass. The pause doubles between these limits.
+const MIN_PASS_INTERVAL: Duration = Duration::from_secs(2);
+const MAX_PASS_INTERVAL: Duration = Duration::from_secs(600);
+const VERIFY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What the leader knows about a link. Other members ask for it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LinkStatus {
+    pub(super) name: String,
+    /// The version of the record of the link.
+    pub(super) version: i64,
+    pub(super) state: LinkState,
+    pub(super) lag_ms: Option<u64>,
+    pub(super) answered_at: Option<i64>,
+    pub(super) copies_end_at: Option<i64>,
+    pub(super) revision: Option<i64>,
+    pub(super) skipped: usize,
+    pub(super) error: Option<String>,
+}
+
+/// How far the copies of a link are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AppliedRevision {
+    /// The copies contain all commands of the other site up to this one.
+    pub(crate) remote: i64,
+    /// They have done so since this command of this site, at the latest.
+    pub(crate) local: Zxid,
+}
+
+/// What a follower publishes after each round.
+#[derive(Clone, Default)]
+pub(crate) struct LinkProgress {
+    pub(super) status: LinkStatus,
+    /// Sends the key of the link to the address that has answered last. `None` before the first answer.
+    pub(crate) client: Option<ApiClient>,
+    /// `None` until the first copy is complete.
+    pub(crate) applied: Option<AppliedRevision>,
+}
+
+/// Where the follower is in the offer.
+struct OfferPass {
+    copier: SiteCopier,
+    cursor: String,
+    /// The answers in a row of members that did not know the cursor.
+    misses: usize,
+    verified_at: Instant,
+    /// When a new pass tries the instances again that this one has not copied.
+    ends_at: Option<Instant>,
+}
+
+pub(super) struct SiteFollower {
+    operations: Arc<Operations>,
+    link: LinkRecord,
+    connection: SiteConnection,
+    progress: watch::Sender<LinkProgress>,
+    /// The number of the address in use.
+    address: usize,
+    pass: Option<OfferPass>,
+    pass_interval: Duration,
+    /// The copies stay for `keep` after this time, in milliseconds since 1970.
+    heard_at: i64,
+}
+
+impl SiteFollower {
+    pub(super) fn new(
+        operations: Arc<Operations>,
+        link: LinkRecord,
+        connection: SiteConnection,
+        progress: watch::Sender<LinkProgress>,
+    ) -> SiteFollower {
+        SiteFollower {
+            operations,
+            link,
+            connection,
+            progress,
+            address: 0,
+            pass: None,
+            pass_interval: MIN_PASS_INTERVAL,
+            heard_at: unix_ms(),
+        }
+    }
+
+    /// Runs until it is dropped.
+    pub(super) async fn run(mut self) {
+        // A new leader may not have applied the copies of the previous one yet.
+        while self.operations.member.catch_up().await.is_err() {
+            sleep(MIN_RETRY_DELAY).await;
+        }
+        let silent_since = (self.operations.member).read(|state| LinkRecord::silent_since(state, &self.link.name));
+        self.heard_at = silent_since.unwrap_or(self.heard_at);
+        self.progress
+            .send_modify(|progress| progress.status.answered_at = silent_since);
+        let mut failures = 0_usize;
+        let mut delay = MIN_RETRY_DELAY;
+        loop {
+            let started = Instant::now();
+            let Err(failure) = Box::pin(self.follow_page()).await else {
+                failures = 0;
+                delay = MIN_RETRY_DELAY;
+                sleep_until(started + MIN_ROUND).await;
+                continue;
+            };
+            self.address += 1;
+            failures += 1;
+            if !failures.is_multiple_of(self.link.urls.len()) {
+                continue;
+            }
+            let max_delay = match failure.state {
+                LinkState::Refused => MAX_DELAY_AFTER_REFUSAL,
+                _ => MAX_RETRY_DELAY,
+            };
+            Box::pin(self.note_failure(failure)).await;
+            sleep(delay.min(max_delay)).await;
+            delay = (delay * 2).min(max_delay);
+        }
+    }
+
+    async fn follow_page(&mut self) -> Result<(), LinkFailure> {
+        self.review_pass().await?;
+        let cursor = self.pass.as_ref().map(|pass| pass.cursor.clone());
+        // After a failure, the operator shall see at once that the link is back.
+        let is_current = self.progress.borrow().status.copies_end_at.is_none();
+        let wait = if is_current {
+            MAX_WAIT.min(self.link.keep / 4)
+        } else {
+            Duration::ZERO
+        };
+        let asked = Instant::now();
+        let mut page = self.connection.read(self.address, cursor, wait).await?;
+        let one_way = asked.elapsed().saturating_sub(Duration::from_millis(page.waited_ms)) / 2;
+        let arrived = Instant::now();
+        let Some(cursor) = page.cursor.take() else {
+            self.note_unknown_cursor();
+            return Ok(());
+        };
+        let mut pass = match self.pass.take() {
+            Some(pass) => OfferPass {
+                cursor,
+                misses: 0,
+                ..pass
+            },
+            None => self.start_pass(cursor).await?,
+        };
+        let directories = std::mem::take(&mut page.directories);
+        pass.copier.copy(directories, page.has_more).await?;
+        // Only now, because nonsense must not keep old copies alive.
+        let lease = self.operations.renew_link_lease(&self.link).await;
+        if lease.map_err(LinkFailure::local)? != pass.copier.lease() {
+            // The copies have expired in the meantime.
+            return Ok(());
+        }
+        self.heard_at = unix_ms();
+        let stored = self.operations.store_silence(&self.link.name, None).await;
+        stored.map_err(LinkFailure::local)?;
+        if !page.has_more {
+            self.note_success(&mut pass, &page, one_way + arrived.elapsed());
+        }
+        self.pass = Some(pass);
+        Ok(())
+    }
+
+    async fn start_pass(&self, cursor: String) -> Result<OfferPass, LinkFailure> {
+        let current = self.operations.member.read(|state| {
+            let lease = LinkRecord::lease(state, &self.link.name)?;
+            state.lease(lease).and(Some(lease))
+        });
+        let lease = match current {
+            Some(lease) => lease,
+            None => (self.operations.renew_link_lease(&self.link).await).map_err(LinkFailure::local)?,
+        };
+        Ok(OfferPass {
+            copier: SiteCopier::start(&self.operations, &self.link, lease).await?,
+            cursor,
+            misses: 0,
+            verified_at: Instant::now(),
+            ends_at: None,
+        })
+    }
+
+    /// Ends a pass whose copies are incomplete or gone.
+    async fn review_pass(&mut self) -> Result<(), LinkFailure> {
+        let Some(pass) = &mut self.pass else {
+            return Ok(());
+        };
+        let lease = pass.copier.lease();
+        let mut is_valid = self.operations.member.read(|state| state.lease(lease).is_some())
+            && pass.ends_at.is_none_or(|end| Instant::now() < end);
+        if is_valid && pass.verified_at.elapsed() >= VERIFY_INTERVAL {
+            pass.verified_at = Instant::now();
+            is_valid = pass.copier.matches_state().await?;
+        }
+        if !is_valid {
+            self.pass = None;
+        }
+        Ok(())
+    }
+
+    fn note_unknown_cursor(&mut self) {
+        if let Some(pass) = &mut self.pass {
+            pass.misses += 1;
+        }
+        self.pass.take_if(|pass| pass.misses >= MAX_CURSOR_ATTEMPTS);
+    }
+
+    fn note_success(&mut self, pass: &mut OfferPass, page: &OfferPage, lag: Duration) {
+        let shortfall = &pass.copier.shortfall;
+        if shortfall.reason.is_none() {
+            self.pass_interval = MIN_PASS_INTERVAL;
+        } else if pass.ends_at.is_none() {
+            pass.ends_at = Some(Instant::now() + self.pass_interval);
+            self.pass_interval = (self.pass_interval * 2).min(MAX_PASS_INTERVAL);
+        }
+        let state = if shortfall.is_over_limit {
+            LinkState::Refused
+        } else {
+            LinkState::Following
+        };
+        let error = shortfall.reason.as_ref().map(printable);
+        self.log_change(state, error.as_deref());
+        let applied = AppliedRevision {
+            remote: page.revision,
+            local: self.operations.member.read(State::zxid),
+        };
+        self.progress.send_modify(|progress| {
+            progress.client = Some(self.connection.client(self.address).clone());
+            progress.applied = Some(applied);
+            let status = &mut progress.status;
+            status.state = state;
+            status.error = error;
+            status.lag_ms = Some(lag.as_millis() as u64);
+            status.answered_at = Some(self.heard_at);
+            status.copies_end_at = None;
+            status.revision = Some(page.revision);
+            status.skipped = page.skipped.saturating_add(shortfall.count);
+        });
+    }
+
+    async fn note_failure(&self, failure: LinkFailure) {
+        let name = &self.link.name;
+        let copies_end_at = self.heard_at.saturating_add(self.link.keep.as_millis() as i64);
+        let mut written = self.operations.store_silence(name, Some(self.heard_at)).await;
+        // The lease alone would last longer after a change of leader, or in a mass expiry.
+        if unix_ms() >= copies_end_at
+            && self
+                .operations
+                .member
+                .read(|state| LinkRecord::lease(state, name).is_some())
+        {
+            tracing::warn!(
+                site = name,
+                "the copies of another site are removed, because it has not answered in time"
+            );
+            written = self.operations.end_link_lease(name).await;
+        }
+        if let Err(error) = written {
+            tracing::debug!(site = name, %error, "cannot record that another site does not answer; retrying");
+        }
+        self.log_change(failure.state, Some(&failure.reason));
+        self.progress.send_modify(|progress| {
+            let status = &mut progress.status;
+            status.state = failure.state;
+            status.error = Some(failure.reason);
+            status.lag_ms = None;
+            status.copies_end_at = Some(copies_end_at);
+        });
+    }
+
+    /// A text that only differs in its details is not logged again, so that the other site cannot fill the log.
+    fn log_change(&self, state: LinkState, error: Option<&str>) {
+        let before = &self.progress.borrow().status;
+        if before.state == state && before.error.is_some() == error.is_some() {
+            return;
+        }
+        let site = &self.link.name;
+        match error {
+            Some(reason) => tracing::warn!(site, %state, reason, "the link to another site has a problem"),
+            None => tracing::info!(site, "this site follows another one"),
+        }
+    }
+}

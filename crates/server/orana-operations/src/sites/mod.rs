@@ -1,0 +1,250 @@
+//! Links between sites. The leader of a site reads the offer of each site that it follows, and writes the instances
+//! into its own log as copies. The state decides when clients see them.
+//!
+//! ```text
+//!  west, any member                        east, the leader
+//!  catalog ─▶ offer_log.rs ─▶ offer.rs ─▶ connection.rs ─▶ follower.rs ─▶ copy_plan.rs ─▶ copier.rs ─▶ state
+//! ```
+
+mod connection;
+mod copier;
+mod copy_plan;
+mod follower;
+mod link_lease;
+mod offer;
+mod offer_log;
+mod settings;
+mod supervisor;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use orana_access::Caller;
+use orana_api::overview::{OpenProblem, OpenProblemKind};
+use orana_api::sites::{AddSite, AddedSite, LinkState, ListSites, RemoveSite, SiteLink, SiteList};
+use orana_api::{ProblemCode, TimeSpan};
+use orana_catalog::LinkRecord;
+use orana_member::unix_ms;
+use orana_state::{State, site};
+
+use self::connection::SiteConnection;
+use self::follower::LinkStatus;
+pub(crate) use self::settings::MAX_KEEP;
+pub(crate) use self::supervisor::SiteLinks;
+use crate::members::MemberQuery;
+use crate::operations::{audit_note, record_change};
+use crate::{OperationError, OperationResult, Operations};
+
+/// Each link has a task, connections and series of metrics.
+const MAX_LINKS: usize = 32;
+
+/// The links in the state. `statuses` is `None` if no leader has told them.
+fn describe_all(state: &State, statuses: Option<&[LinkStatus]>, now: i64) -> Vec<SiteLink> {
+    let names = LinkRecord::names(state).into_iter();
+    names.map(|name| describe(state, &name, statuses, now)).collect()
+}
+
+fn describe(state: &State, name: &str, statuses: Option<&[LinkStatus]>, now: i64) -> SiteLink {
+    let mut link = SiteLink {
+        name: name.to_owned(),
+        ..SiteLink::default()
+    };
+    if let Ok(Some(record)) = LinkRecord::read(state, name) {
+        link.urls = record.urls;
+        link.namespaces = record.namespaces;
+        link.services = record.services;
+        link.keep = TimeSpan(record.keep);
+        link.max_instances = record.max_instances;
+    }
+    count_copies(state, &mut link);
+    let version = LinkRecord::version(state, name).map(|version| version.0);
+    let mut known = statuses.into_iter().flatten();
+    match known.find(|status| status.name == name && Some(status.version) == version) {
+        Some(status) => {
+            link.state = status.state;
+            link.lag_ms = status.lag_ms;
+            link.answered_at = status.answered_at;
+            link.copies_end_at = status.copies_end_at.filter(|_| link.instance_count > 0);
+            link.revision = status.revision;
+            link.skipped_count = status.skipped;
+            link.error.clone_from(&status.error);
+        }
+        None if statuses.is_some() => {}
+        None => {
+            link.state = LinkState::Unknown;
+            link.answered_at = LinkRecord::silent_since(state, name);
+            link.error = Some("this site has no leader, so it follows no other site now".to_owned());
+        }
+    }
+    link.age_ms = link.answered_at.map(|time| u64::try_from(now - time).unwrap_or(0));
+    link
+}
+
+fn count_copies(state: &State, link: &mut SiteLink) {
+    let Some(lease) = LinkRecord::lease(state, &link.name) else {
+        return;
+    };
+    for directory in state.directories_with_site_copies() {
+        let before = link.instance_count;
+        for copy in state.site_copies(&directory) {
+            if copy.registration.lease == Some(lease) {
+                link.instance_count += 1;
+                link.shown_count += usize::from(copy.is_shown);
+            }
+        }
+        link.service_count += usize::from(link.instance_count > before);
+    }
+}
+
+/// Settings and errors can name services outside of the patterns of a caller.
+fn hide_details(link: &mut SiteLink, caller: &Caller) {
+    if caller.is_guest() || caller.patterns().is_some() {
+        link.urls.clear();
+        link.namespaces.clear();
+        link.services.clear();
+        if let Some(error) = &mut link.error {
+            "an account without patterns sees the reason".clone_into(error);
+        }
+    }
+}
+
+/// Tries all addresses of a link. Returns the warnings. One address that answers is enough, unless another refuses.
+async fn try_link(own_site: &str, link: &LinkRecord) -> OperationResult<Vec<String>> {
+    let connection = SiteConnection::new(own_site, link).map_err(|reason| OperationError::field("ca", reason))?;
+    let probes: Vec<_> = (0..link.urls.len()).map(|address| connection.probe(address)).collect();
+    let mut answer = None;
+    let mut warnings = Vec::new();
+    for outcome in join_all(probes).await {
+        match outcome {
+            Ok(page) => answer = Some(page),
+            Err(failure) if failure.state == LinkState::NoAnswer => warnings.push(failure.reason),
+            Err(failure) => return Err(link_error(link, &failure.reason)),
+        }
+    }
+    let Some(answer) = answer else {
+        return Err(link_error(link, &warnings.join("; ")));
+    };
+    if answer.token_can_write {
+        warnings.push(format!(
+            "the token can also write at `{}`; the link only reads with it, but the role `viewer` is enough",
+            link.name
+        ));
+    }
+    if answer.members > 1 && BTreeSet::from_iter(&link.urls).len() == 1 {
+        warnings.push(format!(
+            "`{}` has {} members; unless the address is that of a load balancer, name each of them in `--url`",
+            link.name, answer.members
+        ));
+    }
+    Ok(warnings)
+}
+
+fn link_error(link: &LinkRecord, reason: &str) -> OperationError {
+    OperationError::new(
+        ProblemCode::BadGateway,
+        format!("cannot follow `{}`: {reason}", link.name),
+    )
+}
+
+impl Operations {
+    /// Shows the name of this site, and the sites that it follows.
+    ///
+    /// # Errors
+    /// If the server stops.
+    pub async fn list_sites(self: &Arc<Self>, caller: &Caller, _: ListSites) -> OperationResult<SiteList> {
+        let mut links = self.describe_links().await?;
+        links.iter_mut().for_each(|link| hide_details(link, caller));
+        Ok(SiteList {
+            site: self.catalog.site().map(str::to_owned),
+            links,
+        })
+    }
+
+    /// Makes this site follow another one, or changes the link.
+    ///
+    /// # Errors
+    /// If the link does not work, or a member has an older version.
+    pub async fn add_site(self: &Arc<Self>, caller: &Caller, request: AddSite) -> OperationResult<AddedSite> {
+        caller.check_path("*", "/")?;
+        let link = settings::check_link(self.catalog.site(), &request)?;
+        let names = self.member.read(LinkRecord::names);
+        let replaced = names.contains(&link.name);
+        if !replaced && names.len() >= MAX_LINKS {
+            let detail = format!("a site can follow at most {MAX_LINKS} others");
+            return Err(OperationError::conflict(detail));
+        }
+        let warnings = Box::pin(try_link(self.catalog.site().unwrap_or_default(), &link)).await?;
+        self.member.use_log_format(site::LOG_FORMAT).await?;
+        let action = if replaced { "change site" } else { "add site" };
+        let note = audit_note(action, &link.name, request.reason.as_deref());
+        self.commit(caller, note, record_change([link.save()])).await??;
+        Ok(AddedSite {
+            link: self.describe_link(&link.name).await?,
+            replaced,
+            warnings,
+        })
+    }
+
+    /// Ends a link, and removes its copies.
+    ///
+    /// # Errors
+    /// If there is no such link.
+    pub async fn remove_site(self: &Arc<Self>, caller: &Caller, request: RemoveSite) -> OperationResult<SiteLink> {
+        caller.check_path("*", "/")?;
+        let link = self.describe_link(&request.name).await?;
+        let note = audit_note("remove site", &link.name, request.reason.as_deref());
+        let removal = record_change([LinkRecord::removal(&link.name)]);
+        self.commit(caller, note, removal).await??;
+        // If this fails, the leader does it.
+        Box::pin(self.clear_removed_link(&link.name)).await?;
+        Ok(link)
+    }
+
+    async fn describe_link(self: &Arc<Self>, name: &str) -> OperationResult<SiteLink> {
+        let link = self.describe_links().await?.into_iter().find(|link| link.name == name);
+        link.ok_or_else(|| OperationError::not_found(format!("this site does not follow `{name}`")))
+    }
+
+    /// All links with the states that the leader knows, sorted by name.
+    pub(crate) async fn describe_links(self: &Arc<Self>) -> OperationResult<Vec<SiteLink>> {
+        if self.member.read(LinkRecord::names).is_empty() {
+            return Ok(Vec::new());
+        }
+        let statuses = match self.link_statuses() {
+            Some(statuses) => Some(statuses),
+            None => self.ask_members::<Vec<LinkStatus>>(&MemberQuery::SiteLinks).await.pop(),
+        };
+        self.blocking(move |operations| {
+            let state = operations.member.clone_state();
+            Ok(describe_all(&state, statuses.as_deref(), unix_ms()))
+        })
+        .await
+    }
+
+    /// The links, if this member leads. For metrics. Blocks.
+    pub fn followed_links(&self) -> Vec<SiteLink> {
+        match self.link_statuses() {
+            Some(statuses) => describe_all(&self.member.clone_state(), Some(&statuses), unix_ms()),
+            None => Vec::new(),
+        }
+    }
+
+    /// One problem for each link that is down. A site without a leader has a problem of its own.
+    pub(crate) async fn link_problems(self: &Arc<Self>, caller: &Caller) -> Vec<OpenProblem> {
+        // The only error is that the server stops.
+        let mut links = self.describe_links().await.unwrap_or_default();
+        links.retain(|link| matches!(link.state, LinkState::NoAnswer | LinkState::Refused));
+        let to_problem = |mut link: SiteLink| {
+            hide_details(&mut link, caller);
+            OpenProblem {
+                count: Some(link.instance_count),
+                at: link.answered_at,
+                until: link.copies_end_at,
+                reason: link.error,
+                ..OpenProblem::new(OpenProblemKind::SiteLinkDown, &link.name)
+            }
+        };
+        links.into_iter().map(to_problem).collect()
+    }
+}

@@ -1,0 +1,141 @@
+//! Runs a follower for each link while this member leads.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_api::sites::LinkState;
+use orana_catalog::LinkRecord;
+use orana_member::panic_policy::Mutex;
+use orana_state::Zxid;
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinSet};
+
+use super::connection::SiteConnection;
+use super::follower::{LinkProgress, LinkStatus, SiteFollower};
+use super::offer::SiteOffer;
+use crate::Operations;
+
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// What this member keeps about other sites in its memory.
+#[derive(Default)]
+pub(crate) struct SiteLinks {
+    pub(super) offer: Mutex<Option<SiteOffer>>,
+    /// Empty unless this member leads.
+    running: Mutex<BTreeMap<String, RunningLink>>,
+}
+
+struct RunningLink {
+    /// The version of its record.
+    version: Zxid,
+    progress: watch::Receiver<LinkProgress>,
+    /// `None` if the link cannot start.
+    task: Option<AbortHandle>,
+}
+
+impl Drop for RunningLink {
+    fn drop(&mut self) {
+        if let Some(task) = &self.task {
+            task.abort();
+        }
+    }
+}
+
+impl SiteLinks {
+    /// The links that this member follows as the leader, by name. A channel closes when its link is changed or
+    /// removed, or when another member leads.
+    pub(crate) fn progress(&self) -> BTreeMap<String, watch::Receiver<LinkProgress>> {
+        let running = self.running.lock();
+        let channels = running.iter().map(|(name, link)| (name.clone(), link.progress.clone()));
+        channels.collect()
+    }
+}
+
+impl Operations {
+    /// The states of the links; `None` unless this member leads.
+    pub(crate) fn link_statuses(&self) -> Option<Vec<LinkStatus>> {
+        let channels = self.sites.progress().into_values();
+        let statuses = channels.map(|progress| progress.borrow().status.clone());
+        self.follows_sites().then(|| statuses.collect())
+    }
+
+    fn follows_sites(&self) -> bool {
+        self.member.is_leader() && self.member.has_majority()
+    }
+
+    /// Runs until it is dropped, which ends the followers, too.
+    pub(crate) async fn follow_sites(self: &Arc<Self>) {
+        let mut tasks = JoinSet::new();
+        loop {
+            tokio::time::sleep(INTERVAL).await;
+            while tasks.try_join_next().is_some() {}
+            self.drop_idle_offer();
+            if !self.follows_sites() {
+                self.sites.running.lock().clear();
+                continue;
+            }
+            self.align_followers(&mut tasks);
+            for name in self.member.read(LinkRecord::removed_names) {
+                if let Err(error) = Box::pin(self.clear_removed_link(&name)).await {
+                    tracing::debug!(site = name, %error, "cannot remove the copies of a removed link; retrying");
+                }
+            }
+        }
+    }
+
+    fn align_followers(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
+        let wanted: BTreeMap<String, Zxid> = self.member.read(|state| {
+            let names = LinkRecord::names(state).into_iter();
+            names
+                .filter_map(|name| LinkRecord::version(state, &name).map(|version| (name, version)))
+                .collect()
+        });
+        let is_wanted = |name: &String, link: &mut RunningLink| wanted.get(name) == Some(&link.version);
+        self.sites.running.lock().retain(is_wanted);
+        for (name, version) in wanted {
+            if self.sites.running.lock().contains_key(&name) {
+                continue;
+            }
+            let link = self.start_follower(&name, version, tasks);
+            self.sites.running.lock().insert(name, link);
+        }
+    }
+
+    fn start_follower(self: &Arc<Self>, name: &str, version: Zxid, tasks: &mut JoinSet<()>) -> RunningLink {
+        let (sender, progress) = watch::channel(LinkProgress::default());
+        sender.send_modify(|progress| {
+            progress.status.name = name.to_owned();
+            progress.status.version = version.0;
+        });
+        let task = match self.prepare_link(name) {
+            Ok((link, connection)) => {
+                let follower = SiteFollower::new(self.clone(), link, connection, sender);
+                Some(tasks.spawn(follower.run()))
+            }
+            Err(reason) => {
+                tracing::warn!(site = name, reason, "the link to another site cannot start");
+                sender.send_modify(|progress| {
+                    progress.status.state = LinkState::Refused;
+                    progress.status.error = Some(reason);
+                });
+                None
+            }
+        };
+        RunningLink {
+            version,
+            progress,
+            task,
+        }
+    }
+
+    fn prepare_link(&self, name: &str) -> Result<(LinkRecord, SiteConnection), String> {
+        let own_site = self.catalog.site();
+        let own_site = own_site.ok_or("the leader of this site has no name; start all members with `--site NAME`")?;
+        let link = self.member.read(|state| LinkRecord::read(state, name));
+        let link = link.map_err(|error| format!("{error}; add the site again"))?;
+        let link = link.ok_or("the link was removed")?;
+        let connection = SiteConnection::new(own_site, &link)?;
+        Ok((link, connection))
+    }
+}

@@ -1,0 +1,19 @@
+//! The routes for the links between sites.
+
+use std::sync::Arc;
+
+use orana_access::Role::Viewer;
+use orana_operations::Operations;
+
+use super::routing::RouteAccess::{AdminOrServerUser, ViewerButNoGuest};
+use super::routing::{ApiRouter, route};
+use crate::http::RequestGuard;
+
+pub(super) fn add_routes(router: ApiRouter, on: &Arc<Operations>, guard: &RequestGuard) -> ApiRouter {
+    let administrators = || AdminOrServerUser(guard.clone());
+    router
+        .add(on, route(Viewer, Operations::list_sites))
+        .add(on, route(administrators(), Operations::add_site))
+        .add(on, route(administrators(), Operations::remove_site))
+        .add(on, route(ViewerButNoGuest, Operations::read_offer))
+}
