@@ -62,6 +62,7 @@ impl OfferedEntry {
     /// Its facts with the setting. The metadata of a provider lack what its URL says.
     pub fn record(&self) -> InstanceRecord {
         let mut record = self.registration.record(&self.address);
+        record.details = self.registration.details_for_other_sites(&self.address);
         if let Some(setting) = &self.setting {
             setting.apply_to(&mut record);
         }

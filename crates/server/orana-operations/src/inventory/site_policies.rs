@@ -16,7 +16,7 @@ use orana_state::{InstanceRecord, State};
 use super::site_reasons::{LocalAbsence, explain_selection};
 use super::{ServiceRef, find_service, may_read_details, visible_services};
 use crate::operations::{audit_note, record_change};
-use crate::{OperationResult, Operations};
+use crate::{OperationResult, Operations, sites};
 
 fn policy_of(state: &State, service: &ServiceId) -> api::SitePolicy {
     match state.site_policy(service.directory(), service.key()) {
@@ -61,7 +61,7 @@ fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInst
     RemoteInstances {
         site: link.name.clone(),
         link: link.state,
-        is_excluded: false,
+        is_excluded: !sites::is_copied(link, id.directory()),
         instances: copied.len(),
         shown: shown.len(),
         age_ms: link.age_ms.filter(|_| link.state != LinkState::Following),
@@ -166,13 +166,7 @@ impl Operations {
         snapshot: &Snapshot,
         service: &Service,
     ) -> OperationResult<ServiceSites> {
-        let links: Vec<SiteLink> = LinkRecord::names(&snapshot.state)
-            .into_iter()
-            .map(|name| SiteLink {
-                name,
-                ..SiteLink::default()
-            })
-            .collect();
+        let links = self.describe_links().await?;
         let state = &snapshot.state;
         let mut applications = mapped_applications(snapshot, service);
         applications.retain(|application| application.is_visible(caller) && may_read_details(application, caller));

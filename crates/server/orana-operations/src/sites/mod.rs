@@ -26,7 +26,7 @@ use orana_api::sites::{AddSite, AddedSite, LinkState, ListSites, RemoveSite, Sit
 use orana_api::{ProblemCode, TimeSpan};
 use orana_catalog::LinkRecord;
 use orana_member::unix_ms;
-use orana_state::{State, site};
+use orana_state::{ServiceDirectory, State, site};
 
 use self::connection::SiteConnection;
 use self::follower::LinkStatus;
@@ -95,6 +95,12 @@ fn count_copies(state: &State, link: &mut SiteLink) {
         }
         link.service_count += usize::from(link.instance_count > before);
     }
+}
+
+/// Whether the namespaces and services of a link include a directory.
+pub(crate) fn is_copied(link: &SiteLink, directory: &ServiceDirectory) -> bool {
+    let filter = settings::link_filter(&link.namespaces, &link.services);
+    filter.is_ok_and(|filter| filter.permit_reading(&directory.namespace, &directory.path))
 }
 
 /// Settings and errors can name services outside of the patterns of a caller.
