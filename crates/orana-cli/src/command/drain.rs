@@ -1,11 +1,16 @@
 //! `orana drain`.
 
+mod progress;
+
 use std::time::{Duration, Instant};
 
-use clap::Args;
-use orana_api::drains::{DrainState, DrainStatus, EndDrain, GetDrain, ListDrains, MissingConsumer, StartDrain};
+use clap::{ArgGroup, Args};
+use orana_api::drains::{DrainPreview, DrainStatus, EndDrain, GetDrain, ListDrains, PreviewDrain, StartDrain};
+use orana_api::site_drains::{PreviewSiteDrain, StartSiteDrain, WHOLE_SITE};
+use orana_api::sites::ListSites;
 use orana_api::{MAX_PAGE_SIZE, TimeSpan};
 
+use self::progress::{describe, subject, warnings};
 use crate::failure::{CommandError, FailureKind};
 use crate::grammar::{parse_address, parse_duration};
 use crate::namespace_args::NamespaceArgs;
@@ -19,12 +24,16 @@ const POLL_TIME: TimeSpan = TimeSpan(Duration::from_secs(1));
 
 #[derive(Args)]
 #[command(after_help = "Without -n, the address is drained in all namespaces.")]
+#[command(group(ArgGroup::new("drained").args(["address", "site"])))]
 pub(crate) struct DrainCommand {
     /// The host or instance. Without it, the drains are listed
     #[arg(value_name = "HOST[:PORT]", value_parser = parse_drain)]
     address: Option<String>,
+    /// Drain all instances of this site, for maintenance. It must be the site of the server
+    #[arg(long, value_name = "NAME", conflicts_with = "until_exit")]
+    site: Option<String>,
     /// End the drain after this time, such as 30m
-    #[arg(long = "for", value_name = "TIME", requires = "address")]
+    #[arg(long = "for", value_name = "TIME", requires = "drained")]
     duration: Option<TimeSpan>,
     /// End the drain when the process has ended, so that its successor takes calls
     #[arg(long, requires = "address")]
@@ -33,7 +42,7 @@ pub(crate) struct DrainCommand {
     #[arg(long)]
     reason: Option<String>,
     /// Return when it is safe to stop the instance
-    #[arg(long, requires = "address")]
+    #[arg(long, requires = "drained")]
     wait: bool,
     /// Fail if it is not safe after this time
     #[arg(long, value_name = "TIME", default_value = "300s", value_parser = parse_duration)]
@@ -41,8 +50,11 @@ pub(crate) struct DrainCommand {
     /// Also drain the last instance of a service, or an address without instances
     #[arg(long)]
     force: bool,
-    /// Bring the address back
-    #[arg(long, visible_alias = "undo", requires = "address", conflicts_with_all = ["duration", "wait", "until_exit"])]
+    /// Only show what the drain would leave of each service, and which site would take over
+    #[arg(long, requires = "drained", conflicts_with_all = ["end", "wait"])]
+    dry_run: bool,
+    /// Bring the address or the site back
+    #[arg(long, visible_alias = "undo", requires = "drained", conflicts_with_all = ["duration", "wait", "until_exit"])]
     end: bool,
     #[command(flatten)]
     namespace: NamespaceArgs,
@@ -61,38 +73,83 @@ fn parse_drain(text: &str) -> Result<String, &'static str> {
 impl DrainCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let started = Instant::now();
+        if self.site.is_some() && self.namespace.is_given() {
+            let message = "`--site` drains all namespaces; leave out `-n`";
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
         let namespace = self.namespace.resolve(&self.client)?;
-        let Some(address) = self.address.clone() else {
-            return self.list(namespace);
-        };
         let reason = self.reason.clone();
-        if self.end {
-            let ended = self.client.send(&EndDrain {
+        let mut status = match (self.site.clone(), self.address.clone()) {
+            (None, None) => return self.list(namespace),
+            (Some(name), _) if self.end => return self.end_site_drain(&name),
+            (Some(name), _) if self.dry_run => {
+                return self.print_preview(&self.client.send(&PreviewSiteDrain { name })?);
+            }
+            (Some(name), _) => self.client.send(&StartSiteDrain {
+                name,
+                duration: self.duration,
+                force: self.force,
+                wait: None,
+                reason,
+            })?,
+            (None, Some(address)) if self.end => return self.end_drain(&address, None, namespace),
+            (None, Some(addresses)) if self.dry_run => {
+                return self.print_preview(&self.client.send(&PreviewDrain { addresses, namespace })?);
+            }
+            (None, Some(address)) => self.client.send(&StartDrain {
                 address,
                 namespace,
+                duration: self.duration,
+                until_exit: self.until_exit,
+                force: self.force,
+                wait: None,
                 reason,
-            })?;
-            return self
-                .client
-                .report(&ended, &format!("the drain of {} has ended", ended.address));
-        }
-        let mut status = self.client.send(&StartDrain {
-            address,
-            namespace,
-            duration: self.duration,
-            until_exit: self.until_exit,
-            force: self.force,
-            wait: None,
-            reason,
-        })?;
+            })?,
+        };
         if self.wait {
             status = self.wait_until_safe(status, started)?;
         }
-        if !status.serves_elsewhere.is_empty() {
-            let others = status.serves_elsewhere.join(", ");
-            print::note(format_args!("warning: the address still takes calls in {others}"));
+        for warning in warnings(&status) {
+            print::note(format_args!("warning: {warning}"));
         }
         self.client.report(&status, &describe(&status))
+    }
+
+    /// `name` stands for the drain in the message; by default its address.
+    fn end_drain(&self, address: &str, name: Option<String>, namespace: Option<String>) -> Result<(), CommandError> {
+        let ended = self.client.send(&EndDrain {
+            address: address.to_owned(),
+            namespace,
+            reason: self.reason.clone(),
+        })?;
+        let name = name.as_deref().unwrap_or(&ended.address);
+        self.client.report(&ended, &format!("the drain of {name} has ended"))
+    }
+
+    /// The id of this drain is the same at each site, so the name must be checked first.
+    fn end_site_drain(&self, name: &str) -> Result<(), CommandError> {
+        let own = self.client.send(&ListSites {})?.site;
+        if let Some(own) = own.filter(|own| own != name) {
+            let message = format!(
+                "this server belongs to the site `{own}`; name a server of `{name}` with `--context` or `--server`"
+            );
+            return Err(CommandError::new(FailureKind::Failed, message));
+        }
+        self.end_drain(WHOLE_SITE, Some(format!("site {name}")), None)
+    }
+
+    fn print_preview(&self, preview: &DrainPreview) -> Result<(), CommandError> {
+        let rows = preview.services.iter().map(|service| {
+            row([
+                &service.id,
+                &service.taking_calls,
+                &service.remaining,
+                &service.taken_over_by,
+                &service.needs_force,
+            ])
+        });
+        let headings = ["SERVICE", "NOW", "AFTER", "TAKEN_OVER_BY", "NEEDS_FORCE"];
+        self.client.print_rows(preview, headings, rows, None)
     }
 
     fn list(&self, namespace: Option<String>) -> Result<(), CommandError> {
@@ -102,8 +159,12 @@ impl DrainCommand {
             ..ListDrains::default()
         })?;
         let rows = list.drains.iter().map(|drain| {
+            let name = match drain.whole_site {
+                Some(_) => subject(drain),
+                None => drain.id.clone(),
+            };
             row([
-                &drain.id,
+                &name,
                 &drain.services,
                 &Time(drain.at),
                 &drain.until.map(Time),
@@ -154,38 +215,5 @@ impl DrainCommand {
             }
         }
         Ok(status)
-    }
-}
-
-fn describe(status: &DrainStatus) -> String {
-    let consumers = &status.consumers;
-    let verdict = match status.state {
-        DrainState::Safe => "safe to stop".to_owned(),
-        DrainState::Applying => "consumers are still applying the list".to_owned(),
-        DrainState::Telling if consumers.missing.is_empty() => "waiting until its clients must have moved".to_owned(),
-        DrainState::Telling => {
-            let names: Vec<_> = consumers.missing.iter().map(consumer_name).collect();
-            format!("waiting for {}", names.join(", "))
-        }
-    };
-    let calls = status
-        .calls_last_minute
-        .map_or("unknown".to_owned(), |calls| calls.to_string());
-    let silent: String = status
-        .silent_members
-        .iter()
-        .map(|member| format!("member {member} does not answer; "))
-        .collect();
-    format!(
-        "{} is drained: {} of {} consumers have the new list; calls in the last minute: {calls}; {silent}{verdict}",
-        status.drain.address, consumers.told, consumers.total
-    )
-}
-
-fn consumer_name(consumer: &MissingConsumer) -> String {
-    let client = format!("{} {}", consumer.frontend, consumer.client);
-    match &consumer.application {
-        Some(application) => format!("{application} {client}"),
-        None => client,
     }
 }

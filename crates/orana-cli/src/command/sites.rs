@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use orana_api::TimeSpan;
+use orana_api::site_drains::{ForgetFollower, SiteFollower};
 use orana_api::sites::{AddSite, ListSites, RemoveSite, SiteLink};
 
 use super::site_policy::SitePolicyCommand;
@@ -38,6 +39,14 @@ enum SitesAction {
     Add(Box<AddArgs>),
     /// Stop following a site, and remove its instances from all lists
     Remove {
+        /// The name of the other site
+        name: String,
+        /// Reason for the audit log
+        #[arg(long)]
+        reason: Option<String>,
+    },
+    /// Let drains no longer wait for a site that followed this one and is gone
+    Forget {
         /// The name of the other site
         name: String,
         /// Reason for the audit log
@@ -90,6 +99,11 @@ impl SitesCommand {
                 let link = client.send(&RemoveSite { name, reason })?;
                 let summary = format!("this site no longer follows `{}`; its copies are removed", link.name);
                 client.report(&link, &summary)
+            }
+            Some(SitesAction::Forget { name, reason }) => {
+                let forgotten = client.send(&ForgetFollower { name, reason })?;
+                let summary = format!("drains no longer wait for `{}`, unless it asks again", forgotten.name);
+                client.report(&forgotten, &summary)
             }
             Some(SitesAction::Policy(policy)) => policy.run(client),
         }
@@ -146,7 +160,8 @@ fn list(client: &OperatorArgs) -> Result<(), CommandError> {
         None => "this site has no name (`orana server --site NAME` gives it one)".to_owned(),
     };
     if list.links.is_empty() {
-        return print::text(&format!("{own}, and follows no other site"));
+        print::text(&format!("{own}, and follows no other site"))?;
+        return print_followers(&list.followers);
     }
     print::text(&own)?;
     let headings = [
@@ -172,7 +187,26 @@ fn list(client: &OperatorArgs) -> Result<(), CommandError> {
             print::text(&format!("{}: {error}", link.name))?;
         }
     }
-    Ok(())
+    print_followers(&list.followers)
+}
+
+fn print_followers(followers: &[SiteFollower]) -> Result<(), CommandError> {
+    if followers.is_empty() {
+        return Ok(());
+    }
+    let to_row = |follower: &SiteFollower| {
+        let state = if follower.answers { "following" } else { "no_answer" };
+        row([
+            &follower.name,
+            &state.to_owned(),
+            &Time(follower.heard_at),
+            &follower.keep.to_string(),
+            &follower.account,
+        ])
+    };
+    let rows: Vec<_> = followers.iter().map(to_row).collect();
+    print::text("\n")?;
+    print::table(&["FOLLOWER", "STATE", "HEARD", "KEEP", "ACCOUNT"], &rows)
 }
 
 fn link_row(link: &SiteLink) -> [String; 10] {

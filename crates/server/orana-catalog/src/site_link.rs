@@ -66,6 +66,11 @@ impl LinkRecord {
         }))
     }
 
+    /// When a link was first added, in milliseconds since 1970.
+    pub fn added_at(state: &State, name: &str) -> Option<i64> {
+        state.record(&[LINK_AREA, name]).map(|record| record.created_at)
+    }
+
     /// The write that stores this link.
     pub fn save(&self) -> RecordWrite {
         RecordWrite::new(&[LINK_AREA, &self.name], Some(record::encode(self)))

@@ -72,6 +72,8 @@ impl Operations {
             if let Err(error) = maintained.await {
                 tracing::warn!(%error, "cannot write the statistics of calls");
             }
+            self.forget_abandoned_followers(now);
+            self.shown_copies.prune(now);
             if is_in_charge {
                 self.remove_old_records(now);
             }

@@ -7,7 +7,7 @@ use orana_access::{Caller, Frontend};
 use orana_api::cluster::{self as api, Centre, CentreMember, GetCentre, MemberLoad, MemberState};
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
-use orana_member::{MemberQueryHandler, MemberSummary};
+use orana_member::{MemberQueryHandler, MemberSummary, unix_ms};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +26,8 @@ pub(crate) enum MemberQuery {
     Load,
     /// Only the leader answers with a row.
     SiteLinks,
+    /// The sites that follow this one, with their reports on the drain with this revision.
+    Followers(Option<i64>),
     /// Only the member with this id answers with a row.
     History(String),
 }
@@ -43,6 +45,7 @@ impl MemberQueryHandler for Operations {
             MemberQuery::Journal(query) => serde_json::to_vec(&self.journal.search(&query)),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
             MemberQuery::SiteLinks => serde_json::to_vec(self.link_statuses().as_slice()),
+            MemberQuery::Followers(drain) => serde_json::to_vec(&self.followers.heard(drain, unix_ms())),
             MemberQuery::Load => serde_json::to_vec(&[self.load()]),
             MemberQuery::History(member) => {
                 let is_asked = self.member.status().member.to_string() == member;

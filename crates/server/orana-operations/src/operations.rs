@@ -14,7 +14,7 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, RecordWrite, RefusalReason, Zxid};
 use tokio::sync::watch;
 
-use crate::drains::DrainObservations;
+use crate::drains::{DrainObservations, FollowerContacts, ShownCopies};
 use crate::inventory::VerdictCache;
 use crate::journal::InstanceJournal;
 use crate::metric_history::{FrontendReport, SampleRing};
@@ -74,6 +74,8 @@ pub struct Operations {
     pub(crate) journal: Arc<InstanceJournal>,
     pub(crate) statistics: SeriesStore,
     pub(crate) drains: DrainObservations,
+    pub(crate) followers: FollowerContacts,
+    pub(crate) shown_copies: Arc<ShownCopies>,
     pub(crate) verdicts: VerdictCache,
     pub(crate) stopping: watch::Receiver<bool>,
 }
@@ -96,6 +98,8 @@ impl Operations {
             journal: Arc::new(journal),
             statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
+            followers: FollowerContacts::default(),
+            shown_copies: Arc::new(ShownCopies::new(unix_ms())),
             verdicts: VerdictCache::default(),
             catalog,
             access,
@@ -106,6 +110,7 @@ impl Operations {
         let handler = Arc::downgrade(&operations) as Weak<dyn MemberQueryHandler>;
         operations.member.set_query_handler(members::TOPIC, handler);
         operations.member.add_instance_observer(operations.journal.clone());
+        operations.member.add_instance_observer(operations.shown_copies.clone());
         operations.offer_setup();
         operations
     }
@@ -116,6 +121,7 @@ impl Operations {
             () = self.write_journal() => {}
             () = self.expire() => {}
             () = self.follow_sites() => {}
+            () = self.report_to_sites() => {}
             () = self.sample_metrics() => {}
             () = self.watch_members() => {}
             () = self.stopped() => {}

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::site_drains::FollowerDrain;
 use crate::{Page, Protocol, TimeSpan};
 
 /// A drained address.
@@ -10,8 +11,14 @@ use crate::{Page, Protocol, TimeSpan};
 pub struct Drain {
     /// The address, followed by `@NAMESPACE` if the drain holds in only one. Requests accept it as their address.
     pub id: String,
-    /// `HOST` or `HOST:PORT`.
+    /// `HOST` or `HOST:PORT`; `*` for a whole site.
     pub address: String,
+    /// The name of this site, if the drain empties all of it.
+    #[serde(default)]
+    pub whole_site: Option<String>,
+    /// The other site to which the instances belong, if they do. The drain hides them at this site only.
+    #[serde(default)]
+    pub remote_site: Option<String>,
     /// The only namespace in which it holds; `null` if it holds in all.
     pub namespace: Option<String>,
     /// The namespaces of its services.
@@ -59,7 +66,7 @@ pub struct DrainStatus {
     pub safe: bool,
     /// The time from which it can, in milliseconds since 1970; `null` while `telling`.
     pub safe_at: Option<i64>,
-    /// The subscribers of its services.
+    /// The subscribers of its services, also those at the sites that follow this one.
     pub consumers: DrainConsumers,
     /// The addresses of the members that did not answer. `consumers` lacks their clients.
     pub silent_members: Vec<String>,
@@ -68,10 +75,16 @@ pub struct DrainStatus {
     /// The other namespaces in which the address still takes calls. `safe` says nothing about their consumers.
     #[serde(default)]
     pub serves_elsewhere: Vec<String>,
+    /// The sites that follow this one.
+    #[serde(default)]
+    pub followers: Vec<FollowerDrain>,
+    /// The sites that get the calls of those of its services that have no local instance left.
+    #[serde(default)]
+    pub taken_over_by: Vec<String>,
 }
 
 /// The subscribers of the services of a drained address.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct DrainConsumers {
     /// Their number.
@@ -92,6 +105,9 @@ pub struct MissingConsumer {
     pub frontend: Protocol,
     /// Its application, if that is known.
     pub application: Option<String>,
+    /// Its site, if that is not this one.
+    #[serde(default)]
+    pub site: Option<String>,
 }
 
 list_request! {
@@ -144,7 +160,7 @@ endpoint!(StartDrain => DrainStatus, POST "/v1/drains", Json);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GetDrain {
-    /// `HOST` or `HOST:PORT`.
+    /// `HOST` or `HOST:PORT`; `*` for the whole site.
     #[serde(skip)]
     pub address: String,
     /// The namespace of the drain. If absent: the drain in all namespaces, or else the only one of the address.
@@ -159,7 +175,7 @@ endpoint!(GetDrain => DrainStatus, GET "/v1/drains/{address}", Query, path(addre
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct EndDrain {
-    /// `HOST` or `HOST:PORT`.
+    /// `HOST` or `HOST:PORT`; `*` for the whole site.
     #[serde(skip)]
     pub address: String,
     /// The namespace of the drain. If absent: the drain in all namespaces, or else the only one of the address.
@@ -217,4 +233,7 @@ pub struct DrainedService {
     pub remaining: usize,
     /// Whether consumers would have no provider. Rules are tried only for a single address.
     pub needs_force: bool,
+    /// The sites that would get its calls, because no local instance would be left.
+    #[serde(default)]
+    pub taken_over_by: Vec<String>,
 }

@@ -38,6 +38,7 @@ pub mod processes;
 pub mod rules;
 pub mod service_id;
 pub mod services;
+pub mod site_drains;
 pub mod site_offer;
 pub mod site_policies;
 pub mod sites;

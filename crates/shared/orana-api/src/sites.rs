@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::TimeSpan;
+use crate::site_drains::SiteFollower;
 
 /// What [`is_site_name`] accepts, for errors.
 pub const SITE_NAME_RULE: &str = "up to 32 lowercase letters, digits and `-`, with a letter or digit at both ends";
@@ -92,6 +93,9 @@ pub struct SiteList {
     pub site: Option<String>,
     /// Sorted by name.
     pub links: Vec<SiteLink>,
+    /// The sites that follow this one, sorted by name.
+    #[serde(default)]
+    pub followers: Vec<SiteFollower>,
 }
 
 /// Makes this site follow another one, after it has tried the link. It replaces a link with the same name, whose

@@ -238,7 +238,9 @@ fn drained_addresses(server: &ServerArgs, namespaces: &[Namespace]) -> Result<Ve
             namespace: Some(namespace.id.clone()),
             ..ListDrains::default()
         };
-        addresses.extend(server.send(&request)?.drains.into_iter().map(|drain| drain.address));
+        for drain in server.send(&request)?.drains {
+            addresses.push(drain.whole_site.map_or(drain.address, |site| format!("site {site}")));
+        }
     }
     addresses.sort_unstable();
     addresses.dedup();

@@ -151,3 +151,4 @@ changes-did-add-site = <b>{ $user }</b> made this site follow { $subject }
 changes-did-change-site = <b>{ $user }</b> changed the link to the site { $subject }
 changes-did-remove-site = <b>{ $user }</b> removed the link to the site { $subject }
 changes-did-copy-metadata = <b>{ $user }</b> copied { $subject } from another site
+changes-did-forget-follower = <b>{ $user }</b> made drains no longer wait for the site { $subject }

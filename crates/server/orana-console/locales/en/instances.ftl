@@ -342,3 +342,29 @@ instances-weight-by-rule = { $weight } <span class="muted">by a rule · { $share
 instances-compare = Compare with other instances
 instances-since = Since { $time }.
 message-drain-outlives-process = The drains of the role Drainer must end with the process.
+
+## Drains across sites
+
+message-site-not-drained = This site is not drained.
+message-drain-site-last-instance = No other site can take over { $services }. Start them at a site that this one follows.
+message-drain-other-site = This server belongs to the site { $own }. To drain { $name }, open the console of that site.
+message-drain-unnamed-site = This server belongs to no site. Start its members with <code>--site NAME</code>.
+message-no-follower = No site { $name } follows this one.
+drains-whole-site = the whole site
+drains-whole-site-link = <a href="{ $link }">the whole site</a>
+drains-site-button = Drain this site
+drains-site-page = Drain of the whole site
+drains-site-title = Drain the site { $site }
+drains-site-subtitle = All instances of this site leave all lists, in all namespaces. Calls go to other sites.
+drains-site-effect = No instance of this site is listed, also none that registers now.
+drains-site-ends-by-hand = It lasts until someone brings the site back
+drains-scope-site = All instances of the site { $site }
+drains-stop-site-now = You can stop the instances now
+drains-step-quiet-site = No calls from this site
+drains-taken-over = Taken over by { $sites }
+drains-remote-address = This instance belongs to the site { $site }, and is hidden only here. Drain it there before you stop it.
+drains-remote-consumer = { $name } ({ $protocol }, site { $site })
+drains-follower-told = Site { $site }: { $told } of { $count } consumers have the new list
+drains-follower-silent = The site { $site } does not answer, and may keep its copy until { $time }. If that site is gone, run <code>orana sites forget { $site }</code>.
+drains-follower-expired = The site { $site } has not confirmed this drain, but its copy must have gone.
+drains-follower-emptied = The site { $site } has no instance of { $services } left.

@@ -133,3 +133,4 @@ changes-did-add-site = <b>{ $user }</b> 让本站点跟随 { $subject }
 changes-did-change-site = <b>{ $user }</b> 修改了与站点 { $subject } 的连接
 changes-did-remove-site = <b>{ $user }</b> 移除了与站点 { $subject } 的连接
 changes-did-copy-metadata = <b>{ $user }</b> 从其他站点复制了 { $subject }
+changes-did-forget-follower = <b>{ $user }</b> 让摘流不再等待站点 { $subject }

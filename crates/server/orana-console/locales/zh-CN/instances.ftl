@@ -324,3 +324,29 @@ instances-weight-by-rule = { $weight } <span class="muted">由规则设置 · { 
 instances-compare = 与其他实例对比
 instances-since = 自 { $time } 起。
 message-drain-outlives-process = 摘流专用角色发起的摘流必须随进程退出而结束。
+
+## Drains across sites
+
+message-site-not-drained = 本站点未被摘流。
+message-drain-site-last-instance = 没有其他站点能接管 { $services }。请先在本站点跟随的站点上启动它们。
+message-drain-other-site = 此服务器属于站点 { $own }。要摘流 { $name }，请打开该站点的控制台。
+message-drain-unnamed-site = 此服务器不属于任何站点。请使用 <code>--site NAME</code> 启动各成员。
+message-no-follower = 没有名为 { $name } 的站点跟随本站点。
+drains-whole-site = 整个站点
+drains-whole-site-link = <a href="{ $link }">整个站点</a>
+drains-site-button = 摘流本站点
+drains-site-page = 整个站点的摘流
+drains-site-title = 摘流站点 { $site }
+drains-site-subtitle = 本站点所有命名空间的实例都将从列表中移除，调用转到其他站点。
+drains-site-effect = 本站点的实例都不在列表中，新注册的实例也一样。
+drains-site-ends-by-hand = 持续到有人恢复站点流量为止
+drains-scope-site = 站点 { $site } 的所有实例
+drains-stop-site-now = 现在可以停止这些实例
+drains-step-quiet-site = 本站点已无调用
+drains-taken-over = 由 { $sites } 接管
+drains-remote-address = 该实例属于站点 { $site }，仅在本站点被隐藏。停止前请在其所属站点摘流。
+drains-remote-consumer = { $name }（{ $protocol }，站点 { $site }）
+drains-follower-told = 站点 { $site }：{ $told } / { $count } 个消费者已获得新列表
+drains-follower-silent = 站点 { $site } 无响应，其副本可能保留到 { $time }。如果该站点已下线，请运行 <code>orana sites forget { $site }</code>。
+drains-follower-expired = 站点 { $site } 未确认此次摘流，但其副本应已过期。
+drains-follower-emptied = 站点 { $site } 已没有 { $services } 的实例。

@@ -4,44 +4,66 @@
 //!  StartDrain ─▶ plan.rs ─▶ record.rs in the state ─▶ progress.rs:
 //!  telling ── every subscriber has read the new list ─▶ applying ── the apply time has passed ─▶ safe
 //! ```
+//!
+//! With several sites, `outlook.rs` decides whether another one takes over, and the subscribers include those of the
+//! sites that follow this one (`followers/`). `reporter.rs` is the other side of that.
 
+mod followers;
+mod outlook;
 mod plan;
 mod preview;
 mod progress;
 mod record;
+mod reporter;
+mod shown_copies;
 mod target;
+mod whole_site;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::{AccessDenied, Caller, Role};
 use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, ListDrains, StartDrain};
+use orana_api::sites::LinkState;
 use orana_api::{Problem, ProblemCode, TimeSpan};
-use orana_catalog::{Service, Snapshot};
+use orana_catalog::Snapshot;
 use orana_member::unix_ms;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::DrainScope;
-use orana_state::{InstanceAddress, RecordWrite, RefusalReason, State, Zxid, drain};
+use orana_state::{InstanceAddress, RecordWrite, RefusalReason, State, Zxid, drain, site};
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
 use crate::operations::{audit_note, record_change};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
-use plan::{DrainPlan, DrainRefusal, DrainSituation, plan_drain};
+use outlook::DrainOutlook;
+use plan::{DrainRefusal, DrainSituation, plan_drain};
 use record::is_own_instance;
 use target::{DrainTarget, not_drained};
 
+pub(crate) use followers::FollowerContacts;
 pub(crate) use progress::DrainObservations;
 pub(crate) use record::DrainRecord;
+pub(crate) use shown_copies::ShownCopies;
 
 const MAX_WAIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Each new drain changes this record, so that two of them cannot take the last two instances together.
 const SEQUENCE: [&str; 1] = ["drain-sequence"];
 
+/// The command that has started the latest drain.
+fn drain_sequence(state: &State) -> Zxid {
+    state.record(&SEQUENCE).map_or(Zxid(0), |record| record.changed)
+}
+
 /// The change with the records that start or end the drain with this id.
 pub(crate) fn drain_change(snapshot: &Snapshot, id: &str, records: Vec<RecordWrite>) -> AuditedChange {
     let (address, _) = drain::split_name(id);
+    if address == drain::WHOLE_SITE {
+        // Without a scope, the state reads all directories.
+        return record_change(records);
+    }
     let address = InstanceAddress::parse(address);
     let directories = snapshot
         .instances_at(&address)
@@ -91,15 +113,26 @@ impl Operations {
     /// Takes an address out of all lists.
     pub async fn start_drain(self: &Arc<Self>, caller: &Caller, request: StartDrain) -> OperationResult<DrainStatus> {
         let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?;
+        self.drain(caller, &target, &request).await
+    }
+
+    /// Ignores the address and the namespace of `request`.
+    async fn drain(
+        self: &Arc<Self>,
+        caller: &Caller,
+        target: &DrainTarget,
+        request: &StartDrain,
+    ) -> OperationResult<DrainStatus> {
         let address = target.id();
         // Each round is lost only to another drain that has succeeded.
         loop {
             // Before the snapshot, whose services then include all drains up to this one.
-            let sequence = self
-                .member
-                .read(|state| state.record(&SEQUENCE).map_or(Zxid(0), |record| record.changed));
+            let sequence = self.member.read(drain_sequence);
             let snapshot = self.catalog.snapshot().await?;
-            let record = self.decide_drain(&snapshot, caller, &target, &request).await?;
+            let record = self.decide_drain(&snapshot, caller, target, request).await?;
+            if target.is_whole_site() {
+                self.member.use_log_format(site::LOG_FORMAT).await?;
+            }
             let next = RecordWrite::new(&SEQUENCE, Some(Vec::new())).expecting(sequence);
             let change = drain_change(&snapshot, &address, vec![record.save()?, next]);
             drop(snapshot);
@@ -127,7 +160,7 @@ impl Operations {
 
     /// Shows whether it is safe to stop a drained instance, and can wait until it is.
     pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> OperationResult<DrainStatus> {
-        let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?;
+        let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let address = self.member.read(|state| target.find(state, caller))?;
         let TimeSpan(wait) = request.wait.unwrap_or_default();
         let deadline = Instant::now() + wait.min(MAX_WAIT);
@@ -146,7 +179,7 @@ impl Operations {
 
     /// Lists a drained address again.
     pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> OperationResult<EndedDrain> {
-        let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?;
+        let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let snapshot = self.catalog.snapshot().await?;
         let address = target.find(&snapshot.state, caller)?;
         let may_end = match DrainRecord::read(&snapshot.state, &address) {
@@ -170,19 +203,27 @@ impl Operations {
         })
     }
 
-    /// The drains of an address, of its host, or of the addresses of a host, that hold in a namespace or in any.
+    /// The drains of an address, of its host, of its site, or of the addresses of a host, that hold in a namespace or
+    /// in any.
     pub(crate) async fn drains_at(
         &self,
         caller: &Caller,
-        state: &State,
+        snapshot: &Snapshot,
         address: &InstanceAddress<'_>,
         namespace: Option<&str>,
     ) -> OperationResult<Vec<DrainStatus>> {
         let mut found = Vec::new();
-        for drain in DrainRecord::all(state).drains {
+        for drain in DrainRecord::all(&snapshot.state).drains {
             let drained = InstanceAddress::parse(&drain.address);
+            let is_related = if drain.is_whole_site() {
+                snapshot
+                    .instances_at(address)
+                    .any(|(_, instance)| !instance.is_remote())
+            } else {
+                drained.covers(address) || address.covers(&drained)
+            };
             let holds = namespace.is_none_or(|id| drain.holds_in(id));
-            if holds && drain.is_visible(caller) && (drained.covers(address) || address.covers(&drained)) {
+            if holds && drain.is_visible(caller) && is_related {
                 let progress = self.observe_drain(&drain).await;
                 found.push(self.describe_progress(caller, &drain, progress).await?);
             }
@@ -210,16 +251,18 @@ impl Operations {
             author: caller.name(),
             is_limited: caller.patterns().is_some(),
             is_drainer: caller.role() == Some(Role::Drainer),
+            site: self.catalog.site(),
             is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_writable(caller)),
             existing,
             dubbo_apply_time: self.config.dubbo_apply_time,
             plain_apply_time: self.config.plain_apply_time,
             now: unix_ms(),
         };
-        let DrainPlan { record, services } =
-            plan_drain(snapshot, target, request, situation).map_err(|refusal| refuse(caller, &address, refusal))?;
+        let outlook = self.drain_outlook(snapshot, vec![target.clone()]).await?;
+        let planned = plan_drain(snapshot, target, &outlook, request, situation);
+        let record = planned.map_err(|refusal| refuse(caller, &address, refusal))?;
         if !request.force {
-            let stranded = self.stranded_by_rules(snapshot, &services, &target.address).await?;
+            let stranded = self.stranded_by_rules(snapshot, &outlook).await?;
             if !stranded.is_empty() {
                 return Err(refuse(caller, &address, DrainRefusal::last_instance(stranded)));
             }
@@ -227,15 +270,28 @@ impl Operations {
         Ok(record)
     }
 
+    async fn drain_outlook(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        targets: Vec<DrainTarget>,
+    ) -> OperationResult<DrainOutlook> {
+        let mut links = self.describe_links().await?;
+        links.retain(|link| link.state == LinkState::Following);
+        let answering: BTreeSet<String> = links.into_iter().map(|link| link.name).collect();
+        let snapshot = snapshot.clone();
+        self.blocking(move |_| Ok(DrainOutlook::new(&snapshot, targets, &answering)))
+            .await
+    }
+
     /// The services of which a consumer would have no provider, because rules exclude all others.
     async fn stranded_by_rules(
         self: &Arc<Self>,
         snapshot: &Snapshot,
-        services: &[Arc<Service>],
-        target: &InstanceAddress<'_>,
+        outlook: &DrainOutlook,
     ) -> OperationResult<Vec<String>> {
         let book = self.rule_book(snapshot).await?;
-        let with_rules: Vec<_> = services
+        let with_rules: Vec<_> = outlook
+            .services
             .iter()
             .filter(|service| book.revisions_for(service).is_some())
             .collect();
@@ -244,9 +300,15 @@ impl Operations {
             // Each service gets its share of the time.
             let deadline = Instant::now() + DRY_RUN_TIME / with_rules.len() as u32;
             let rules = book.texts(&service.id.namespace);
-            if let Some(routed) = book.routed(service, unix_ms())
-                && dry_run::strands_consumers(&routed, &rules, target, deadline).await?
-            {
+            let now = unix_ms();
+            let drained = outlook.with_copies(service);
+            let Some((before, mut after)) = book.routed(service, now).zip(book.routed(drained, now)) else {
+                continue;
+            };
+            for (routed, provider) in after.providers.iter_mut().zip(drained.providers()) {
+                routed.is_listed &= !outlook.covers(service, provider);
+            }
+            if dry_run::strands_consumers(&before, &after, &rules, deadline).await? {
                 stranded.push(service.id.to_string());
             }
         }

@@ -1,14 +1,15 @@
 //! Decides whether an address may be drained, and what its record says. Rules are left to the dry run.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use orana_api::drains::StartDrain;
 use orana_api::{Message, message};
-use orana_catalog::{Instance, Service, ServiceKind, Snapshot};
+use orana_catalog::{ServiceKind, Snapshot};
+use orana_state::drain;
 
 use super::DrainRecord;
+use super::outlook::DrainOutlook;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::shorten;
@@ -22,6 +23,8 @@ pub(super) struct DrainSituation<'a> {
     pub(super) is_limited: bool,
     /// Whether the author has the role `drainer`.
     pub(super) is_drainer: bool,
+    /// The name of this site.
+    pub(super) site: Option<&'a str>,
     /// The drain that the address has already.
     pub(super) existing: Option<DrainRecord>,
     /// Whether `existing` is outside the patterns of the author.
@@ -30,12 +33,6 @@ pub(super) struct DrainSituation<'a> {
     pub(super) plain_apply_time: Duration,
     /// Milliseconds since 1970.
     pub(super) now: i64,
-}
-
-pub(super) struct DrainPlan {
-    pub(super) record: DrainRecord,
-    /// The services with an instance at the address.
-    pub(super) services: Vec<Arc<Service>>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -71,6 +68,11 @@ impl DrainRefusal {
                 "the drains of the role `drainer` must end with the process; add `--until-exit`, or `until_exit=true` \
                  in the API"
             ),
+            DrainRefusal::LastInstance(services) if address == drain::WHOLE_SITE => message!(
+                "drain-site-last-instance",
+                "no other site can take over {services}; start them at a site that this one follows, or use `--force`",
+                services = services.join(", ")
+            ),
             DrainRefusal::LastInstance(services) => message!(
                 "drain-last-instance",
                 "`{address}` is the last instance of {services} that consumers can call; start or enable another one, \
@@ -82,27 +84,16 @@ impl DrainRefusal {
     }
 }
 
-/// Whether no other provider is known to take calls. A mapping outlives the providers of an interface, so it is
-/// no proof of another instance.
-pub(super) fn loses_last_provider(service: &Service, is_covered: impl Fn(&Instance) -> bool) -> bool {
-    let is_lost = |instance: &&Instance| is_covered(instance) && instance.takes_calls();
-    let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
-    let known = service
-        .instances
-        .iter()
-        .chain(confirmed.map(|mapped| mapped.instance()));
-    let lost = known.filter(is_lost).count();
-    lost > 0 && lost + service.unconfirmed >= service.taking_calls
-}
-
 pub(super) fn plan_drain(
     snapshot: &Snapshot,
     target: &DrainTarget,
+    outlook: &DrainOutlook,
     request: &StartDrain,
     situation: DrainSituation<'_>,
-) -> Result<DrainPlan, DrainRefusal> {
+) -> Result<DrainRecord, DrainRefusal> {
     let instances = target.instances(snapshot);
-    let may_drain_in_advance = request.force && !request.until_exit && !situation.is_limited;
+    let may_drain_in_advance =
+        (request.force || target.is_whole_site()) && !request.until_exit && !situation.is_limited;
     if instances.is_empty() && !may_drain_in_advance {
         return Err(DrainRefusal::NoInstance);
     }
@@ -112,12 +103,7 @@ pub(super) fn plan_drain(
     if situation.is_drainer && !request.until_exit {
         return Err(DrainRefusal::OutlivesProcess);
     }
-    let mut services: Vec<Arc<Service>> = instances.iter().map(|(service, _)| Arc::clone(service)).collect();
-    services.dedup_by(|one, other| one.id == other.id);
-    let is_covered = |instance: &Instance| target.address.covers(&instance.address);
-    let emptied = services
-        .iter()
-        .filter(|service| loses_last_provider(service, is_covered));
+    let emptied = outlook.services.iter().filter(|service| outlook.empties(service));
     let emptied: Vec<String> = emptied.map(|service| service.id.to_string()).collect();
     if !emptied.is_empty() && !request.force {
         return Err(DrainRefusal::last_instance(emptied));
@@ -129,6 +115,7 @@ pub(super) fn plan_drain(
     });
     // The subscribers of an earlier drain of the address may still have to learn of it.
     let existing = situation.existing.unwrap_or_default();
+    let was_local = existing.concerns_followers();
     let mut directories = BTreeSet::from_iter(existing.directories);
     let mut record = DrainRecord {
         address: target.address.to_string(),
@@ -140,6 +127,12 @@ pub(super) fn plan_drain(
         apply_ms: existing.apply_ms,
         ..DrainRecord::default()
     };
+    if target.is_whole_site() {
+        record.whole_site = situation.site.map(str::to_owned);
+    } else if !was_local && instances.iter().all(|(_, instance)| instance.is_remote()) {
+        let mut sites = instances.iter().filter_map(|(_, copy)| copy.site());
+        record.remote_site = sites.next().or(existing.remote_site);
+    }
     for (service, instance) in instances {
         let is_dubbo = service.kind == ServiceKind::Interface || instance.is_dubbo_application();
         let apply_time = if is_dubbo {
@@ -166,7 +159,7 @@ pub(super) fn plan_drain(
         record.until = standing.until;
         record.processes.clear();
     }
-    Ok(DrainPlan { record, services })
+    Ok(record)
 }
 
 #[cfg(test)]
@@ -200,13 +193,9 @@ mod tests {
             existing,
             ..DrainSituation::default()
         };
-        plan_drain(
-            &snapshot,
-            &DrainTarget::parse(address, None).unwrap(),
-            &request,
-            situation,
-        )
-        .map(|plan| plan.record)
+        let target = DrainTarget::parse_existing(address, None).unwrap();
+        let outlook = DrainOutlook::new(&snapshot, vec![target.clone()], &BTreeSet::new());
+        plan_drain(&snapshot, &target, &outlook, &request, situation)
     }
 
     #[test]
@@ -224,6 +213,13 @@ mod tests {
             ("new:1", "force", None),
             ("new:1", "force exit", Some(DrainRefusal::NoInstance)),
             ("new:1", "force limited", Some(DrainRefusal::NoInstance)),
+            (
+                "*",
+                "",
+                Some(DrainRefusal::LastInstance(vec!["a.B::".into(), "a.C::".into()])),
+            ),
+            ("*", "force", None),
+            ("*", "force limited", Some(DrainRefusal::BeyondPatterns)),
             ("one:1", "limited", None),
             ("one:1", "limited drainer exit", None),
             ("one:1", "limited drainer force", Some(DrainRefusal::OutlivesProcess)),

@@ -6,26 +6,25 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::drains::{DrainPreview, DrainedService, PreviewDrain};
 use orana_api::{TextList, message};
-use orana_catalog::{Instance, Service};
+use orana_catalog::Service;
 
-use super::plan::loses_last_provider;
+use super::outlook::DrainOutlook;
 use super::target::DrainTarget;
 use crate::inventory::may_read_details;
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_ADDRESSES: usize = 100;
 
-fn describe(service: &Service, targets: &[DrainTarget]) -> DrainedService {
-    let is_covered = |instance: &Instance| targets.iter().any(|target| target.address.covers(&instance.address));
-    let lost = service
-        .providers()
-        .filter(|provider| provider.takes_calls() && is_covered(provider));
+fn describe(service: &Service, outlook: &DrainOutlook) -> DrainedService {
+    let providers = outlook.with_copies(service).providers();
+    let remaining = providers.filter(|provider| provider.takes_calls() && !outlook.covers(service, provider));
     DrainedService {
         id: service.id.to_string(),
         namespace: service.id.namespace.to_string(),
         taking_calls: service.taking_calls,
-        remaining: service.taking_calls.saturating_sub(lost.count()),
-        needs_force: loses_last_provider(service, is_covered),
+        remaining: remaining.count(),
+        needs_force: outlook.empties(service),
+        taken_over_by: outlook.taken_over_by(service),
     }
 }
 
@@ -49,31 +48,39 @@ impl Operations {
         for address in &addresses {
             targets.push(DrainTarget::parse(address, request.namespace.as_deref())?);
         }
+        self.preview(caller, targets).await
+    }
+
+    pub(super) async fn preview(
+        self: &Arc<Self>,
+        caller: &Caller,
+        targets: Vec<DrainTarget>,
+    ) -> OperationResult<DrainPreview> {
         let snapshot = self.catalog.snapshot().await?;
-        let mut services: Vec<Arc<Service>> = Vec::new();
+        let is_visible = |service: &Service| service.is_visible(caller) && may_read_details(service, caller);
         let mut vacant = Vec::new();
         let mut elsewhere = BTreeSet::new();
         for target in &targets {
-            let mut instances = target.instances(&snapshot);
-            instances.retain(|(service, _)| service.is_visible(caller) && may_read_details(service, caller));
-            if instances.is_empty() {
+            let instances = target.instances(&snapshot);
+            if !target.is_whole_site() && !instances.iter().any(|(service, _)| is_visible(service)) {
                 vacant.push(target.address.to_string());
             }
-            services.extend(instances.into_iter().map(|(service, _)| Arc::clone(service)));
             elsewhere.extend(target.serves_elsewhere(&snapshot, caller));
             // Each address reads all instances.
             tokio::task::yield_now().await;
         }
-        services.sort_by(|one, other| one.id.cmp(&other.id));
-        services.dedup_by(|one, other| one.id == other.id);
+        let has_one_target = targets.len() == 1;
+        let mut outlook = self.drain_outlook(&snapshot, targets).await?;
+        outlook.services.retain(|service| is_visible(service));
 
-        let stranded = match &targets[..] {
-            [target] => self.stranded_by_rules(&snapshot, &services, &target.address).await?,
-            _ => Vec::new(),
-        };
-        let mut rows: Vec<DrainedService> = services.iter().map(|service| describe(service, &targets)).collect();
-        for row in &mut rows {
-            row.needs_force |= stranded.contains(&row.id);
+        let mut stranded = Vec::new();
+        if has_one_target {
+            stranded = self.stranded_by_rules(&snapshot, &outlook).await?;
+        }
+        let mut rows: Vec<DrainedService> = outlook.services.iter().map(|one| describe(one, &outlook)).collect();
+        for row in rows.iter_mut().filter(|row| stranded.contains(&row.id)) {
+            row.needs_force = true;
+            row.taken_over_by.clear();
         }
         rows.sort_by_key(|row| !row.needs_force);
         Ok(DrainPreview {

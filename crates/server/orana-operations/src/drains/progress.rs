@@ -1,16 +1,18 @@
 //! Finds out when all subscribers have the list without a drained instance, and when a drain is over.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
-use orana_catalog::{Snapshot, Subscriber, SubscriberReport};
+use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
+use orana_catalog::{Instance, LinkRecord, Snapshot, Subscriber, SubscriberReport};
 use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
 use orana_state::{InstanceAddress, Zxid};
 
 use super::DrainRecord;
+use super::outlook::proven_providers;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::inventory::describe_frontend;
@@ -28,7 +30,7 @@ pub(crate) struct DrainObservations(Mutex<HashMap<Zxid, DrainTimes>>);
 
 /// Milliseconds since 1970.
 #[derive(Default)]
-struct DrainTimes {
+pub(super) struct DrainTimes {
     /// Since when all subscribers have the new list.
     told_at: Option<i64>,
     /// Since when each of these members does not answer.
@@ -42,6 +44,7 @@ pub(super) struct DrainProgress {
     /// The subscribers with an old list.
     behind: Vec<Arc<Subscriber>>,
     silent_members: Vec<String>,
+    followers: Vec<FollowerDrain>,
     /// The time from which a stop is safe, in milliseconds since 1970.
     safe_at: Option<i64>,
 }
@@ -49,6 +52,11 @@ pub(super) struct DrainProgress {
 impl DrainProgress {
     pub(super) fn is_safe(&self, now: i64) -> bool {
         self.state(now) == DrainState::Safe
+    }
+
+    /// Whether all subscribers have the new list.
+    pub(super) fn is_told(&self) -> bool {
+        self.safe_at.is_some()
     }
 
     fn state(&self, now: i64) -> DrainState {
@@ -71,10 +79,11 @@ impl DrainTimes {
     }
 
     /// Without a majority, the clients of the silent members need not move.
-    fn progress(
+    pub(super) fn progress(
         &mut self,
         drain: &DrainRecord,
         report: SubscriberReport,
+        followers: Vec<FollowerDrain>,
         has_majority: bool,
         now: i64,
     ) -> DrainProgress {
@@ -97,7 +106,10 @@ impl DrainTimes {
             .filter(|subscriber| subscriber.revision < drain.created.0)
             .collect();
         let may_have_others = self.may_have_unknown_clients(&report.silent_members, now);
-        self.told_at = if behind.is_empty() && !may_have_others {
+        let are_followers_done = followers
+            .iter()
+            .all(|follower| matches!(follower.state, FollowerDrainState::Told | FollowerDrainState::Expired));
+        self.told_at = if behind.is_empty() && !may_have_others && are_followers_done {
             self.told_at.or(Some(now))
         } else {
             None
@@ -106,6 +118,7 @@ impl DrainTimes {
             subscribers,
             behind,
             silent_members: report.silent_members,
+            followers,
             safe_at: self.told_at.map(|told_at| told_at + drain.apply_ms),
         }
     }
@@ -140,23 +153,42 @@ fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscri
     name.or_else(|| subscriber.label.application.clone())
 }
 
+/// The sites that get the calls of those services of a drain that have no local provider. Sorted.
+fn sites_taking_over(snapshot: &Snapshot, drain: &DrainRecord) -> Vec<String> {
+    let directories = BTreeSet::from_iter(&drain.directories);
+    let mut sites = BTreeSet::new();
+    for service in snapshot.services.iter() {
+        let is_emptied = directories.contains(service.id.directory())
+            && service.instances.iter().any(|instance| instance.is_drained)
+            && proven_providers(service).all(Instance::is_remote);
+        if is_emptied {
+            sites.extend(proven_providers(service).filter_map(Instance::site));
+        }
+    }
+    Vec::from_iter(sites)
+}
+
 impl Operations {
-    /// Asks all members for the subscribers of the drained services.
+    /// Asks all members for the subscribers of the drained services, and for the reports of other sites.
     pub(super) async fn observe_drain(&self, drain: &DrainRecord) -> DrainProgress {
         let report = self.catalog.subscribers(&drain.directories, drain.created.0).await;
+        let followers = self.observe_followers(drain).await;
         let mut observations = self.drains.0.lock();
-        observations
-            .entry(drain.created)
-            .or_default()
-            .progress(drain, report, self.member.has_majority(), unix_ms())
+        observations.entry(drain.created).or_default().progress(
+            drain,
+            report,
+            followers,
+            self.member.has_majority(),
+            unix_ms(),
+        )
     }
 
-    pub(super) async fn describe_progress(
+    /// The subscribers at this site.
+    pub(super) async fn describe_consumers(
         &self,
-        caller: &Caller,
         drain: &DrainRecord,
-        progress: DrainProgress,
-    ) -> OperationResult<DrainStatus> {
+        progress: &DrainProgress,
+    ) -> OperationResult<DrainConsumers> {
         let mut missing = Vec::new();
         if !progress.behind.is_empty() {
             let snapshot = self.catalog.snapshot().await?;
@@ -169,8 +201,33 @@ impl Operations {
                         client: subscriber.address.ip().to_canonical().to_string(),
                         frontend: describe_frontend(subscriber.frontend),
                         application: application_of(&snapshot, drain, subscriber),
+                        site: None,
                     }),
             );
+        }
+        Ok(DrainConsumers {
+            total: progress.subscribers,
+            told: progress.subscribers - progress.behind.len(),
+            missing,
+        })
+    }
+
+    pub(super) async fn describe_progress(
+        &self,
+        caller: &Caller,
+        drain: &DrainRecord,
+        progress: DrainProgress,
+    ) -> OperationResult<DrainStatus> {
+        let mut consumers = self.describe_consumers(drain, &progress).await?;
+        for follower in &progress.followers {
+            consumers.total += follower.consumers.total;
+            consumers.told += follower.consumers.told;
+            consumers.missing.extend_from_slice(&follower.consumers.missing);
+        }
+        consumers.missing.truncate(MAX_LISTED);
+        let mut taken_over_by = Vec::new();
+        if !self.member.read(LinkRecord::names).is_empty() {
+            taken_over_by = sites_taking_over(&self.catalog.snapshot().await?, drain);
         }
         let mut serves_elsewhere = Vec::new();
         if drain.namespace.is_some() {
@@ -183,11 +240,9 @@ impl Operations {
             state,
             safe: state == DrainState::Safe,
             safe_at: progress.safe_at,
-            consumers: DrainConsumers {
-                total: progress.subscribers,
-                told: progress.subscribers - progress.behind.len(),
-                missing,
-            },
+            consumers,
+            followers: progress.followers,
+            taken_over_by,
             silent_members: progress.silent_members,
             serves_elsewhere,
             calls_last_minute: self.calls_at(&drain.address).await,
@@ -286,7 +341,7 @@ mod tests {
             (70_700, [10, 11], 1, DrainState::Applying),
             (71_200, [10, 11], 1, DrainState::Safe),
         ] {
-            let progress = times.progress(&drain(), report(&revisions, silent_members), true, now);
+            let progress = times.progress(&drain(), report(&revisions, silent_members), Vec::new(), true, now);
             assert_eq!((progress.state(now), progress.subscribers), (expected, 1), "at {now}");
         }
     }
@@ -295,8 +350,28 @@ mod tests {
     fn a_member_without_a_majority_never_says_that_a_stop_is_safe() {
         let mut times = DrainTimes::default();
         for now in [0, 100_000, 200_000] {
-            let progress = times.progress(&drain(), report(&[], 2), false, now);
+            let progress = times.progress(&drain(), report(&[], 2), Vec::new(), false, now);
             assert_eq!(progress.state(now), DrainState::Telling);
+        }
+    }
+
+    #[test]
+    fn a_drain_waits_for_each_follower_that_may_still_show_the_instance() {
+        for (state, expected) in [
+            (FollowerDrainState::Telling, DrainState::Telling),
+            (FollowerDrainState::NoAnswer, DrainState::Telling),
+            (FollowerDrainState::Told, DrainState::Applying),
+            (FollowerDrainState::Expired, DrainState::Applying),
+        ] {
+            let follower = FollowerDrain {
+                site: "west".to_owned(),
+                state,
+                consumers: DrainConsumers::default(),
+                waits_until: 0,
+                without_provider: Vec::new(),
+            };
+            let progress = DrainTimes::default().progress(&drain(), report(&[], 0), vec![follower], true, 0);
+            assert_eq!(progress.state(0), expected, "{state}");
         }
     }
 

@@ -19,6 +19,10 @@ pub(crate) struct DrainRecord {
     /// The only namespace in which it holds. It is a part of the name of the record.
     #[serde(skip)]
     pub(super) namespace: Option<String>,
+    /// The name of this site, if the drain empties all of it.
+    pub(super) whole_site: Option<String>,
+    /// The other site to which all of its instances belong.
+    pub(super) remote_site: Option<String>,
     pub(super) by: String,
     pub(super) reason: String,
     pub(super) until: Option<i64>,
@@ -104,6 +108,24 @@ impl DrainRecord {
         RecordWrite::new(&[drain::AREA, id], None)
     }
 
+    pub(super) fn is_whole_site(&self) -> bool {
+        self.address == drain::WHOLE_SITE
+    }
+
+    /// Whether the sites that follow this one can have had one of its instances from here.
+    pub(super) fn concerns_followers(&self) -> bool {
+        !self.directories.is_empty() && self.remote_site.is_none()
+    }
+
+    /// The directories of which the caller may have read an instance of this drain.
+    pub(super) fn visible_directories<'d>(&'d self, caller: &'d Caller) -> impl Iterator<Item = &'d ServiceDirectory> {
+        self.directories.iter().filter(move |directory| {
+            let sees = |path: &str| caller.sees(&directory.namespace, path);
+            let mut applications = self.applications.iter();
+            sees(&directory.path) || applications.any(|name| sees(&application_path(directory, name)))
+        })
+    }
+
     /// An account with patterns sees a drain if it sees each of its services, or all of its applications.
     pub(crate) fn is_visible(&self, caller: &Caller) -> bool {
         caller.patterns().is_none() || self.is_granted(|namespace, path| caller.sees(namespace, path))
@@ -111,7 +133,10 @@ impl DrainRecord {
 
     /// Like [`DrainRecord::is_visible`], for a change.
     pub(super) fn is_writable(&self, caller: &Caller) -> bool {
-        caller.patterns().is_none() || self.is_granted(|namespace, path| caller.may_write(namespace, path))
+        if caller.patterns().is_none() {
+            return true;
+        }
+        !self.is_whole_site() && self.is_granted(|namespace, path| caller.may_write(namespace, path))
     }
 
     fn is_granted(&self, permits: impl Fn(&str, &str) -> bool) -> bool {
@@ -127,12 +152,13 @@ impl DrainRecord {
         self.namespace.as_deref().is_none_or(|own| own == namespace)
     }
 
-    /// A drain in advance concerns every namespace in which it holds.
+    /// A drain in advance, and that of the whole site, concern every namespace in which they hold.
     pub(crate) fn concerns(&self, namespace: Option<&str>) -> bool {
         if namespace.is_some_and(|name| !self.holds_in(name)) {
             return false;
         }
-        self.directories.is_empty() || namespace.is_none_or(|name| self.namespaces().contains(name))
+        let is_open_ended = self.directories.is_empty() || self.is_whole_site();
+        is_open_ended || namespace.is_none_or(|name| self.namespaces().contains(name))
     }
 
     fn namespaces(&self) -> BTreeSet<&str> {
@@ -144,6 +170,8 @@ impl DrainRecord {
             id: self.id(),
             namespace: self.namespace.clone(),
             address: self.address.clone(),
+            whole_site: self.whole_site.clone(),
+            remote_site: self.remote_site.clone(),
             namespaces: self.namespaces().into_iter().map(str::to_owned).collect(),
             revision: self.created.0,
             at: self.at,

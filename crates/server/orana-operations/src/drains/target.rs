@@ -14,7 +14,9 @@ use crate::{OperationError, OperationResult};
 /// The longest id of a namespace in Nacos.
 const MAX_NAMESPACE_BYTES: usize = 128;
 
+#[derive(Clone)]
 pub(super) struct DrainTarget {
+    /// Its host is [`drain::WHOLE_SITE`] for the whole site.
     pub(super) address: InstanceAddress<'static>,
     /// `None` for all.
     pub(super) namespace: Option<String>,
@@ -36,6 +38,35 @@ impl DrainTarget {
         })
     }
 
+    /// Like [`DrainTarget::parse`], for a request that starts nothing. It can name the drain of the whole site.
+    pub(super) fn parse_existing(text: &str, namespace: Option<&str>) -> OperationResult<DrainTarget> {
+        if text == drain::WHOLE_SITE {
+            return Ok(DrainTarget::whole_site());
+        }
+        DrainTarget::parse(text, namespace)
+    }
+
+    /// All instances that were registered at this site, in all namespaces.
+    pub(super) fn whole_site() -> DrainTarget {
+        DrainTarget {
+            address: InstanceAddress::parse(drain::WHOLE_SITE),
+            namespace: None,
+        }
+    }
+
+    pub(super) fn is_whole_site(&self) -> bool {
+        self.address.host == drain::WHOLE_SITE
+    }
+
+    /// Whether the drain hides the instance in the namespaces in which it holds.
+    pub(super) fn covers(&self, instance: &Instance) -> bool {
+        if self.is_whole_site() {
+            !instance.is_remote()
+        } else {
+            self.address.covers(&instance.address)
+        }
+    }
+
     pub(super) fn id(&self) -> String {
         drain::name(&self.address.to_string(), self.namespace.as_deref())
     }
@@ -46,8 +77,12 @@ impl DrainTarget {
 
     /// The providers that the drain covers, in the order of the services.
     pub(super) fn instances<'s>(&'s self, snapshot: &'s Snapshot) -> Vec<(&'s Arc<Service>, &'s Instance)> {
-        let at_address = snapshot.instances_at(&self.address);
-        at_address.filter(|(service, _)| self.includes(service)).collect()
+        let mut found = Vec::new();
+        for service in snapshot.services.iter().filter(|service| self.includes(service)) {
+            let covered = service.instances.iter().filter(|instance| self.covers(instance));
+            found.extend(covered.map(|instance| (service, instance)));
+        }
+        found
     }
 
     /// The other namespaces in which the address takes calls, as far as the caller sees them. Sorted.
@@ -88,5 +123,21 @@ impl DrainTarget {
 }
 
 pub(super) fn not_drained(id: &str) -> OperationError {
+    if id == drain::WHOLE_SITE {
+        return OperationError::not_found(message!("site-not-drained", "this site is not drained"));
+    }
     OperationError::not_found(message!("not-drained", "`{address}` is not drained", address = id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_address_starts_the_drain_of_the_whole_site() {
+        for text in ["*", " * ", "*@public", "*:1", "[*]"] {
+            assert!(DrainTarget::parse(text, None).is_err(), "{text}");
+        }
+        assert_eq!(DrainTarget::whole_site().id(), orana_api::site_drains::WHOLE_SITE);
+    }
 }

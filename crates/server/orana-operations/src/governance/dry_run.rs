@@ -9,7 +9,6 @@ use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnjudgedC
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
 use orana_core::ServiceUrl;
-use orana_state::InstanceAddress;
 
 use super::caller_effects::{CallerEffects, settings_of};
 use super::routed_service::{RoutedConsumer, RoutedService, RuleSource, rule_subject};
@@ -211,19 +210,16 @@ pub(crate) async fn judge(
     Ok(verdict)
 }
 
-/// Whether a consumer would have no provider without the instances at `target`, because rules exclude all
-/// others. One call is tried even after `deadline`.
+/// Whether a consumer would have no provider with the providers of `drained`, because rules exclude all
+/// of them. One call is tried even after `deadline`.
 pub(crate) async fn strands_consumers(
     service: &RoutedService,
+    drained: &RoutedService,
     rules: &RuleSource<'_>,
-    target: &InstanceAddress<'_>,
     deadline: Instant,
 ) -> OperationResult<bool> {
     let before = service.registry(rules);
-    let mut after = service.registry(rules);
-    after
-        .providers
-        .retain(|url| !target.covers(&InstanceAddress::parse(&url.address())));
+    let after = drained.registry(rules);
     let methods = tried_methods(service, &[&before]);
     for consumer in &distinct_consumers(service, service.consumers.iter()) {
         for method in &methods {

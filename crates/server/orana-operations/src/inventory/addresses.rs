@@ -73,7 +73,7 @@ impl Operations {
         });
         let standings = self.standings(&self.rule_book(&snapshot).await?, services).await?;
         let drains = self
-            .drains_at(caller, &snapshot.state, &address, request.namespace.as_deref())
+            .drains_at(caller, &snapshot, &address, request.namespace.as_deref())
             .await?;
 
         let mut found = Vec::new();

@@ -129,7 +129,7 @@ impl Operations {
         let provider = provider_at(&service, &address)?;
         let standing = self.standing(&snapshot, service.clone()).await?;
         let drains = self
-            .drains_at(caller, &snapshot.state, &address, Some(&*service.id.namespace))
+            .drains_at(caller, &snapshot, &address, Some(&*service.id.namespace))
             .await?;
 
         let now = unix_ms();

@@ -42,6 +42,9 @@ impl ChartScope {
         }
         if is_drain {
             let (address, _) = drain::split_name(&entry.note.subject);
+            if address == drain::WHOLE_SITE {
+                return true;
+            }
             let drained = InstanceAddress::parse(address);
             return match query.host.as_deref().map(InstanceAddress::parse) {
                 Some(host) => host.covers(&drained) || drained.covers(&host),

@@ -156,6 +156,9 @@ impl SiteFollower {
         };
         let asked = Instant::now();
         let mut page = self.connection.read(self.address, cursor, wait).await?;
+        // The other site must learn of this follower before the first copy is complete, because its drains wait for it.
+        let client = self.connection.client(self.address).clone();
+        self.progress.send_modify(|progress| progress.client = Some(client));
         let one_way = asked.elapsed().saturating_sub(Duration::from_millis(page.waited_ms)) / 2;
         let arrived = Instant::now();
         let Some(cursor) = page.cursor.take() else {
@@ -251,7 +254,6 @@ impl SiteFollower {
             local: self.operations.member.read(State::zxid),
         };
         self.progress.send_modify(|progress| {
-            progress.client = Some(self.connection.client(self.address).clone());
             progress.applied = Some(applied);
             let status = &mut progress.status;
             status.state = state;

@@ -154,7 +154,7 @@ fn link_error(link: &LinkRecord, reason: &str) -> OperationError {
 }
 
 impl Operations {
-    /// Shows the name of this site, and the sites that it follows.
+    /// Shows the name of this site, the sites that it follows, and those that follow it.
     ///
     /// # Errors
     /// If the server stops.
@@ -164,6 +164,7 @@ impl Operations {
         Ok(SiteList {
             site: self.catalog.site().map(str::to_owned),
             links,
+            followers: self.describe_followers(caller).await,
         })
     }
 

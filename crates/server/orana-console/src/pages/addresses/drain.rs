@@ -34,10 +34,31 @@ struct DrainTemplate<'a> {
     is_last: bool,
 }
 
-struct DurationOption {
-    value: &'static str,
-    label: Sentence,
-    is_chosen: bool,
+#[derive(Template)]
+#[template(path = "addresses/drain_effect.html")]
+struct EffectTemplate<'a> {
+    request: &'a PageRequest,
+    preview: &'a DrainPreview,
+}
+
+pub(super) struct DurationOption {
+    pub(super) value: &'static str,
+    pub(super) label: Sentence,
+    pub(super) is_chosen: bool,
+}
+
+pub(super) fn durations(request: &PageRequest) -> Vec<DurationOption> {
+    let option = |(value, name): (&'static str, &str)| DurationOption {
+        value,
+        label: request.label("drains-for", name),
+        is_chosen: request.value("for") == value,
+    };
+    DURATIONS.into_iter().map(option).collect()
+}
+
+/// What a drain leaves of each service.
+pub(super) fn effect_table(request: &PageRequest, preview: &DrainPreview) -> Html {
+    Html::of(&EffectTemplate { request, preview })
 }
 
 fn is_everywhere(request: &PageRequest) -> bool {
@@ -48,7 +69,7 @@ fn namespace(request: &PageRequest) -> Option<String> {
     (!is_everywhere(request)).then(|| request.namespace.clone())
 }
 
-fn takes_last_provider(preview: &DrainPreview) -> bool {
+pub(super) fn takes_last_provider(preview: &DrainPreview) -> bool {
     preview.services.iter().any(|service| service.needs_force)
 }
 
@@ -126,16 +147,8 @@ impl DrainTemplate<'_> {
         is_everywhere(self.request)
     }
 
-    fn services(&self) -> &[DrainedService] {
-        &self.preview.services[..self.preview.services.len().min(SHOWN_SERVICES)]
-    }
-
-    fn further_services(&self) -> usize {
-        self.preview.services.len().saturating_sub(SHOWN_SERVICES)
-    }
-
-    fn name(&self, service: &DrainedService) -> String {
-        service_name(&service.id).to_owned()
+    fn effect(&self) -> Html {
+        effect_table(self.request, self.preview)
     }
 
     fn warnings(&self) -> Vec<Sentence> {
@@ -159,11 +172,21 @@ impl DrainTemplate<'_> {
         warnings
     }
 
-    fn durations(&self) -> [DurationOption; 5] {
-        DURATIONS.map(|(value, name)| DurationOption {
-            value,
-            label: self.request.label("drains-for", name),
-            is_chosen: self.request.value("for") == value,
-        })
+    fn durations(&self) -> Vec<DurationOption> {
+        durations(self.request)
+    }
+}
+
+impl EffectTemplate<'_> {
+    fn services(&self) -> &[DrainedService] {
+        &self.preview.services[..self.preview.services.len().min(SHOWN_SERVICES)]
+    }
+
+    fn further_services(&self) -> usize {
+        self.preview.services.len().saturating_sub(SHOWN_SERVICES)
+    }
+
+    fn name(&self, service: &DrainedService) -> String {
+        service_name(&service.id).to_owned()
     }
 }

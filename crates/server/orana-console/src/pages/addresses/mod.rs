@@ -3,13 +3,16 @@
 mod drain;
 mod progress;
 mod undrain;
+mod whole_site;
 
 use askama::Template;
 use orana_api::Side;
 use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
 use orana_api::journal::{Journal, JournalEntry, ListJournal};
 use orana_api::processes::InstanceState;
+use orana_api::site_drains::WHOLE_SITE;
 pub(super) use progress::drain_cards;
+pub(super) use whole_site::drained_name;
 
 use super::{instances, journal};
 use crate::html::Html;
@@ -30,6 +33,8 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match *path {
         ["drain"] => drain::review(request).await,
         ["undrain"] => undrain::review(request).await,
+        ["drain-site", name] => whole_site::review(request, name).await,
+        [WHOLE_SITE] => whole_site::show(request).await,
         [address] => show(request, address).await,
         _ => PageAnswer::not_found(),
     }

@@ -2,6 +2,7 @@
 
 use askama::Template;
 use orana_api::drains::{Drain, DrainState, DrainStatus, MissingConsumer};
+use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 
 use crate::html::Html;
 use crate::link::Link;
@@ -32,6 +33,9 @@ pub(in crate::pages) fn drain_cards(request: &PageRequest, drains: &[DrainStatus
 
 /// The address of a drain with the namespaces in which it holds.
 pub(super) fn scope(request: &PageRequest, drain: &Drain) -> Sentence {
+    if let Some(site) = &drain.whole_site {
+        return request.say("drains-scope-site").with("site", site);
+    }
     let sentence = match &drain.namespace {
         Some(id) => request
             .say("drains-scope-one")
@@ -54,6 +58,11 @@ pub(super) fn badges(request: &PageRequest, namespaces: &[String]) -> Html {
     Html::join(namespaces.iter().map(|id| request.namespace_badge(id)), " ")
 }
 
+/// Whether the process gets calls that this drain does not concern.
+fn has_other_callers(status: &DrainStatus) -> bool {
+    !status.serves_elsewhere.is_empty() || status.drain.remote_site.is_some()
+}
+
 impl DrainStep {
     fn is_current(&self) -> bool {
         self.level == Level::Info
@@ -73,14 +82,16 @@ impl DrainsTemplate<'_> {
         self.drains.iter().any(|status| !status.safe)
     }
 
-    /// A process that serves another namespace is not safe to stop, however far this drain is.
+    /// A process that serves another namespace or site is not safe to stop, however far this drain is.
     fn verdict(&self, status: &DrainStatus) -> Sentence {
         if !status.safe {
             self.request.say("drains-not-yet")
-        } else if status.serves_elsewhere.is_empty() {
-            self.request.say("drains-stop-now")
-        } else {
+        } else if has_other_callers(status) {
             self.request.say("drains-only-here")
+        } else if status.drain.whole_site.is_some() {
+            self.request.say("drains-stop-site-now")
+        } else {
+            self.request.say("drains-stop-now")
         }
     }
 
@@ -139,7 +150,9 @@ impl DrainsTemplate<'_> {
             DrainStep {
                 level: level(DrainState::Safe),
                 progress: if status.safe { 1.0 } else { 0.0 },
-                title: if status.serves_elsewhere.is_empty() {
+                title: if status.drain.remote_site.is_some() {
+                    request.say("drains-step-quiet-site")
+                } else if status.serves_elsewhere.is_empty() {
                     request.say("drains-step-safe")
                 } else {
                     request.say("drains-step-quiet")
@@ -159,8 +172,11 @@ impl DrainsTemplate<'_> {
                     consumer.application.as_deref().unwrap_or_default(),
                     consumer.client
                 );
-                request
-                    .say("drains-consumer")
+                let sentence = match &consumer.site {
+                    Some(site) => request.say("drains-remote-consumer").with("site", site),
+                    None => request.say("drains-consumer"),
+                };
+                sentence
                     .with("name", name.trim())
                     .markup("protocol", request.label("protocol", consumer.frontend))
             };
@@ -181,7 +197,42 @@ impl DrainsTemplate<'_> {
                     .markup("namespaces", badges(request, &status.serves_elsewhere)),
             );
         }
+        if let Some(site) = &status.drain.remote_site {
+            warnings.push(request.say("drains-remote-address").with("site", site));
+        }
+        for follower in &status.followers {
+            let about = |sentence: Sentence| sentence.with("site", &follower.site);
+            match follower.state {
+                FollowerDrainState::NoAnswer => {
+                    let sentence = about(request.say("drains-follower-silent"));
+                    warnings.push(sentence.markup("time", ui::time(follower.waits_until)));
+                }
+                FollowerDrainState::Expired => warnings.push(about(request.say("drains-follower-expired"))),
+                FollowerDrainState::Telling | FollowerDrainState::Told => {}
+            }
+            if !follower.without_provider.is_empty() {
+                let sentence = about(request.say("drains-follower-emptied"));
+                warnings.push(sentence.with("services", follower.without_provider.join(", ")));
+            }
+        }
         warnings
+    }
+
+    /// The consumers at the sites that follow this one, and the sites that take over.
+    fn site_notes(&self, status: &DrainStatus) -> Vec<Sentence> {
+        let request = self.request;
+        let answers =
+            |one: &&FollowerDrain| matches!(one.state, FollowerDrainState::Telling | FollowerDrainState::Told);
+        let mut notes = Vec::new();
+        for FollowerDrain { site, consumers, .. } in status.followers.iter().filter(answers) {
+            let sentence = request.say("drains-follower-told").with("site", site);
+            notes.push(sentence.number("told", consumers.told).count(consumers.total));
+        }
+        if !status.taken_over_by.is_empty() {
+            let sites = status.taken_over_by.join(", ");
+            notes.push(request.say("drains-taken-over").with("sites", sites));
+        }
+        notes
     }
 
     fn scope(&self, status: &DrainStatus) -> Sentence {
@@ -196,6 +247,7 @@ impl DrainsTemplate<'_> {
         match status.drain.until {
             Some(until) => self.request.say("drains-ends-at").markup("time", ui::time(until)),
             None if status.drain.until_exit => self.request.say("drains-ends-with-process"),
+            None if status.drain.whole_site.is_some() => self.request.say("drains-site-ends-by-hand"),
             None => self.request.say("drains-ends-by-hand"),
         }
     }

@@ -4,10 +4,11 @@
 use askama::Template;
 use orana_api::applications::GetAddress;
 use orana_api::drains::{Drain, EndDrain, GetDrain};
+use orana_api::site_drains::WHOLE_SITE;
 use orana_api::{Problem, message};
 
 use super::progress::{origin, scope};
-use super::{chosen_addresses, next_page};
+use super::{chosen_addresses, drained_name, next_page};
 use crate::html::Html;
 use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
 use crate::request::{ApiResult, PageRequest};
@@ -25,7 +26,8 @@ struct UndrainTemplate<'a> {
 }
 
 async fn find_drains(request: &PageRequest, addresses: &[String]) -> ApiResult<Vec<Drain>> {
-    if let Some(address) = request.text("drain") {
+    let whole_site = addresses.iter().find(|address| *address == WHOLE_SITE);
+    if let Some(address) = request.text("drain").or(whole_site.cloned()) {
         let query = GetDrain {
             address,
             ..GetDrain::default()
@@ -54,6 +56,10 @@ async fn find_drains(request: &PageRequest, addresses: &[String]) -> ApiResult<V
     }
     drains.sort_by(|one, other| one.id.cmp(&other.id));
     drains.dedup_by(|one, other| one.id == other.id);
+    // The return of an address must not end the maintenance of its site on the side.
+    if drains.len() > 1 {
+        drains.retain(|drain| drain.whole_site.is_none());
+    }
     Ok(drains)
 }
 
@@ -83,7 +89,9 @@ pub(super) async fn review(request: &PageRequest) -> PageResult {
     }
     let title = match &drained[..] {
         [] => request.say("drains-bring-back"),
-        [address] => request.say("drains-end-title").with("address", address),
+        [address] => request
+            .say("drains-end-title")
+            .markup("address", drained_name(request, address)),
         _ => request.say("drains-end-title-many").count(drained.len()),
     };
     let body = UndrainTemplate {

@@ -5,6 +5,7 @@ use orana_api::Message;
 use orana_api::changes::{AuditEntry, AuditResult};
 use orana_api::configs::ConfigName;
 use orana_api::service_id::ServiceIdParts;
+use orana_api::site_drains::WHOLE_SITE;
 
 use super::change_link;
 use crate::html::Html;
@@ -128,6 +129,10 @@ fn with_subject(request: &PageRequest, entry: &AuditEntry, sentence: Sentence) -
             }),
             _ => plain,
         },
+        "drain" | "end drain" if subject == WHOLE_SITE => {
+            let link = Link::new("/addresses").segment(subject);
+            request.say("drains-whole-site-link").with("link", link).html()
+        }
         "drain" | "end drain" => ui::link(
             Link::new("/addresses").segment(drained_address(entry)),
             drained_address(entry),

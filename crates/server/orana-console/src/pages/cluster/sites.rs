@@ -4,6 +4,7 @@ use askama::Template;
 use orana_api::sites::{LinkState, ListSites, SiteLink};
 
 use crate::html::Html;
+use crate::link::Link;
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
 
@@ -17,6 +18,14 @@ struct SitesTemplate<'a> {
 }
 
 impl SitesTemplate<'_> {
+    /// The review of a drain of the whole site, if the user may operate.
+    fn drain_link(&self) -> Option<Link> {
+        let request = self.request;
+        let site = request.context.site.as_ref()?;
+        let review = request.link("/addresses/drain-site").segment(site);
+        request.is_operator().then_some(review)
+    }
+
     fn state(&self, link: &SiteLink) -> Html {
         let level = match link.state {
             LinkState::Following => Level::Ok,

@@ -4,6 +4,7 @@ use askama::Template;
 use orana_api::monitor::{CallStatistics, Series, SeriesMark};
 
 use crate::html::Html;
+use crate::pages::addresses::drained_name;
 use crate::request::PageRequest;
 use crate::ui::{self, ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart};
 use crate::words::Sentence;
@@ -100,10 +101,11 @@ fn changed_name(subject: &str) -> &str {
 
 fn labelled(request: &PageRequest, mark: &SeriesMark) -> ChartMark {
     let address = mark.subject.split('@').next().unwrap_or_default();
+    let drained = drained_name(request, address);
     let label = match mark.kind.as_str() {
         "release" => request.say("monitor-mark-release").with("address", address),
-        "drain" => request.say("monitor-mark-drain").with("address", address),
-        "end drain" => request.say("monitor-mark-end-drain").with("address", address),
+        "drain" => request.say("monitor-mark-drain").markup("address", drained),
+        "end drain" => request.say("monitor-mark-end-drain").markup("address", drained),
         "undo" => request.say("monitor-mark-undo"),
         _ => request
             .say("monitor-mark-change")

@@ -88,6 +88,12 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
     Page::new(request.say("section-overview"), &template).show()
 }
 
+impl OverviewTemplate<'_> {
+    fn drained(&self, drain: &OpenProblem) -> Html {
+        super::addresses::drained_name(self.request, &drain.subject)
+    }
+}
+
 fn is_drain(problem: &OpenProblem) -> bool {
     problem.kind == OpenProblemKind::Drained
 }

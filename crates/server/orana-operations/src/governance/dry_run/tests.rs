@@ -54,7 +54,7 @@ async fn the_verdict_names_disabled_providers_and_blocked_consumers() {
 
 #[tokio::test]
 async fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
-    let target = InstanceAddress::parse("10.0.0.2");
+    let drained = RoutedService::example(1, 1);
     for (item, expected) in [
         ("=> region=r1", false),
         ("=> region=r2", true),
@@ -62,7 +62,7 @@ async fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
         (DISABLE_FIRST, true),
     ] {
         let service = RoutedService::example(2, 1);
-        let strands = strands_consumers(&service, &rule(item), &target, far_deadline()).await;
+        let strands = strands_consumers(&service, &drained, &rule(item), far_deadline()).await;
         assert_eq!(strands, Ok(expected), "{item}");
     }
 }

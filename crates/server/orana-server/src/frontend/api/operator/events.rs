@@ -42,7 +42,7 @@ enum TopicAnswer {
     Now(Overview),
     Services(ServiceList),
     Service(Box<ServiceDetails>),
-    Drain(DrainStatus),
+    Drain(Box<DrainStatus>),
     Failure { status: u16, detail: String, revision: i64 },
 }
 
@@ -105,7 +105,8 @@ impl Topic {
                             ..GetDrain::default()
                         },
                     )
-                    .await?,
+                    .await?
+                    .into(),
             ),
         })
     }

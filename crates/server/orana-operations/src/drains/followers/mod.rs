@@ -1,0 +1,231 @@
+//! The sites that follow this one. A drain waits for their consumers, but a link goes one way, so they must report.
+//!
+//! ```text
+//!  follower: reporter.rs ── ReportDrains ─▶ any member here: record.rs in the state, contacts.rs in memory
+//!                        ◀── OpenDrains ──
+//! ```
+
+mod contacts;
+mod record;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_access::Caller;
+use orana_api::site_drains::{
+    DrainedDirectory, FollowerDrain, ForgetFollower, ForgottenFollower, OpenDrain, OpenDrains, ReportDrains,
+    SiteFollower,
+};
+use orana_api::sites::{SITE_NAME_RULE, is_site_name};
+use orana_api::{TimeSpan, message};
+use orana_member::unix_ms;
+use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
+
+pub(crate) use self::contacts::FollowerContacts;
+use self::contacts::{HeardFollower, judge};
+use self::record::FollowerRecord;
+use super::{DrainRecord, drain_sequence};
+use crate::members::MemberQuery;
+use crate::operations::{audit_note, record_change};
+use crate::sites::MAX_KEEP;
+use crate::{OperationError, OperationResult, Operations, shorten};
+
+/// How long a question waits for a new drain.
+pub(super) const QUESTION_WAIT: Duration = Duration::from_secs(20);
+/// A follower works on no more drains at a time.
+pub(super) const MAX_OPEN_DRAINS: usize = 256;
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+const MAX_FOLLOWERS_OF_ACCOUNT: usize = 16;
+/// A follower that has not asked for this time does not answer.
+const SILENCE_MS: i64 = 60_000;
+/// No record can be written without a majority, so a new leader first gives each follower this time to ask.
+const LEADER_GRACE: Duration = Duration::from_secs(60);
+
+/// The drain as far as the caller may know it. The address is no part of it.
+fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
+    let describe = |directory: &ServiceDirectory| DrainedDirectory {
+        namespace: directory.namespace.to_string(),
+        path: directory.path.to_string(),
+    };
+    let directories = if drain.is_whole_site() {
+        None
+    } else {
+        Some(drain.visible_directories(caller).map(describe).collect())
+    };
+    OpenDrain {
+        revision: drain.created.0,
+        directories,
+    }
+}
+
+impl Operations {
+    /// Takes the reports of a site that follows this one, and tells it the drains that it has not confirmed.
+    pub async fn report_drains(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ReportDrains,
+    ) -> OperationResult<OpenDrains> {
+        let follower = self.identify_follower(caller, &request)?;
+        if request.leaves {
+            self.write_follower(follower.removal()).await?;
+            return Ok(OpenDrains::default());
+        }
+        self.remember_follower(&follower).await?;
+
+        let reported: BTreeSet<i64> = request.reports.iter().map(|report| report.revision).collect();
+        let mut reports = request.reports;
+        let deadline = Instant::now() + QUESTION_WAIT;
+        loop {
+            let (sequence, mut drains) = self
+                .member
+                .read(|state| (drain_sequence(state), DrainRecord::all(state).drains));
+            drains.retain(DrainRecord::concerns_followers);
+            let running: BTreeSet<i64> = drains.iter().map(|drain| drain.created.0).collect();
+            let confirmed = self
+                .followers
+                .note(&follower, std::mem::take(&mut reports), &running, unix_ms());
+            drains.retain(|drain| !confirmed.contains(&drain.created.0));
+            // Those that the follower works on stay open.
+            drains.sort_by_key(|drain| !reported.contains(&drain.created.0));
+            let mut open = OpenDrains::default();
+            for drain in drains.iter().take(MAX_OPEN_DRAINS) {
+                if reported.contains(&drain.created.0) {
+                    open.reported.push(drain.created.0);
+                } else {
+                    open.new.push(describe_open_drain(drain, caller));
+                }
+            }
+            if !drains.is_empty() || !self.wait_for_drain(sequence, deadline).await {
+                return Ok(open);
+            }
+        }
+    }
+
+    /// Returns whether a drain has started after `sequence`.
+    async fn wait_for_drain(&self, sequence: Zxid, deadline: Instant) -> bool {
+        while Instant::now() < deadline && !*self.stopping.borrow() {
+            if self.member.read(drain_sequence) != sequence {
+                return true;
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+        false
+    }
+
+    fn identify_follower(&self, caller: &Caller, request: &ReportDrains) -> OperationResult<FollowerRecord> {
+        if self.catalog.site() != Some(request.site.as_str()) {
+            return Err(OperationError::field("site", "this server belongs to another site"));
+        }
+        if !is_site_name(&request.follower) || request.follower == request.site {
+            let reason = format!("expected the name of another site: {SITE_NAME_RULE}");
+            return Err(OperationError::field("follower", reason));
+        }
+        let TimeSpan(keep) = request.keep;
+        if keep > MAX_KEEP {
+            let reason = format!("expected at most {}", TimeSpan(MAX_KEEP));
+            return Err(OperationError::field("keep", reason));
+        }
+        let account = caller.account().map_or("", |_| caller.name());
+        Ok(FollowerRecord {
+            site: request.follower.clone(),
+            account: account.to_owned(),
+            keep,
+            written_at: 0,
+        })
+    }
+
+    async fn remember_follower(&self, follower: &FollowerRecord) -> OperationResult<()> {
+        let mut of_account = self.member.read(FollowerRecord::all);
+        of_account.retain(|known| known.account == follower.account);
+        match of_account.iter().find(|known| known.site == follower.site) {
+            Some(known) if !known.is_outdated(follower.keep, unix_ms()) => Ok(()),
+            None if of_account.len() >= MAX_FOLLOWERS_OF_ACCOUNT => Err(OperationError::conflict(format!(
+                "{MAX_FOLLOWERS_OF_ACCOUNT} sites follow this one with the same token; give each site its own"
+            ))),
+            _ => self.write_follower(follower.save()).await,
+        }
+    }
+
+    /// The state refuses only the removal of a record that is gone.
+    async fn write_follower(&self, write: RecordWrite) -> OperationResult<()> {
+        self.member.wait_for_capacity().await;
+        let command = Command::of_server(CommandAction::WriteRecord(write));
+        self.member.propose(command).await?;
+        Ok(())
+    }
+
+    /// Makes drains no longer wait for a site that followed this one.
+    pub async fn forget_follower(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ForgetFollower,
+    ) -> OperationResult<ForgottenFollower> {
+        let followers = self.member.read(FollowerRecord::all);
+        let named = followers.iter().filter(|follower| follower.site == request.name);
+        let removals: Vec<RecordWrite> = named.map(FollowerRecord::removal).collect();
+        if removals.is_empty() {
+            return Err(OperationError::not_found(message!(
+                "no-follower",
+                "no site `{name}` follows this one",
+                name = shorten(&request.name)
+            )));
+        }
+        let note = audit_note("forget follower", &request.name, request.reason.as_deref());
+        let Zxid(revision) = self.commit(caller, note, record_change(removals)).await??;
+        Ok(ForgottenFollower {
+            name: request.name,
+            revision,
+        })
+    }
+
+    /// The sites that follow this one.
+    pub(crate) async fn describe_followers(&self, caller: &Caller) -> Vec<SiteFollower> {
+        let followers = self.member.read(FollowerRecord::all);
+        if followers.is_empty() {
+            return Vec::new();
+        }
+        let heard: Vec<HeardFollower> = self.ask_members(&MemberQuery::Followers(None)).await;
+        let now = unix_ms();
+        let sees_accounts = !caller.is_guest() && caller.patterns().is_none();
+        let describe = |follower: FollowerRecord| {
+            let id = follower.id();
+            let own = heard.iter().filter(|one| one.id == id);
+            let heard_at = own.map(|one| now - one.silent_ms).fold(follower.written_at, i64::max);
+            SiteFollower {
+                name: follower.site,
+                account: Some(follower.account).filter(|account| sees_accounts && !account.is_empty()),
+                answers: now - heard_at < SILENCE_MS,
+                heard_at,
+                keep: TimeSpan(follower.keep),
+            }
+        };
+        followers.into_iter().map(describe).collect()
+    }
+
+    /// How far a drain is at each follower.
+    pub(super) async fn observe_followers(&self, drain: &DrainRecord) -> Vec<FollowerDrain> {
+        let followers = self.member.read(FollowerRecord::all);
+        if followers.is_empty() || !drain.concerns_followers() {
+            return Vec::new();
+        }
+        let question = MemberQuery::Followers(Some(drain.created.0));
+        let heard: Vec<HeardFollower> = self.ask_members(&question).await;
+        let now = unix_ms();
+        followers.iter().map(|one| judge(one, drain, &heard, now)).collect()
+    }
+
+    /// Forgets the followers whose copies must have gone.
+    pub(crate) fn forget_abandoned_followers(&self, now: i64) {
+        let followers = self.member.read(FollowerRecord::all);
+        self.followers.retain(&followers);
+        if self.member.status().leading_for < Some(LEADER_GRACE) || !self.member.has_majority() {
+            return;
+        }
+        for follower in followers.iter().filter(|follower| follower.is_abandoned(now)) {
+            tracing::info!(site = %follower.site, "a follower has stopped asking; drains no longer wait for it");
+            let removal = CommandAction::WriteRecord(follower.removal());
+            self.member.submit_and_forget(Command::of_server(removal));
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The sites that follow this one, as the state stores them: `site-followers / NAME@ACCOUNT`. Any reader can claim
+//! a name, so the account is a part of the identity.
+
+use std::time::Duration;
+
+use orana_state::system::RecordRef;
+use orana_state::{RecordWrite, State};
+
+use super::MAX_KEEP;
+
+const AREA: &str = "site-followers";
+/// A follower that goes on asking gets its record written again after this time.
+const REFRESH_MS: i64 = 300_000;
+/// Covers the wait of a question, and clocks that differ.
+const FORGET_MARGIN_MS: i64 = 60_000;
+
+/// The data of its record are `keep` in milliseconds.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct FollowerRecord {
+    pub(super) site: String,
+    /// Empty for an anonymous follower.
+    pub(super) account: String,
+    /// How long it keeps its copies after the last answer.
+    pub(super) keep: Duration,
+    /// Milliseconds since 1970.
+    pub(super) written_at: i64,
+}
+
+impl FollowerRecord {
+    /// A follower whose record is damaged may keep its copies for the longest time.
+    fn decode(record: RecordRef<'_>) -> FollowerRecord {
+        let (site, account) = record.name.split_once('@').unwrap_or((record.name, ""));
+        let keep = String::from_utf8_lossy(record.data).parse();
+        FollowerRecord {
+            site: site.to_owned(),
+            account: account.to_owned(),
+            keep: keep.map_or(MAX_KEEP, Duration::from_millis).min(MAX_KEEP),
+            written_at: record.changed_at,
+        }
+    }
+
+    /// Sorted by site and account.
+    pub(super) fn all(state: &State) -> Vec<FollowerRecord> {
+        let mut followers: Vec<_> = state.records(&[AREA]).map(FollowerRecord::decode).collect();
+        followers.sort_by(|one, other| (&one.site, &one.account).cmp(&(&other.site, &other.account)));
+        followers
+    }
+
+    /// The name of its record.
+    pub(super) fn id(&self) -> String {
+        format!("{}@{}", self.site, self.account)
+    }
+
+    pub(super) fn save(&self) -> RecordWrite {
+        RecordWrite::new(&[AREA, &self.id()], Some(self.keep.as_millis().to_string().into()))
+    }
+
+    pub(super) fn removal(&self) -> RecordWrite {
+        RecordWrite::new(&[AREA, &self.id()], None)
+    }
+
+    pub(super) fn keep_ms(&self) -> i64 {
+        self.keep.as_millis() as i64
+    }
+
+    /// Whether a question of the follower at `now` must write the record again.
+    pub(super) fn is_outdated(&self, keep: Duration, now: i64) -> bool {
+        self.keep != keep || now >= self.written_at + REFRESH_MS
+    }
+
+    /// Whether the follower has been silent for so long that its copies must have gone.
+    pub(super) fn is_abandoned(&self, now: i64) -> bool {
+        now > self.written_at + REFRESH_MS + self.keep_ms() + FORGET_MARGIN_MS
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_is_written_seldom_and_outlives_the_copies_of_its_follower() {
+        let keep = Duration::from_secs(600);
+        let record = FollowerRecord {
+            site: "west".to_owned(),
+            account: String::new(),
+            keep,
+            written_at: 0,
+        };
+        for (now, is_outdated, is_abandoned) in [
+            (299_999, false, false),
+            (300_000, true, false),
+            (960_000, true, false),
+            (960_001, true, true),
+        ] {
+            assert_eq!(record.is_outdated(keep, now), is_outdated, "at {now}");
+            assert_eq!(record.is_abandoned(now), is_abandoned, "at {now}");
+        }
+        assert!(record.is_outdated(keep * 2, 1));
+    }
+}

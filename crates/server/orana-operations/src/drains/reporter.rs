@@ -1,0 +1,312 @@
+//! Tells each site that this one follows how far its drains are here. It runs at the leader, beside the link.
+//! Without an open drain, it sends one small request every 20 seconds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_api::TimeSpan;
+use orana_api::client::ApiClient;
+use orana_api::drains::DrainConsumers;
+use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
+use orana_catalog::{LinkRecord, ServiceId, Snapshot, SubscriberReport};
+use orana_member::unix_ms;
+use orana_state::{ServiceDirectory, State, Zxid, drain};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::sleep;
+
+use super::DrainRecord;
+use super::followers::{MAX_OPEN_DRAINS, QUESTION_WAIT};
+use super::progress::DrainTimes;
+use crate::governance::dry_run::MAX_LISTED;
+use crate::{OperationError, OperationResult, Operations, shorten};
+
+/// The pause between two reports.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// The other site audits each refusal.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(15);
+/// The time in which the other site learns of a new token.
+const HANDOVER_TIME: Duration = Duration::from_secs(4);
+/// Besides the time for which the other site holds back its answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A drain of the other site.
+struct FollowedDrain {
+    /// `None` for all.
+    directories: Option<BTreeSet<ServiceDirectory>>,
+    /// Set when the copies contain the drain: its place in the log of this site, and the lists that matter here.
+    arrived: Option<DrainRecord>,
+    times: DrainTimes,
+}
+
+/// The way on which the other site knows this follower.
+struct SiteContact {
+    link: LinkRecord,
+    client: ApiClient,
+}
+
+struct DrainReporter {
+    operations: Arc<Operations>,
+    /// The other site.
+    site: String,
+    /// By their revisions.
+    drains: BTreeMap<i64, FollowedDrain>,
+    /// `None` before the first report.
+    contact: Option<SiteContact>,
+}
+
+/// Those of the `drained` directories in which a consumer may have had an instance of the site. `recent` has the
+/// directories whose copies have lately changed. For both, `None` stands for all.
+fn exposed_directories(
+    state: &State,
+    site: &str,
+    drained: Option<&BTreeSet<ServiceDirectory>>,
+    recent: Option<BTreeSet<ServiceDirectory>>,
+) -> Vec<ServiceDirectory> {
+    let link = LinkRecord::lease(state, site);
+    let mut exposed = recent.unwrap_or_else(|| BTreeSet::from_iter(state.service_directories()));
+    for directory in state.directories_with_site_copies() {
+        let is_shown = state
+            .site_copies(&directory)
+            .any(|copy| copy.is_shown && copy.registration.lease == link);
+        if is_shown {
+            exposed.insert(directory);
+        }
+    }
+    exposed.retain(|one| drain::applies_to(&one.path) && drained.is_none_or(|drained| drained.contains(one)));
+    Vec::from_iter(exposed)
+}
+
+/// A stream reports the revision of its list, which stays old if the drain has not changed that list.
+fn forgive_unchanged_lists(state: &State, arrived: &DrainRecord, report: &mut SubscriberReport) {
+    for (directory, subscribers) in arrived.directories.iter().zip(&mut report.by_directory) {
+        let Some(Zxid(changed)) = state.directory_changed(directory) else {
+            continue;
+        };
+        for subscriber in subscribers.iter_mut().filter(|one| one.revision >= changed) {
+            Arc::make_mut(subscriber).revision = i64::MAX;
+        }
+    }
+}
+
+/// The first services in these directories in which no instance takes calls.
+fn services_without_provider(snapshot: &Snapshot, directories: &[&ServiceDirectory]) -> Vec<String> {
+    let mut unlisted: BTreeSet<&ServiceDirectory> = directories.iter().copied().collect();
+    let mut services: Vec<_> = snapshot.services.iter().collect();
+    services.retain(|service| unlisted.contains(service.id.directory()));
+    let mut ids = Vec::new();
+    for service in services {
+        unlisted.remove(service.id.directory());
+        if service.taking_calls == 0 {
+            ids.push(service.id.to_string());
+        }
+    }
+    // A service that had nothing but copies has gone with them.
+    ids.extend(
+        unlisted
+            .iter()
+            .map(|one| ServiceId::of_directory(one, None).to_string()),
+    );
+    ids.truncate(MAX_LISTED);
+    ids
+}
+
+impl FollowedDrain {
+    async fn report(&mut self, operations: &Operations, revision: i64) -> OperationResult<DrainReport> {
+        let mut report = DrainReport {
+            revision,
+            is_told: false,
+            consumers: DrainConsumers::default(),
+            without_provider: Vec::new(),
+        };
+        let Some(arrived) = &self.arrived else {
+            return Ok(report);
+        };
+        // The members of this site need not answer if none of their clients can have had the instance.
+        if arrived.directories.is_empty() {
+            report.is_told = true;
+            return Ok(report);
+        }
+        let Operations { catalog, member, .. } = operations;
+        let mut subscribers = catalog.subscribers(&arrived.directories, arrived.created.0).await;
+        member.read(|state| forgive_unchanged_lists(state, arrived, &mut subscribers));
+        let lists = arrived.directories.iter().zip(&subscribers.by_directory);
+        let followed: Vec<&ServiceDirectory> = lists
+            .filter(|(_, subscribers)| !subscribers.is_empty())
+            .map(|(directory, _)| directory)
+            .collect();
+        report.without_provider = services_without_provider(&catalog.snapshot().await?, &followed);
+        let times = &mut self.times;
+        let progress = times.progress(arrived, subscribers, Vec::new(), member.has_majority(), unix_ms());
+        report.is_told = progress.is_told();
+        report.consumers = operations.describe_consumers(arrived, &progress).await?;
+        Ok(report)
+    }
+}
+
+impl DrainReporter {
+    /// Runs until the link is removed, or another member leads.
+    async fn run(mut self) {
+        let mut delay = INTERVAL;
+        while self.operations.member.is_leader() {
+            let link = self.operations.member.read(|state| LinkRecord::read(state, &self.site));
+            match link {
+                Ok(Some(link)) => match Box::pin(self.report(link)).await {
+                    Ok(()) => delay = INTERVAL,
+                    Err(error) => {
+                        // The link itself has reported a site that does not answer, so once is enough.
+                        if delay == INTERVAL {
+                            let site = &self.site;
+                            tracing::warn!(site, %error, "cannot report on the drains of another site; retrying");
+                        }
+                        delay = (delay * 2).min(MAX_RETRY_DELAY);
+                    }
+                },
+                // The drains of the other site matter until the copies are gone.
+                Ok(None) if self.has_copies() => {}
+                Ok(None) => return self.leave(self.contact.as_ref()).await,
+                // The state of the link says that its record is damaged.
+                Err(_) => {}
+            }
+            sleep(delay).await;
+        }
+    }
+
+    fn has_copies(&self) -> bool {
+        let member = &self.operations.member;
+        member.read(|state| LinkRecord::lease(state, &self.site)).is_some()
+    }
+
+    fn request(&self, link: &LinkRecord) -> ReportDrains {
+        ReportDrains {
+            follower: self.operations.catalog.site().unwrap_or_default().to_owned(),
+            site: self.site.clone(),
+            keep: TimeSpan(link.keep),
+            reports: Vec::new(),
+            leaves: false,
+        }
+    }
+
+    /// Sends one report, and waits for its answer.
+    async fn report(&mut self, link: LinkRecord) -> OperationResult<()> {
+        let Some(mut channel) = self.operations.sites.progress().remove(&self.site) else {
+            return Ok(());
+        };
+        let progress = channel.borrow().clone();
+        let Some(client) = progress.client else {
+            return Ok(());
+        };
+        if let Some(applied) = progress.applied {
+            self.note_arrivals(applied.remote, applied.local);
+        }
+        let mut request = self.request(&link);
+        for (revision, drain) in &mut self.drains {
+            request.reports.push(drain.report(&self.operations, *revision).await?);
+        }
+        let client = client.with_timeout(QUESTION_WAIT + ANSWER_TIMEOUT);
+        let contact = SiteContact {
+            link: link.clone(),
+            client: client.clone(),
+        };
+        // To the other site, another token is another follower. The new one is known before the old one leaves.
+        let former = self
+            .contact
+            .replace(contact)
+            .filter(|former| former.link.key != link.key);
+        let leaving = async {
+            if former.is_some() {
+                sleep(HANDOVER_TIME).await;
+                self.leave(former.as_ref()).await;
+            }
+        };
+        let link_ended = async { while channel.changed().await.is_ok() {} };
+        let asking = async {
+            tokio::select! {
+                answer = client.send(&request) => Some(answer),
+                () = link_ended => None,
+            }
+        };
+        let (answer, ()) = tokio::join!(asking, leaving);
+        if let Some(answer) = answer {
+            self.follow(answer.map_err(|error| OperationError::internal(shorten(&error)))?);
+        }
+        Ok(())
+    }
+
+    /// The copies contain the other site's log up to `remote` since the command `local`.
+    fn note_arrivals(&mut self, remote: i64, local: Zxid) {
+        let operations = &self.operations;
+        for (_, drain) in self.drains.range_mut(..=remote) {
+            if drain.arrived.is_some() {
+                continue;
+            }
+            let state = operations.member.clone_state();
+            let linked_at = LinkRecord::added_at(&state, &self.site).unwrap_or_default();
+            let recent = operations.shown_copies.recent(linked_at, unix_ms());
+            drain.arrived = Some(DrainRecord {
+                created: local,
+                directories: exposed_directories(&state, &self.site, drain.directories.as_ref(), recent),
+                ..DrainRecord::default()
+            });
+        }
+    }
+
+    fn follow(&mut self, open: OpenDrains) {
+        let reported = BTreeSet::from_iter(open.reported);
+        self.drains.retain(|revision, _| reported.contains(revision));
+        let to_directory = |one: &DrainedDirectory| ServiceDirectory::new(&one.namespace, &one.path);
+        for new in open.new.iter().take(MAX_OPEN_DRAINS.saturating_sub(self.drains.len())) {
+            let drain = FollowedDrain {
+                directories: new
+                    .directories
+                    .as_ref()
+                    .map(|all| all.iter().map(to_directory).collect()),
+                arrived: None,
+                times: DrainTimes::default(),
+            };
+            self.drains.insert(new.revision, drain);
+        }
+    }
+
+    async fn leave(&self, contact: Option<&SiteContact>) {
+        let Some(SiteContact { link, client }) = contact else {
+            return;
+        };
+        let request = ReportDrains {
+            leaves: true,
+            ..self.request(link)
+        };
+        if let Err(error) = client.clone().with_timeout(ANSWER_TIMEOUT).send(&request).await {
+            tracing::warn!(
+                site = self.site,
+                error = shorten(&error),
+                "cannot tell another site that a link has ended; its drains wait for this one until it forgets it, \
+                 which `orana sites forget` does at once"
+            );
+        }
+    }
+}
+
+impl Operations {
+    /// Runs a reporter for each link while this member leads. Dropping it ends them, too.
+    pub(crate) async fn report_to_sites(self: &Arc<Self>) {
+        let mut tasks = JoinSet::new();
+        let mut running: BTreeMap<String, AbortHandle> = BTreeMap::new();
+        loop {
+            sleep(INTERVAL).await;
+            while tasks.try_join_next().is_some() {}
+            running.retain(|_, task| !task.is_finished());
+            for site in self.sites.progress().into_keys() {
+                running.entry(site).or_insert_with_key(|site| {
+                    let reporter = DrainReporter {
+                        operations: self.clone(),
+                        site: site.clone(),
+                        drains: BTreeMap::new(),
+                        contact: None,
+                    };
+                    tasks.spawn(reporter.run())
+                });
+            }
+        }
+    }
+}
