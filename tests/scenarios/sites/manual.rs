@@ -14,6 +14,13 @@ const INSTANCES: [(&str, &str, &str); 3] = [
     ("west", "mail", "10.2.0.6:25"),
 ];
 
+/// The configurations that the page assumes: site, key and text.
+const CONFIGS: [(&str, &str, &str); 3] = [
+    ("east", "shop.yaml", "timeout: 5s"),
+    ("east", "cart.yaml", "size: 20"),
+    ("west", "shop.yaml", "timeout: 3s"),
+];
+
 #[tier(peers)]
 fn each_command_of_the_page_holds() -> Result<()> {
     if !network::is_isolated() {
@@ -26,6 +33,12 @@ fn each_command_of_the_page_holds() -> Result<()> {
         }
         for (site, service, address) in INSTANCES {
             register(&machines, site, service, address)?;
+        }
+        for (site, key, text) in CONFIGS {
+            machines.run(
+                site,
+                &format!("echo '{text}' > {key} && orana config put {key} --file {key} --yes"),
+            )?;
         }
         machines.follow(&ManualPage::read("docs/operate/sites.md")?)
     });
