@@ -8,6 +8,8 @@ use orana_tests::{
     ServerProduct, TestCluster, TestScenario, TreeClient,
     cluster_drill::{self, SESSION_MS, finish},
     dubbo::{DubboApplication, DubboRelease, SERVICE},
+    frontends::FrontendCluster,
+    nacos_connection::NacosConnection,
     node_writer::NodeWriter,
     raw_client::{ConnectOptions, RawClient, RawError},
     registry_client::DubboRegistryClient,
@@ -18,6 +20,7 @@ use orana_tests::{
     tier,
 };
 use orana_wire::dubbo::url::JavaPackage;
+use orana_wire::nacos::setup::HealthCheckRequest;
 use orana_wire::zookeeper::ErrorCode;
 
 /// The setting `write-timeout`. A reader that waits as long has waited for a majority.
@@ -150,6 +153,30 @@ fn new_consumers_start_without_a_majority_and_register_after_it() {
             ensure!(registered.len() == consumers.len(), "{registered:?}");
             Ok(())
         })
+    });
+}
+
+#[tier(basic)]
+fn clients_are_not_sent_to_members_that_are_just_returning() {
+    /// The time for which a client without a lease stays at a member whose peers may have a majority.
+    const PATIENCE: Duration = Duration::from_secs(5);
+    run_scenario("outage-return", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        cluster.members.terminate(1)?;
+        cluster.members.terminate(2)?;
+        let connection = NacosConnection::open(cluster.ports[0].nacos)?;
+        std::thread::sleep(PATIENCE);
+        connection.call(&HealthCheckRequest {})?;
+
+        let started = Instant::now();
+        cluster.members.restart(&[1, 2])?;
+        eventually(REACTION_TIMEOUT, || {
+            ensure!(cluster.members.server(0).status()?["cluster"]["majority"] == true);
+            Ok(())
+        })?;
+        let is_served = connection.call(&HealthCheckRequest {}).is_ok();
+        ensure!(is_served || started.elapsed() >= PATIENCE, "the client was sent away");
+        Ok(())
     });
 }
 

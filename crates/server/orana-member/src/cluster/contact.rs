@@ -66,6 +66,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut reported = Instant::now();
     let mut connected_at = reported;
+    let mut others_down_at = reported;
     let mut unreached_since = None;
     let mut contact = None;
     let mut leadership = member.raft.leadership();
@@ -118,7 +119,10 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             connected_at = now;
             member.serve_with_majority();
         } else {
-            member.serve_without_majority(connected_at, Instant::now());
+            if !member.can_others_lead() {
+                others_down_at = now;
+            }
+            member.serve_without_majority(connected_at, others_down_at, Instant::now());
         }
     }
 }
@@ -168,8 +172,9 @@ impl ClusterMember {
         }
     }
 
-    /// If the other members have a leader, it does not receive renewals from here and ends the leases.
-    fn serve_without_majority(&self, since: Instant, now: Instant) {
+    /// If the other members have a leader, it does not receive renewals from here and ends the leases. They had
+    /// none at `others_down_at`, so members that return get time for an election before clients are sent to them.
+    fn serve_without_majority(&self, since: Instant, others_down_at: Instant, now: Instant) {
         let time = now - since;
         if time >= MAX_ELECTION_TIME {
             *self.outage_at.lock() = now;
@@ -183,7 +188,7 @@ impl ClusterMember {
         if !self.can_others_lead() {
             return;
         }
-        let clients = self.stays.divert(since, now);
+        let clients = self.stays.divert(since.max(others_down_at), now);
         if clients > 0 {
             tracing::warn!(
                 clients,
