@@ -2,14 +2,16 @@
 
 use std::collections::HashMap;
 use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use h2::RecvStream;
 use h2::client::SendRequest;
+use orana_wire::nacos::naming::ServiceInfo;
 use orana_wire::nacos::setup::{ConnectionPurpose, ConnectionSetupRequest, HealthCheckRequest};
-use orana_wire::nacos::{NacosRequest, Payload, PushRequest, acknowledge, decode_response, encode_request};
+use orana_wire::nacos::{NacosRequest, Payload, PushRequest, ServerPush, acknowledge, decode_response, encode_request};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
 
@@ -20,11 +22,15 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// The flag for compression and the length.
 const MESSAGE_HEAD_BYTES: usize = 5;
 
+/// The lists that the server has pushed; `None` until a test asks for them.
+type PushedLists = Arc<Mutex<Option<Vec<ServiceInfo>>>>;
+
 /// Dropping it closes the connection.
 pub struct NacosConnection {
     requests: SendRequest<Bytes>,
     runtime: Runtime,
     headers: HashMap<String, String>,
+    pushed: PushedLists,
 }
 
 impl NacosConnection {
@@ -45,11 +51,13 @@ impl NacosConnection {
 
     fn connect(port: u16, address: &str, labels: &[(&str, &str)]) -> Result<NacosConnection> {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let requests = runtime.block_on(set_up(port, address, labels))?;
+        let pushed = PushedLists::default();
+        let requests = runtime.block_on(set_up(port, address, labels, pushed.clone()))?;
         let connection = NacosConnection {
             requests,
             runtime,
             headers: HashMap::new(),
+            pushed,
         };
         eventually(TIMEOUT, || connection.call(&HealthCheckRequest {}))?;
         Ok(connection)
@@ -75,6 +83,12 @@ impl NacosConnection {
             .block_on(async { tokio::time::timeout(TIMEOUT, exchange).await })?
     }
 
+    /// The lists of instances that the server has pushed since the previous call. The first call starts to keep them.
+    pub fn take_pushed_lists(&self) -> Vec<ServiceInfo> {
+        let mut pushed = self.pushed.lock().unwrap_or_else(PoisonError::into_inner);
+        pushed.replace(Vec::new()).unwrap_or_default()
+    }
+
     /// Sends this access token with each further request.
     pub fn set_token(&mut self, token: &str) {
         self.headers.insert("accessToken".to_owned(), token.to_owned());
@@ -97,7 +111,7 @@ impl NacosConnection {
     }
 }
 
-async fn set_up(port: u16, address: &str, labels: &[(&str, &str)]) -> Result<SendRequest<Bytes>> {
+async fn set_up(port: u16, address: &str, labels: &[(&str, &str)], pushed: PushedLists) -> Result<SendRequest<Bytes>> {
     let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
     socket.set_nodelay(true)?;
     let (requests, connection) = h2::client::handshake(socket).await?;
@@ -120,6 +134,11 @@ async fn set_up(port: u16, address: &str, labels: &[(&str, &str)]) -> Result<Sen
         let mut buffer = BytesMut::new();
         while let Ok(payload) = next_message(&mut pushes, &mut buffer).await {
             let push = PushRequest::read(&payload).map_err(anyhow::Error::msg)?;
+            if let Some(ServerPush::Service(list)) = push.as_ref().map(|request| &request.push)
+                && let Some(lists) = &mut *pushed.lock().unwrap_or_else(PoisonError::into_inner)
+            {
+                lists.push((**list).clone());
+            }
             if let Some(answer) = push.and_then(|push| acknowledge(payload.kind(), &push.request_id)) {
                 stream.send_data(frame(&answer), false)?;
             }
