@@ -1,9 +1,11 @@
 //! Several sites that follow one another.
 
 mod applications;
+mod bad_input;
 mod clients;
 mod configs;
 mod drains;
+mod links;
 mod lists;
 mod manual;
 mod operators;
