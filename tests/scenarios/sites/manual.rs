@@ -21,13 +21,6 @@ const CONFIGS: [(&str, &str, &str); 3] = [
     ("west", "shop.yaml", "timeout: 3s"),
 ];
 
-/// The configurations that the page assumes: site, key and text.
-const CONFIGS: [(&str, &str, &str); 3] = [
-    ("east", "shop.yaml", "timeout: 5s"),
-    ("east", "cart.yaml", "size: 20"),
-    ("west", "shop.yaml", "timeout: 3s"),
-];
-
 #[tier(peers)]
 fn each_command_of_the_page_holds() -> Result<()> {
     if !network::is_isolated() {
@@ -45,12 +38,6 @@ fn each_command_of_the_page_holds() -> Result<()> {
             machines.run(
                 site,
                 &format!("echo '{text}' > {key} && orana config put {key} --file {key} --yes"),
-            )?;
-        }
-        for (site, key, text) in CONFIGS {
-            machines.run(
-                site,
-                &format!("echo '{text}' > {key} && orana config put {key} --file {key}"),
             )?;
         }
         machines.follow(&ManualPage::read("docs/operate/sites.md")?)
