@@ -200,6 +200,9 @@ fn explain_overview_and_console_name_the_site_that_takes_the_calls() {
     run_with_two_sites("site-console", |sites| {
         let cart = TestService::interface("Cart", "1.0", "g");
         sites.register_remote(&cart, Channel::ZooKeeper)?;
+        sites.remote.deregister(&cart, Channel::ZooKeeper, REMOTE)?;
+        sites.local.wait_for_ports(&cart, &[])?;
+        sites.register_remote(&cart, Channel::ZooKeeper)?;
         ensure!(sites.remote_only_services()?.is_empty(), "it has never run in east");
         sites.local.register(&cart, Channel::ZooKeeper, LOCAL)?;
         sites.local.deregister(&cart, Channel::ZooKeeper, LOCAL)?;
@@ -227,7 +230,10 @@ fn explain_overview_and_console_name_the_site_that_takes_the_calls() {
         sites.expect_on_page("/", &["Served only by west", "east · Orana"])?;
         sites.expect_on_page("/cluster", &["This site is <b>east</b>", "Following"])?;
         sites.expect_on_page("/services", &["via another site"])?;
-        sites.expect_on_page(&page, &[leaves, "1 in the lists of clients"])?;
+        sites.expect_on_page(
+            &page,
+            &[leaves, "1 in the lists of clients", "1 instance of another site"],
+        )?;
         sites.expect_on_page(&format!("{page}/routing"), &[leaves])?;
         let instance = format!("/instances/{}/127.0.0.1:{REMOTE}", cart.id());
         sites.expect_on_page(&instance, &["At the site west"])?;

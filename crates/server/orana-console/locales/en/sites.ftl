@@ -106,3 +106,9 @@ message-site-has-no-usable = The instances of <b>{ $site }</b> take no calls, or
 message-site-no-answer = <b>{ $site }</b> does not answer, so this site does not know whether it has instances.
 message-site-no-answer-with-copies = <b>{ $site }</b> does not answer. The list of its instances is { $count } s old.
 message-site-not-followed = The link to <b>{ $site }</b> is in the state <code>{ $state }</code>, so its instances may be old or missing. The Cluster page says why.
+sites-has-policy = Policy <code>{ $policy }</code>
+sites-remote-instances = { $count ->
+    [one] The list has { $count } instance of another site
+   *[other] The list has { $count } instances of other sites
+  }
+sites-remote-instances-text = Calls can leave this site. The card “Sites” of the summary says why.

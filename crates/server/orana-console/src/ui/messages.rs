@@ -44,6 +44,8 @@ impl PageRequest {
         for (name, value) in &message.arguments {
             sentence = match value.parse::<u64>() {
                 Ok(count) if name == "count" => sentence.count(count),
+                // A reason is a text of the server, with its marks for code.
+                _ if name == "reason" => sentence.with(name, value.replace('`', "")),
                 _ => sentence.with(name, value),
             };
         }

@@ -195,7 +195,8 @@ fn last_departure(service: &Service, departures: &[JournalEntry]) -> Option<i64>
     let name = key.as_ref().map_or(&*service.id.name, |key| key.interface());
     let is_own = |entry: &&JournalEntry| {
         let is_named = entry.service == name || service.mapped_applications.contains(&entry.service);
-        is_named && entry.side == Side::Provider && entry.namespace == *service.id.namespace
+        let is_local = entry.origin != EventOrigin::OtherSite;
+        is_named && is_local && entry.side == Side::Provider && entry.namespace == *service.id.namespace
     };
     let failing = service.providers().filter(|one| !one.takes_calls() && !one.is_remote());
     let changes = failing.map(|provider| provider.primary().changed_at);

@@ -40,30 +40,24 @@ fn mapped_applications(snapshot: &Snapshot, interface: &Service) -> Vec<Arc<Serv
 
 fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInstances {
     let id = &service.id;
-    let listed = service.instances.iter().filter(|one| one.health(i64::MAX).is_listed());
+    // Without a majority, only the catalog knows which copies this member shows.
+    let remote = service.instances.iter().filter(|instance| instance.is_remote());
+    let listed = remote.filter(|instance| instance.health(i64::MAX).is_listed());
     let listed: BTreeSet<String> = listed.map(|instance| instance.address.to_string()).collect();
     let lease = LinkRecord::lease(state, &link.name);
     let mut copied = BTreeSet::new();
-    let mut shown = BTreeSet::new();
     for copy in state.site_copies_of_service(id.directory(), id.key()) {
         if copy.registration.lease != lease {
             continue;
         }
-        let Some(record) = InstanceRecord::decode(copy.registration.record) else {
-            continue;
-        };
-        let address = record.address();
-        if copy.is_shown && listed.contains(&address) {
-            shown.insert(address.clone());
-        }
-        copied.insert(address);
+        copied.extend(InstanceRecord::decode(copy.registration.record).map(|record| record.address()));
     }
     RemoteInstances {
         site: link.name.clone(),
         link: link.state,
         is_excluded: !sites::is_copied(link, id.directory()),
         instances: copied.len(),
-        shown: shown.len(),
+        shown: copied.intersection(&listed).count(),
         age_ms: link.age_ms.filter(|_| link.state != LinkState::Following),
         copies_end_at: link.copies_end_at,
     }

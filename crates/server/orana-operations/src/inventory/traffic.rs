@@ -122,6 +122,8 @@ fn dividing_parameters(service: &Service) -> Vec<ParameterValues> {
             }
         }
     }
+    // Each instance has a field for its site.
+    by_name.remove(orana_state::site::SITE_KEY);
     by_name.retain(|name, values| {
         let is_common = values.values().any(|some| some.len() == service.provider_count());
         let is_readable = values.len() <= MAX_VALUES && values.keys().all(|value| value.len() <= MAX_VALUE_BYTES);

@@ -116,7 +116,7 @@ fn with_facts(sentence: Sentence, problem: &OpenProblem, subject: &Html) -> Sent
         .with("callers", callers.join(", "))
         .with("share", ui::percent(errors.map_or(0.0, |errors| errors.present)))
         .with("usual", ui::percent(errors.map_or(0.0, |errors| errors.usual)))
-        .with("reason", problem.reason.as_deref().unwrap_or_default())
+        .with("reason", problem.reason.as_deref().unwrap_or_default().replace('`', ""))
         .with("method", method.unwrap_or("none"))
         .markup("until", ui::time(problem.until.unwrap_or_default()))
 }

@@ -190,6 +190,14 @@ fn of_state(request: &PageRequest, details: &ServiceDetails) -> Option<Notice> {
     Some(notice)
 }
 
+fn of_remote_instances(request: &PageRequest, service: &Service) -> Option<Notice> {
+    if service.remote == 0 {
+        return None;
+    }
+    let title = request.say("sites-remote-instances").count(service.remote);
+    Some(Notice::new(Level::Info, title).saying(request.say("sites-remote-instances-text")))
+}
+
 fn of_ignored_entries(request: &PageRequest, service: &Service) -> Option<Notice> {
     if service.ignored.is_empty() {
         return None;
@@ -207,6 +215,7 @@ fn of_ignored_entries(request: &PageRequest, service: &Service) -> Option<Notice
 pub(super) fn show(request: &PageRequest, details: &ServiceDetails) -> Html {
     let notices = [
         of_state(request, details),
+        of_remote_instances(request, &details.service),
         of_ignored_entries(request, &details.service),
     ];
     Html::of(&NoticesTemplate {

@@ -91,7 +91,7 @@ fn remote_state(request: &PageRequest, remote: &RemoteInstances) -> Html {
         }
         None => link,
     };
-    Html::join([copies, ui::state(Level::Warn, link)], " ")
+    Html::join([copies, ui::state(Level::Warn, link)], " · ")
 }
 
 fn rows(request: &PageRequest, sites: &ServiceSites) -> Vec<SiteRow> {
