@@ -495,7 +495,6 @@ fn can_take_long(state: &State, action: &CommandAction) -> bool {
         // A drain searches directories for its instances.
         CommandAction::Audited(change) if change.records.iter().any(is_drain) => usize::MAX,
         CommandAction::Audited(change) => change.writes.len(),
-        CommandAction::WriteSiteCopies(write) if write.is_complete => usize::MAX,
         CommandAction::WriteSiteCopies(write) => write.copies.len() + write.removed.len(),
         // A setting searches its directory for the instance.
         CommandAction::SetInstance(_) => usize::MAX,

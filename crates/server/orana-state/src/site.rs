@@ -50,8 +50,6 @@ pub struct CopyWrite {
     pub lease: LeaseId,
     /// The directory of an application, or of the providers of an interface.
     pub directory: ServiceDirectory,
-    /// Whether all other copies of this link in the directory are removed.
-    pub is_complete: bool,
     /// New and changed copies. Writing an equal one changes nothing.
     pub copies: Vec<SiteCopy>,
     /// The names of copies to remove. An unknown one is no error.

@@ -289,7 +289,6 @@ impl CopyPlanner {
             write: CopyWrite {
                 lease: self.lease,
                 directory: directory.clone(),
-                is_complete: false,
                 copies: Vec::new(),
                 removed: Vec::new(),
             },

@@ -67,7 +67,7 @@ enum Step {
     Repeated(Write),
     Alternating(Write, Write),
     Register { directory: Directory, is_dubbo: bool, is_repeated: bool },
-    Copies { directory: Directory, is_complete: bool },
+    Copies(Directory),
     Setting(Directory),
     Drain { ends: bool },
     Hide(Directory),
@@ -153,7 +153,7 @@ impl Step {
                 let count = if is_repeated { scale } else { 1 };
                 return (0..count).map(|number| register(directory, is_dubbo, number)).collect();
             }
-            Step::Copies { directory, is_complete } => {
+            Step::Copies(directory) => {
                 let copy = |number: usize| SiteCopy {
                     name: format!("dubbo%3A%2F%2Fh%3A1%2Fa.Shop%3Fversion%3D{number}").into(),
                     kind: match directory {
@@ -165,7 +165,6 @@ impl Step {
                 CommandAction::WriteSiteCopies(Box::new(CopyWrite {
                     lease: SESSION,
                     directory: directory.service(),
-                    is_complete,
                     copies: (0..scale).map(copy).collect(),
                     removed: Vec::new(),
                 }))

@@ -61,9 +61,6 @@ impl State {
             written.insert(self.store_copy(write, copy, changes));
         }
         let mut outdated = BTreeSet::new();
-        if write.is_complete {
-            outdated.extend(self.copies_of_link(write));
-        }
         for name in &write.removed {
             outdated.extend(
                 write
@@ -115,15 +112,6 @@ impl State {
         let directory = self.copy_directory(&write.directory)?;
         let group = self.tree.child(directory, group_of(kind, name).as_bytes())?;
         self.tree.child(group, write.node_name(name, kind).as_bytes())
-    }
-
-    fn copies_of_link(&self, write: &CopyWrite) -> Vec<NodeSlot> {
-        let groups = self.copy_directory(&write.directory).into_iter();
-        let groups = groups.flat_map(|directory| self.tree.children(directory));
-        let copies = groups.flat_map(|group| self.tree.children(group));
-        copies
-            .filter(|slot| self.tree.node(*slot).owner == NodeOwner::Lease(write.lease))
-            .collect()
     }
 
     fn remove_site_copy(&mut self, directory: &ServiceDirectory, slot: NodeSlot, changes: &mut Vec<TreeChange>) {

@@ -454,7 +454,6 @@ fn the_encoding_of_commands_of_format_5_is_stable() {
     let write = CopyWrite {
         lease: LeaseId(1),
         directory: orana_state::ServiceDirectory::new("dev", "/services/shop"),
-        is_complete: true,
         copies: vec![SiteCopy {
             name: "a".into(),
             kind: InstanceKind::DubboApplication,

@@ -40,7 +40,6 @@ enum Step {
     Return(usize),
     Copy(Service, usize),
     RemoveCopy(Service, usize),
-    EmptyDirectory(Service, usize),
     EndLink(usize),
     Policy(Service, SitePolicy),
     Drain(&'static str),
@@ -144,7 +143,6 @@ impl Entry {
         CopyWrite {
             lease,
             directory: self.service.directory(),
-            is_complete: false,
             copies: vec![SiteCopy {
                 name: self.name().into(),
                 kind: self.service.kind(),
@@ -285,15 +283,6 @@ impl Site {
                 self.write_copies(&entry, |write| write.removed = vec![write.copies.remove(0).name]);
                 model.copies.remove(&entry);
             }
-            Step::EmptyDirectory(service, link) => {
-                let entry = Entry::new(service, "link", link);
-                self.write_copies(&entry, |write| {
-                    write.copies.clear();
-                    write.is_complete = true;
-                });
-                let directory = service.directory();
-                (model.copies).retain(|copy| copy.host != entry.host || copy.service.directory() != directory);
-            }
             Step::EndLink(link) => {
                 let host = format!("link{link}");
                 self.revoke(&host);
@@ -326,7 +315,6 @@ fn step() -> impl Strategy<Value = Step> {
         1 => number().prop_map(Step::Return),
         4 => (service(), number()).prop_map(|(service, link)| Step::Copy(service, link)),
         1 => (service(), number()).prop_map(|(service, link)| Step::RemoveCopy(service, link)),
-        1 => (service(), number()).prop_map(|(service, link)| Step::EmptyDirectory(service, link)),
         1 => number().prop_map(Step::EndLink),
         1 => (service(), policy).prop_map(|(service, policy)| Step::Policy(service, policy)),
         3 => target.prop_map(Step::Drain),

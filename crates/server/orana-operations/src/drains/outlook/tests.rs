@@ -44,7 +44,6 @@ impl FollowingSite {
         let write = CopyWrite {
             lease: self.link,
             directory: ServiceDirectory::new("public", directory),
-            is_complete: false,
             copies: vec![SiteCopy {
                 name: name.into(),
                 kind,
