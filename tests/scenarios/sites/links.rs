@@ -56,7 +56,13 @@ pub(super) fn metadata_document(application: &str, interface: &str) -> String {
 }
 
 /// Registers an instance through Nacos for an hour.
-fn register_in(site: &TestSite, namespace: &str, service: &str, port: &str, mut metadata: Value) -> Result<()> {
+pub(super) fn register_in(
+    site: &TestSite,
+    namespace: &str,
+    service: &str,
+    port: &str,
+    mut metadata: Value,
+) -> Result<()> {
     metadata["preserved.heart.beat.timeout"] = json!("3600000");
     metadata["preserved.ip.delete.timeout"] = json!("3600000");
     let metadata = metadata.to_string();

@@ -8,5 +8,6 @@ mod drains;
 mod links;
 mod lists;
 mod manual;
+mod mappings;
 mod operators;
 mod shop;

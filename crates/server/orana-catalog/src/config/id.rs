@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use crate::CatalogError;
 
 const CONFIG_ROOT: &str = "/dubbo/config";
-const MAPPING_ROOT: &str = "/dubbo/mapping";
+pub(super) const MAPPING_ROOT: &str = "/dubbo/mapping";
 pub(super) const METADATA_ROOT: &str = "/dubbo/metadata";
 /// The area of the gray releases: `NAMESPACE`, `GROUP`, `KEY`, and the name of the release.
 pub(super) const GRAY_AREA: &str = "nacos-config-releases";

@@ -1,14 +1,18 @@
 //! The mapping and the metadata documents that travel with the Dubbo 3 instances of another site. These are the only
 //! configurations that a link writes: it adds its application to a mapping, and creates a missing document.
+//! A name in a mapping gets the calls of that interface, so the limits of the link and the policy `local` hold here too.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use orana_access::Caller;
+use orana_access::{AccessPatterns, Caller};
+use orana_core::ServiceKey;
+use orana_state::site::SitePolicy;
 use orana_state::{ServiceDirectory, State};
 use orana_wire::discovery::{ApplicationNames, MetadataInfo};
 
 use super::dubbo::{MAX_MAPPED_APPLICATIONS, is_metadata_document};
-use super::id::{MAPPING_GROUP, METADATA_ROOT};
+use super::id::{MAPPING_GROUP, MAPPING_ROOT, METADATA_ROOT};
 use super::{Config, ConfigId, ConfigPlan, ConfigWrite, Version};
 use crate::{Author, CatalogError, ServiceId};
 
@@ -49,23 +53,66 @@ fn is_interface_name(name: &str) -> bool {
     !name.starts_with('.') && name.chars().all(is_allowed)
 }
 
-impl ConfigPlan {
-    /// The writes that let consumers here find and use the application of another site in `directory`. It is empty
-    /// if this site has all that already.
+/// The services of a namespace that have the policy `local`.
+fn local_services(state: &State, namespace: &str) -> Vec<ServiceId> {
+    let mut services = Vec::new();
+    for directory in state.directories_with_site_policies() {
+        if ServiceId::namespace_of(&directory) != namespace {
+            continue;
+        }
+        for (key, policy) in state.site_policies(&directory) {
+            if policy == SitePolicy::Local {
+                services.push(ServiceId::of_directory(&directory, key.as_ref()));
+            }
+        }
+    }
+    services
+}
+
+/// Whether a service is the interface of a mapping, or one of its applications. All versions and groups of an
+/// interface share one mapping.
+fn belongs_to_mapping(service: &ServiceId, mapping: &ConfigId, names: &ApplicationNames) -> bool {
+    match service.key().map(ServiceKey::interface) {
+        Some(interface) => ConfigId::of_names(&mapping.namespace, MAPPING_GROUP, interface) == *mapping,
+        None => names.contains(&service.name),
+    }
+}
+
+/// What a link writes for one application of another site, and what it leaves out.
+#[derive(Default)]
+pub struct SiteDocumentPlan {
+    /// Empty if this site has all that it accepts.
+    pub writes: ConfigPlan,
+    /// The interfaces that are not mapped to the application, because the link does not include them.
+    pub excluded: Vec<String>,
+    /// The services whose policy `local` has prevented a write.
+    pub kept_local: Vec<ServiceId>,
+}
+
+impl SiteDocumentPlan {
+    /// Plans the writes that let consumers here find and use the application of another site in `directory`.
+    /// `filter` has the limits of the link.
     ///
     /// # Errors
     /// If a name or a document is invalid, or a record here cannot be read.
-    pub fn for_site_copies(
+    pub fn new(
         state: &State,
+        filter: &AccessPatterns,
         directory: &ServiceDirectory,
         interfaces: &[String],
         documents: &BTreeMap<String, String>,
-    ) -> Result<ConfigPlan, CatalogError> {
+    ) -> Result<SiteDocumentPlan, CatalogError> {
         let application = ServiceId::of_directory(directory, None);
         if application.name.contains(',') || application.name.trim() != &*application.name {
             return Err(CatalogError::Invalid(
                 "no Dubbo application can have its name".to_owned(),
             ));
+        }
+        let mut plan = SiteDocumentPlan::default();
+        // Consumers would use its documents for local instances of the same revision, too.
+        if state.site_policy(directory, None) == SitePolicy::Local {
+            plan.kept_local.push(application);
+            return Ok(plan);
         }
         // Two spellings can name one configuration.
         let mut texts = BTreeMap::new();
@@ -78,6 +125,7 @@ impl ConfigPlan {
                 texts.insert(id, (text.clone(), config.changed));
             }
         }
+        let local = LazyCell::new(|| local_services(state, &application.namespace));
         for interface in interfaces {
             if !is_interface_name(interface) {
                 return Err(CatalogError::Invalid("the name of an interface is invalid".to_owned()));
@@ -85,11 +133,17 @@ impl ConfigPlan {
             let id = ConfigId::new(&application.namespace, MAPPING_GROUP, interface)?;
             let config = Config::read(state, &id)?;
             let mut names = ApplicationNames::parse(config.version().map_or("", |version| &version.text));
-            if names.iter().count() < MAX_MAPPED_APPLICATIONS && names.add(&application.name) {
+            if names.contains(&application.name) || names.iter().count() >= MAX_MAPPED_APPLICATIONS {
+                continue;
+            }
+            if !filter.permit_reading(&application.namespace, &format!("{MAPPING_ROOT}/{interface}")) {
+                plan.excluded.push(interface.clone());
+            } else if let Some(service) = local.iter().find(|service| belongs_to_mapping(service, &id, &names)) {
+                plan.kept_local.push(service.clone());
+            } else if names.add(&application.name) {
                 texts.insert(id, (names.to_string(), config.changed));
             }
         }
-        let mut plan = ConfigPlan::default();
         for (id, (text, changed)) in texts {
             let write = ConfigWrite {
                 id,
@@ -100,7 +154,7 @@ impl ConfigPlan {
                 }),
                 expected: Some(changed),
             };
-            plan.add(state, &[], Author::Server, &write)?;
+            plan.writes.add(state, &[], Author::Server, &write)?;
         }
         Ok(plan)
     }

@@ -74,6 +74,7 @@ message-site-stays-by-policy = { $count ->
 message-site-stays-served = Calls of <code>{ $service }</code> stay at this site, because a local instance takes calls.
 message-site-stays-alone = Calls of <code>{ $service }</code> cannot leave this site, because its list has no instance of another site.
 message-site-leaves-by-policy = Calls of <code>{ $service }</code> can go to <b>{ $sites }</b>, because its policy is <code>both</code>.
+message-site-leaves-by-mapping = Calls of <code>{ $service }</code> can go to <b>{ $sites }</b>, because consumers with application discovery also call <code>{ $applications }</code>.
 message-site-leaves-absent = Calls of <code>{ $service }</code> go to <b>{ $sites }</b>, because it has no instance at this site.
 message-site-leaves-unserved = Calls of <code>{ $service }</code> go to <b>{ $sites }</b>, because no local instance takes calls.
 message-site-drained = { $count ->

@@ -65,6 +65,7 @@ message-site-stays-by-policy = <code>{ $service }</code> 的策略为 <code>loca
 message-site-stays-served = 本站点有可用实例，<code>{ $service }</code> 的调用留在本站点。
 message-site-stays-alone = <code>{ $service }</code> 的列表中没有其他站点的实例，调用无法转往其他站点。
 message-site-leaves-by-policy = <code>{ $service }</code> 的策略为 <code>both</code>，调用也会发往 <b>{ $sites }</b>。
+message-site-leaves-by-mapping = 使用应用级服务发现的消费者还会调用 <code>{ $applications }</code>，因此 <code>{ $service }</code> 的调用可能发往 <b>{ $sites }</b>。
 message-site-leaves-absent = <code>{ $service }</code> 在本站点没有实例，调用转往 <b>{ $sites }</b>。
 message-site-leaves-unserved = <code>{ $service }</code> 的本地实例均不可用，调用转往 <b>{ $sites }</b>。
 message-site-drained = { $count } 个本地实例已摘流。

@@ -4,19 +4,23 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_access::Caller;
+use orana_api::Message;
 use orana_api::site_policies::{
     self as api, GetServiceSites, ListSitePolicies, RemoteInstances, ServicePolicy, ServiceSites, SetSitePolicy,
     SitePolicyList, SiteSelection,
 };
 use orana_api::sites::{LinkState, SiteLink};
-use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, Snapshot};
+use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, Snapshot, check_copy_directory};
 use orana_state::site::SitePolicy;
 use orana_state::{InstanceRecord, State};
 
-use super::site_reasons::{LocalAbsence, explain_selection};
+use super::site_reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
 use super::{ServiceRef, find_service, may_read_details, visible_services};
 use crate::operations::{audit_note, record_change};
 use crate::{OperationResult, Operations, sites};
+
+/// The number of interfaces that the reasons of one application name.
+const MAX_DETOURS: usize = 5;
 
 fn policy_of(state: &State, service: &ServiceId) -> api::SitePolicy {
     match state.site_policy(service.directory(), service.key()) {
@@ -36,6 +40,40 @@ fn mapped_applications(snapshot: &Snapshot, interface: &Service) -> Vec<Arc<Serv
     };
     let mapped = snapshot.services.iter().filter(|service| is_mapped(&service.id));
     mapped.cloned().collect()
+}
+
+/// The applications that take the policy of an interface. `local` also holds for those that do not exist now, because
+/// another site could bring them back.
+fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: SitePolicy) -> Vec<ServiceId> {
+    if policy == SitePolicy::Both {
+        let present = mapped_applications(snapshot, interface);
+        return present.iter().map(|application| application.id.clone()).collect();
+    }
+    let names = interface.mapped_applications.iter();
+    let ids = names.map(|name| ServiceId::new(&interface.id.namespace, DEFAULT_GROUP, name));
+    ids.filter(|id| id.key().is_none() && check_copy_directory(id.directory()).is_ok())
+        .collect()
+}
+
+/// Says that the calls of an interface leave this site through an application, if they can.
+fn find_detour(snapshot: &Snapshot, interface: &Service, links: &[SiteLink]) -> Option<Message> {
+    let applications = mapped_applications(snapshot, interface);
+    let describe = |application: &Arc<Service>| describe_selection(&snapshot.state, application, links);
+    let selections: Vec<SiteSelection> = applications.iter().map(describe).collect();
+    explain_detour(&interface.id.to_string(), &selections)
+}
+
+/// The interfaces of an application that the caller sees, and that are mapped to others, too.
+fn shared_interfaces<'s>(snapshot: &'s Snapshot, caller: &Caller, application: &ServiceId) -> Vec<&'s Service> {
+    let is_shared = |interface: &&Service| {
+        let names = &interface.mapped_applications;
+        names.len() > 1
+            && interface.id.namespace == application.namespace
+            && *application.group == *DEFAULT_GROUP
+            && names.iter().any(|name| **name == *application.name)
+            && interface.is_visible(caller)
+    };
+    snapshot.services.iter().map(Arc::as_ref).filter(is_shared).collect()
 }
 
 fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInstances {
@@ -106,19 +144,18 @@ impl Operations {
             api::SitePolicy::Local => SitePolicy::Local,
         };
         let action = format!("site policy {}", request.policy);
-        let mut changed = vec![service.clone()];
-        changed.extend(mapped_applications(&snapshot, &service));
-        changed.retain(|one| policy_of(&snapshot.state, &one.id) != request.policy);
+        let mut changed = vec![service.id.clone()];
+        changed.extend(applications_for_policy(&snapshot, &service, policy));
+        changed.retain(|id| policy_of(&snapshot.state, id) != request.policy);
         drop(snapshot);
         let mut writes = Vec::new();
-        for one in &changed {
+        for id in &changed {
             // A policy puts instances into a list or takes them out, as a setting does.
-            self.catalog
-                .check_right_to_settings(caller, one.id.directory(), &action)?;
-            writes.push(policy.write(one.id.directory(), one.id.key()));
+            self.catalog.check_right_to_settings(caller, id.directory(), &action)?;
+            writes.push(policy.write(id.directory(), id.key()));
         }
         if !writes.is_empty() {
-            let names: Vec<String> = changed.iter().map(|one| one.id.to_string()).collect();
+            let names: Vec<String> = changed.iter().map(ServiceId::to_string).collect();
             let note = audit_note(&action, &names.join(", "), request.reason.as_deref());
             self.commit(caller, note, record_change(writes)).await??;
         }
@@ -169,6 +206,19 @@ impl Operations {
         if is_unused && !applications.is_empty() {
             // The providers register only their applications, so this list explains nothing.
             own.reasons.clear();
+        }
+        if !links.is_empty() && !shows_remote(&own) {
+            let is_only_list = is_unused && service.mapped_applications.len() == 1 && !applications.is_empty();
+            if !is_only_list && let Some(detour) = find_detour(snapshot, service, &links) {
+                // The first reason says that the calls stay, which holds only for the list of the interface.
+                match own.reasons.first_mut() {
+                    Some(verdict) => *verdict = detour,
+                    None => own.reasons.push(detour),
+                }
+            }
+            let shared = shared_interfaces(snapshot, caller, &service.id).into_iter();
+            let detours = shared.filter_map(|interface| find_detour(snapshot, interface, &links));
+            own.reasons.extend(detours.take(MAX_DETOURS));
         }
         Ok(ServiceSites {
             revision: snapshot.revision,

@@ -1,5 +1,7 @@
 //! Says why the calls of a service leave this site, or why they stay. The state has decided that already.
 
+use std::collections::BTreeSet;
+
 use orana_api::site_policies::{RemoteInstances, SitePolicy, SiteSelection};
 use orana_api::sites::LinkState;
 use orana_api::{Message, message};
@@ -82,6 +84,33 @@ pub(super) fn explain_selection(selection: &SiteSelection, mut absences: Vec<Loc
         reasons.extend(of_sites.filter_map(|remote| remark(&selection.service, remote)));
     }
     reasons
+}
+
+/// Whether clients get an instance of another site in this list.
+pub(super) fn shows_remote(selection: &SiteSelection) -> bool {
+    selection.sites.iter().any(|remote| remote.shown > 0)
+}
+
+/// Says that the calls of an interface leave through the lists of its `applications`; `None` if those have no
+/// instance of another site.
+pub(super) fn explain_detour(interface: &str, applications: &[SiteSelection]) -> Option<Message> {
+    let mut names = Vec::new();
+    let mut sites = BTreeSet::new();
+    for application in applications.iter().filter(|application| shows_remote(application)) {
+        names.push(application.service.as_str());
+        let shown = application.sites.iter().filter(|remote| remote.shown > 0);
+        sites.extend(shown.map(|remote| remote.site.as_str()));
+    }
+    if names.is_empty() {
+        return None;
+    }
+    Some(message!(
+        "site-leaves-by-mapping",
+        "calls of `{service}` can go to {sites}, because consumers with application discovery also call `{applications}`",
+        service = interface,
+        sites = Vec::from_iter(sites).join(", "),
+        applications = names.join(", ")
+    ))
 }
 
 fn site_names(selection: &SiteSelection, is_wanted: impl Fn(&RemoteInstances) -> bool) -> String {

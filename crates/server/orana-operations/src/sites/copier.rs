@@ -1,13 +1,14 @@
 //! Writes the pages of another site into the state, and keeps count of the copies.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::hash::RandomState;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use orana_api::site_offer::OfferedDirectory;
-use orana_catalog::{Author, CatalogError, ConfigPlan, LinkRecord};
+use orana_catalog::{Author, CatalogError, LinkRecord, ServiceId, SiteDocumentPlan};
 use orana_member::MemberError;
+use orana_state::site::SitePolicy;
 use orana_state::{Command, CommandAction, LeaseId, RefusalReason, State};
 
 use super::connection::LinkFailure;
@@ -27,6 +28,8 @@ pub(super) struct SiteCopier {
     tally: CopyTally,
     /// The keys of the copies that the other site has named in this pass, until it has named all.
     confirmed: Option<HashSet<u64>>,
+    /// The services whose policy `local` has kept a mapping or a document from being written.
+    kept_local: BTreeSet<ServiceId>,
     pub(super) shortfall: Shortfall,
 }
 
@@ -48,6 +51,7 @@ impl SiteCopier {
             }),
             tally: CopyTally::default(),
             confirmed: Some(HashSet::new()),
+            kept_local: BTreeSet::new(),
             shortfall: Shortfall::default(),
         };
         copier.tally = copier.with_state(|planner, state| planner.tally(state)).await?;
@@ -61,6 +65,12 @@ impl SiteCopier {
     /// Whether the state has the copies that this pass has written. A command of an earlier leader can arrive late.
     pub(super) async fn matches_state(&self) -> Result<bool, LinkFailure> {
         Ok(self.with_state(|planner, state| planner.tally(state)).await? == self.tally)
+    }
+
+    /// Whether each policy still holds for which this pass has left something out.
+    pub(super) fn matches_policies(&self, state: &State) -> bool {
+        let is_local = |service: &ServiceId| state.site_policy(service.directory(), service.key()) == SitePolicy::Local;
+        self.kept_local.iter().all(is_local)
     }
 
     /// Writes one page. `has_more` tells whether another one is ready.
@@ -162,22 +172,40 @@ impl SiteCopier {
 
     /// The inner error concerns only this application.
     async fn describe_application(
-        &self,
+        &mut self,
         description: Arc<ApplicationDescription>,
     ) -> Result<Result<(), CatalogError>, LinkFailure> {
         let path = description.directory.path.clone();
         let reason = format!("the site `{}` offers this application", self.planner.site);
         for _ in 0..MAX_DESCRIPTION_ATTEMPTS {
             let wanted = description.clone();
-            let plan = self.with_state(move |_, state| {
-                ConfigPlan::for_site_copies(state, &wanted.directory, &wanted.interfaces, &wanted.documents)
+            let plan = self.with_state(move |planner, state| {
+                SiteDocumentPlan::new(
+                    state,
+                    &planner.filter,
+                    &wanted.directory,
+                    &wanted.interfaces,
+                    &wanted.documents,
+                )
             });
             let plan = match plan.await? {
-                Ok(plan) if !plan.is_empty() => plan,
-                unwritten => return Ok(unwritten.map(drop)),
+                Ok(plan) => plan,
+                Err(error) => return Ok(Err(error)),
             };
+            self.kept_local.extend(plan.kept_local);
+            if let Some(interface) = plan.excluded.first() {
+                let reason = format!(
+                    "`{interface}` is not mapped to {}, because the link does not include that interface; \
+                     name it with `--service` if consumers here shall call it",
+                    place(&description.directory)
+                );
+                self.shortfall.add(Shortfall::new(0, reason));
+            }
+            if plan.writes.is_empty() {
+                return Ok(Ok(()));
+            }
             let note = audit_note("copy metadata", &path, Some(&reason));
-            match self.operations.catalog.commit(Author::Server, note, plan).await {
+            match self.operations.catalog.commit(Author::Server, note, plan.writes).await {
                 Err(CatalogError::Replaced(_)) => {}
                 committed => return Ok(committed.map(drop)),
             }

@@ -215,8 +215,9 @@ impl SiteFollower {
             return Ok(());
         };
         let lease = pass.copier.lease();
-        let mut is_valid = self.operations.member.read(|state| state.lease(lease).is_some())
-            && pass.ends_at.is_none_or(|end| Instant::now() < end);
+        let is_current = |state: &State| state.lease(lease).is_some() && pass.copier.matches_policies(state);
+        let mut is_valid =
+            self.operations.member.read(is_current) && pass.ends_at.is_none_or(|end| Instant::now() < end);
         if is_valid && pass.verified_at.elapsed() >= VERIFY_INTERVAL {
             pass.verified_at = Instant::now();
             is_valid = pass.copier.matches_state().await?;
