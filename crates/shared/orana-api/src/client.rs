@@ -15,7 +15,7 @@ mod http_client;
 mod transport;
 
 pub use api_client::ApiClient;
-pub use applications::Deregistration;
+pub use applications::{Deregistration, LeaseRenewal};
 pub use body::ResponseBody;
 pub use error::{ClientError, ClientFailure, HttpError, Refusal, excerpt};
 pub use http_client::{ConnectionMode, HttpClient, HttpSettings, USER_AGENT};

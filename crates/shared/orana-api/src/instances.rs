@@ -9,6 +9,9 @@ use serde_json::{Map, Value};
 /// The header of a renewed lease that has the [`HttpMemberList`], with commas.
 pub const MEMBERS_HEADER: &str = "orana-members";
 
+/// The answer to the renewal of a shared lease has this header while the member keeps changes in its memory only.
+pub const PROVISIONAL_HEADER: &str = "orana-provisional";
+
 /// Registers an instance, or updates it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use orana::{Application, Provider, RegisterMode, ServiceInstance};
+use orana_core::ServiceUrl;
+use orana_discovery::Registry;
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::peer_network::PeerNetwork;
 use orana_tests::protocol_clients::HOST;
 use orana_tests::scenario::eventually;
@@ -130,5 +132,44 @@ fn a_client_moves_to_the_majority_if_it_can_and_stays_registered_if_not() {
                 wait_for_merge(&mut cluster, "shop", &one)
             },
         )
+    });
+}
+
+#[tier(basic)]
+fn a_client_repeats_the_changes_that_a_restarted_member_has_lost() {
+    run_scenario("provisional-sdk-restart", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let survivor = cluster.ports[0];
+        let runtime = Runtime::new()?;
+        let _entered = runtime.enter();
+        let address = ServiceUrl::parse(&format!("orana://{HOST}:{}?file-cache=false", survivor.http))?;
+        let registry = Registry::builder(&address).home(scenario.dir()).build()?;
+        let register = |port: u16| {
+            let url = ServiceUrl::parse(&format!("dubbo://{HOST}:{port}/a.Shop?interface=a.Shop&side=provider"))?;
+            anyhow::Ok(runtime.block_on(registry.register(&url))?)
+        };
+        let wait_for_providers = |member: FrontendPorts, ports: [u16; 2]| {
+            eventually(PATIENCE, || {
+                let list = member.http_list("%2Fdubbo%2Fa.Shop%2Fproviders")?;
+                let addresses = list.iter().filter_map(|instance| instance["address"].as_str());
+                let addresses: BTreeSet<String> = addresses.map(str::to_owned).collect();
+                let expected = BTreeSet::from(ports.map(|port| format!("{HOST}:{port}")));
+                ensure!(addresses == expected, "the list is {addresses:?}");
+                Ok(())
+            })
+        };
+        let _staying = register(1)?;
+        let leaving = register(2)?;
+        stop(&mut cluster, &[1, 2])?;
+        wait_for_outage(&mut cluster, 0)?;
+        let _new = register(3)?;
+        drop(leaving);
+        wait_for_providers(survivor, [1, 3])?;
+        // A renewal without a majority must not confirm the changes.
+        thread::sleep(Duration::from_secs(6));
+
+        stop(&mut cluster, &[0])?;
+        cluster.members.restart(&[0, 1])?;
+        wait_for_providers(cluster.ports[1], [1, 3])
     });
 }

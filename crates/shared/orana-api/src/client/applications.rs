@@ -11,8 +11,17 @@ use crate::encode_segment;
 use crate::imports::{CopyRequest, CopyResponse};
 use crate::instances::{
     GrantedLease, HttpMemberList, InstanceList, InstanceRequest, InterfaceList, LeaseRequest, MEMBERS_HEADER,
-    RegisteredInstance, StoredDocument,
+    PROVISIONAL_HEADER, RegisteredInstance, StoredDocument,
 };
+
+/// The answer to the renewal of a lease.
+#[derive(Debug)]
+pub struct LeaseRenewal {
+    /// `None` if a proxy has removed their header.
+    pub members: Option<HttpMemberList>,
+    /// Whether the member can still lose the changes of the lease that it has acknowledged.
+    pub is_provisional: bool,
+}
 
 /// Names the registration to remove.
 #[derive(Clone, Copy, Debug)]
@@ -96,14 +105,18 @@ impl ApiClient {
         self.post("/v1/leases", &LeaseRequest { ttl: Some(ttl) }).await
     }
 
-    /// Renews the lease with this path. Returns the members, unless a proxy has removed their header.
-    pub async fn renew_lease(&self, lease: &str) -> Result<Option<HttpMemberList>, ClientError> {
+    /// Renews the lease with this path.
+    pub async fn renew_lease(&self, lease: &str) -> Result<LeaseRenewal, ClientError> {
         let response = self.exchange(Method::PUT, lease, Bytes::new()).await?;
         let header = response.headers().get(MEMBERS_HEADER);
         let list = header.and_then(|list| list.to_str().ok());
-        Ok(list.map(|list| HttpMemberList {
+        let members = list.map(|list| HttpMemberList {
             members: list.split_terminator(',').map(str::to_owned).collect(),
-        }))
+        });
+        Ok(LeaseRenewal {
+            members,
+            is_provisional: response.headers().contains_key(PROVISIONAL_HEADER),
+        })
     }
 
     /// Ends the lease with this path, and removes its instances.

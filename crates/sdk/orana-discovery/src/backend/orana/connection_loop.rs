@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use http::Method;
+use orana_api::client::Deregistration;
 use orana_api::instances::HttpMemberList;
 use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
@@ -16,13 +17,14 @@ use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure, repeat_i
 use super::event_stream::EventStream;
 use super::settings::OranaSettings;
 use super::subscriptions::{SessionSubscriptions, SubscribeRequest};
+use super::unconfirmed::{LeaseChange, UnconfirmedChanges};
 use crate::backend::reconnect_loop::{
     CloseSignal, SessionError, SessionProtocol, SessionPublisher, connect_first, with_jitter,
 };
 use crate::backend::server_address::ServerAddress;
 use crate::error::RegistryErrorKind;
 
-/// How often closed subscribers are removed.
+/// How often closed subscribers are removed, and failed repetitions are tried again.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between attempts to continue a session.
 const RESUME_DELAY: Duration = Duration::from_millis(200);
@@ -45,6 +47,8 @@ pub(super) struct OranaProtocol {
 #[derive(Clone)]
 pub(super) struct OranaClient {
     pub(super) connection: ApiConnection,
+    /// Counts the connections of the session.
+    number: u64,
     lease: Arc<LazyLease>,
 }
 
@@ -53,6 +57,7 @@ pub(super) struct OranaClient {
 struct LazyLease {
     path: OnceCell<String>,
     granted: Notify,
+    unconfirmed: UnconfirmedChanges,
 }
 
 impl OranaClient {
@@ -84,13 +89,68 @@ impl OranaClient {
         self.lease.path.get().map(String::as_str)
     }
 
+    /// Changes an instance of the lease, and remembers that until a majority has it.
+    pub(super) async fn change(&self, change: LeaseChange) -> Result<(), RequestFailure> {
+        let unconfirmed = &self.lease.unconfirmed;
+        let can_be_overtaken = unconfirmed.can_be_overtaken(&change, self.number);
+        self.send(&change).await?;
+        unconfirmed.insert(change, (!can_be_overtaken).then_some(self.number));
+        Ok(())
+    }
+
+    async fn send(&self, change: &LeaseChange) -> Result<(), RequestFailure> {
+        let api = &self.connection.api;
+        match change {
+            LeaseChange::Register(request) => repeat_if_refused(|| api.register(request)).await.map(drop),
+            LeaseChange::Deregister { service, id } => {
+                let request = Deregistration {
+                    service,
+                    id,
+                    lease: self.lease(),
+                    keeps_lease: true,
+                };
+                match api.deregister(request).await {
+                    Err(error) if error.is_not_found() => Ok(()),
+                    removed => Ok(removed?),
+                }
+            }
+        }
+    }
+
+    /// Repeats the unconfirmed changes of earlier connections. `limit` is the time for each one.
+    async fn repeat_unconfirmed(&self, limit: Duration) -> Result<Infallible, RequestFailure> {
+        let unconfirmed = &self.lease.unconfirmed;
+        loop {
+            for change in unconfirmed.due(self.number) {
+                match within(limit, self.send(&change)).await {
+                    Ok(()) => unconfirmed.mark_repeated(&change, self.number),
+                    Err(failure) if matches!(failure.kind, RegistryErrorKind::Invalid | RegistryErrorKind::Refused) => {
+                        tracing::warn!(?change, reason = failure.reason, "the server refuses a repeated change");
+                        unconfirmed.remove(&change);
+                    }
+                    // The renewals find out whether the connection or the lease is lost.
+                    Err(failure) => tracing::debug!(?change, reason = failure.reason, "cannot repeat a change yet"),
+                }
+            }
+            sleep(with_jitter(MAINTENANCE_INTERVAL)).await;
+        }
+    }
+
     /// Renews the lease, if there is one, and reads the members with the same request.
     async fn renew(&self) -> Result<HttpMemberList, RequestFailure> {
         let api = &self.connection.api;
-        if let Some(lease) = self.lease()
-            && let Some(members) = api.renew_lease(lease).await?
-        {
-            return Ok(members);
+        if let Some(lease) = self.lease() {
+            let unconfirmed = &self.lease.unconfirmed;
+            let acknowledged = unconfirmed.acknowledged(self.number);
+            let renewal = api.renew_lease(lease).await?;
+            if !renewal.is_provisional {
+                for change in &acknowledged {
+                    unconfirmed.remove(change);
+                }
+            }
+            if let Some(members) = renewal.members {
+                return Ok(members);
+            }
         }
         Ok(api.members().await?)
     }
@@ -150,12 +210,14 @@ impl OranaProtocol {
         publisher: &SessionPublisher<OranaClient, SubscribeRequest>,
     ) {
         let mut subscriptions = SessionSubscriptions::new(Arc::clone(&self.settings));
+        let request_timeout = self.settings.request_timeout;
         loop {
             let (current, epoch) = (client.clone(), self.epoch);
             let on_connected = move || publisher.set_connected(current, epoch);
             let Err(failure) = tokio::select! {
                 failed = serve_events(client, &mut subscriptions, &mut requests, on_connected) => failed,
                 failed = self.keep_session(client) => failed,
+                failed = client.repeat_unconfirmed(request_timeout) => failed,
             };
             if failure.is_not_found() {
                 // This server may be the majority that a minority has sent the client to.
@@ -168,6 +230,7 @@ impl OranaProtocol {
             }
             tracing::info!(registry = %client.connection.server, reason = failure.reason, "connection lost; the session continues");
             publisher.set_disconnected(failure.reason);
+            client.number += 1;
             client.connection = loop {
                 sleep(with_jitter(RESUME_DELAY)).await;
                 if let Ok(connection) = self.connect().await {
@@ -257,6 +320,7 @@ impl SessionProtocol for OranaProtocol {
         tracing::info!(registry = %connection.server, epoch = self.epoch, "session started");
         let mut client = OranaClient {
             connection,
+            number: 0,
             lease: Arc::default(),
         };
         let reason = tokio::select! {

@@ -7,7 +7,8 @@
 //!
 //! A session is a lease. It owns all dynamic URLs and survives the loss of a connection. One streamed
 //! response reports the changes of all watched lists. It names the revision of each list, so after a
-//! reconnect, to any member, the server sends only what has changed since.
+//! reconnect, to any member, the server sends only what has changed since. The session then repeats the
+//! `unconfirmed` registrations and deregistrations, which a member without a majority may have lost.
 
 mod connection;
 mod connection_loop;
@@ -15,6 +16,7 @@ mod event_stream;
 mod session;
 mod settings;
 mod subscriptions;
+mod unconfirmed;
 
 use std::sync::Arc;
 

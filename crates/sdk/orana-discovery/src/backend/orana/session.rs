@@ -13,6 +13,7 @@ use super::connection::{RequestFailure, repeat_if_refused};
 use super::connection_loop::{OranaClient, OranaProtocol};
 use super::settings::OranaSettings;
 use super::subscriptions::{SubscribeRequest, TopicListener};
+use super::unconfirmed::LeaseChange;
 use crate::backend::child_list::ChildList;
 use crate::backend::reconnect_loop::SessionHandle;
 use crate::backend::{ConnectionStatus, SnapshotReceiver};
@@ -43,16 +44,19 @@ impl OranaSession {
     /// Registers an instance. Unless it is persistent, the lease of the session owns it.
     pub(crate) async fn register(&self, request: &InstanceRequest) -> Result<(), RegistryError> {
         let register = async |client: OranaClient| {
-            let mut request = request.clone();
-            if !request.persistent {
-                request.lease = Some(client.get_or_grant_lease(&self.settings).await?);
+            if request.persistent {
+                return repeat_if_refused(|| client.connection.api.register(request))
+                    .await
+                    .map(drop);
             }
-            match repeat_if_refused(|| client.connection.api.register(&request)).await {
+            let mut request = Box::new(request.clone());
+            request.lease = Some(client.get_or_grant_lease(&self.settings).await?);
+            match client.change(LeaseChange::Register(request)).await {
                 // The lease has expired, and the loop is about to start a new session.
                 Err(failure) if failure.is_not_found() => {
                     Err(RequestFailure::new(RegistryErrorKind::Unreachable, failure.reason))
                 }
-                registered => registered.map(drop),
+                registered => registered,
             }
         };
         self.request("cannot register", &request.service, register).await
@@ -61,19 +65,24 @@ impl OranaSession {
     /// Removes the registration of this session. Those of other clients for the same instance stay.
     pub(crate) async fn unregister(&self, service: &str, id: &str, is_persistent: bool) -> Result<(), RegistryError> {
         let unregister = async |client: OranaClient| {
-            let lease = match client.lease() {
-                _ if is_persistent => None,
-                Some(lease) => Some(lease),
+            if is_persistent {
+                let request = Deregistration {
+                    service,
+                    id,
+                    lease: None,
+                    keeps_lease: true,
+                };
+                return ignore_not_found(client.connection.api.deregister(request).await).map_err(RequestFailure::from);
+            }
+            if client.lease().is_none() {
                 // This session has registered nothing, and the registrations of earlier ones have expired.
-                None => return Ok(()),
+                return Ok(());
+            }
+            let change = LeaseChange::Deregister {
+                service: service.to_owned(),
+                id: id.to_owned(),
             };
-            let request = Deregistration {
-                service,
-                id,
-                lease,
-                keeps_lease: true,
-            };
-            ignore_not_found(client.connection.api.deregister(request).await)
+            client.change(change).await
         };
         self.request("cannot unregister", service, unregister).await
     }

@@ -10,7 +10,7 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use orana_api::instances::{GrantedLease, LeaseRequest, MEMBERS_HEADER};
+use orana_api::instances::{GrantedLease, LeaseRequest, MEMBERS_HEADER, PROVISIONAL_HEADER};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
 use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, Zxid};
 use serde_json::{Map, Value};
@@ -258,7 +258,11 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     path = "/v1/leases/{lease}",
     operation_id = "renew_lease",
     params(("lease" = String, Path)),
-    responses((status = 204, description = "The lease was renewed.")),
+    responses((
+        status = 204,
+        description = "The lease was renewed.",
+        headers(("orana-provisional" = bool, description = "Present while the member has no majority.")),
+    )),
 )]
 pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
     server.member().check_renewals()?;
@@ -269,7 +273,11 @@ pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Res
         return Err(unknown_lease());
     }
     let members = [(MEMBERS_HEADER, member_addresses::addresses(server.member()).join(","))];
-    Ok((StatusCode::NO_CONTENT, members).into_response())
+    let provisional = server
+        .member()
+        .is_provisional()
+        .then_some([(PROVISIONAL_HEADER, "true")]);
+    Ok((StatusCode::NO_CONTENT, members, provisional, ()).into_response())
 }
 
 /// Ends a lease, and with it its instances.
