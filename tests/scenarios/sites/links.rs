@@ -348,8 +348,14 @@ fn mapping_and_metadata_travel_with_an_application_and_replace_nothing() {
         ensure!(in_dev("shop", REVISION)? == (200, document.clone()));
 
         in_west.put("/dubbo/mapping/a.Later", "shop")?;
+        register_in(&west, "public", "late", "1", metadata)?;
+        wait_for_ports(&east, "late", &[1])?;
+        let late_path = format!("/dubbo/metadata/late/{REVISION}");
+        let late_document = metadata_document("late", "a.Late");
+        in_west.put(&late_path, &late_document)?;
         eventually(SITE_TIMEOUT, || {
             ensure!(text("/dubbo/mapping/a.Later")? == "shop");
+            ensure!(text(&late_path)? == late_document);
             Ok(())
         })
     });

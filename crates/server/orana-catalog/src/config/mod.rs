@@ -28,7 +28,7 @@ pub(crate) use dubbo::{mapped_applications, provided_services};
 pub use history::{HistoryEntry, RecordedWrite, history, latest_change, recorded_writes};
 pub use id::ConfigId;
 pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_rights};
-pub use site_documents::{REVISION_KEY, SiteDocumentPlan, offered_document};
+pub use site_documents::{REVISION_KEY, SiteDocumentPlan, has_document, offered_document};
 pub(crate) use stored::VersionRecord;
 pub use stored::{Config, GrayRelease, Release, StoredVersion};
 pub use watches::ConfigSubscription;

@@ -26,6 +26,12 @@ fn document_id(application: &ServiceId, revision: &str) -> Option<ConfigId> {
     (revision.len() >= MIN_REVISION_BYTES && id.may_be_metadata_document()).then_some(id)
 }
 
+/// Whether this site has a text for a revision of the application in `directory`.
+pub fn has_document(state: &State, directory: &ServiceDirectory, revision: &str) -> bool {
+    let id = document_id(&ServiceId::of_directory(directory, None), revision);
+    id.is_some_and(|id| Config::read(state, &id).is_ok_and(|config| config.current.is_some()))
+}
+
 /// The metadata document of a revision of the application in `directory`, if the caller may read it. Never the text
 /// of another configuration.
 pub fn offered_document(

@@ -201,7 +201,8 @@ impl Operations {
         let revision = self.revision();
         let generation = Some(self.catalog.generation());
         if offer.generation != generation {
-            offer.log.update(&self.catalog.listings());
+            let listings = self.catalog.listings();
+            offer.log.update(&self.member.clone_state(), &listings);
             offer.generation = generation;
         }
         offer.read_at = Instant::now();

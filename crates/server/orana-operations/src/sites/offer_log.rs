@@ -9,9 +9,9 @@ use std::fmt;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::sync::Arc;
 
-use orana_catalog::{DirectoryOffer, Listing, OfferedEntry, ServiceId};
+use orana_catalog::{DirectoryOffer, Listing, OfferedEntry, REVISION_KEY, ServiceId, has_document};
 use orana_core::registry::tree;
-use orana_state::{InstanceKind, ServiceDirectory, path};
+use orana_state::{InstanceKind, ServiceDirectory, State, path};
 
 /// A follower that has missed more removals than this starts again.
 const MAX_REMOVALS: usize = 20_000;
@@ -40,6 +40,9 @@ pub(super) struct OfferChange {
     pub(super) directory: ServiceDirectory,
     pub(super) entry: OfferedEntry,
     pub(super) is_removal: bool,
+    /// The revision of a Dubbo 3 instance whose document this site did not have. A document travels with instances,
+    /// so the instance is offered again when it arrives.
+    undocumented: Option<String>,
 }
 
 #[derive(Default)]
@@ -67,6 +70,14 @@ impl fmt::Display for OfferCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}-{}", self.view, self.began, self.position)
     }
+}
+
+/// The revision in which a Dubbo 3 instance names its document.
+fn revision_of(entry: &OfferedEntry) -> Option<String> {
+    if entry.kind() != InstanceKind::DubboApplication {
+        return None;
+    }
+    entry.record().metadata.remove(REVISION_KEY)
 }
 
 impl OfferLog {
@@ -126,15 +137,15 @@ impl OfferLog {
         counted.map(|(_, record)| record.skipped).sum()
     }
 
-    /// Appends what has changed. `listings` are all that exist.
-    pub(super) fn update(&mut self, listings: &[Arc<Listing>]) {
+    /// Appends what has changed. `listings` are all that exist, and `state` is not older than they are.
+    pub(super) fn update(&mut self, state: &State, listings: &[Arc<Listing>]) {
         let has_new_mappings = self.update_mappings(listings);
         let mut former = std::mem::take(&mut self.directories);
         self.directories.reserve(listings.len());
         for listing in listings {
             let mut record = former.remove(&listing.directory).unwrap_or_default();
             if record.listing != Some(listing.serial) || (has_new_mappings && record.has_dubbo_application) {
-                self.update_directory(&mut record, listing);
+                self.update_directory(state, &mut record, listing);
             }
             self.directories.insert(listing.directory.clone(), record);
         }
@@ -167,7 +178,7 @@ impl OfferLog {
         has_changed
     }
 
-    fn update_directory(&mut self, record: &mut DirectoryRecord, listing: &Listing) {
+    fn update_directory(&mut self, state: &State, record: &mut DirectoryRecord, listing: &Listing) {
         let offer = DirectoryOffer::of(listing);
         record.listing = Some(listing.serial);
         record.skipped = offer.skipped;
@@ -183,6 +194,12 @@ impl OfferLog {
         let has_new_interfaces = interfaces != record.interfaces;
         record.interfaces = interfaces;
 
+        // Most instances share one revision.
+        let mut documented: HashMap<String, bool> = HashMap::new();
+        let mut lacks_document = |revision: &String| {
+            let known = documented.entry(revision.clone());
+            !*known.or_insert_with(|| has_document(state, &listing.directory, revision))
+        };
         let mut former = std::mem::take(&mut record.positions);
         for entry in offer.entries {
             let key = self.hasher.hash_one(entry.name());
@@ -190,8 +207,11 @@ impl OfferLog {
                 continue;
             }
             let known = former.remove(&key);
-            let is_current = |position: &u64| self.changes.get(position).is_some_and(|change| change.entry == entry);
-            let position = match known.filter(|position| !has_new_interfaces && is_current(position)) {
+            let offered = known.and_then(|position| self.changes.get(&position));
+            let is_current = offered.is_some_and(|change| {
+                change.entry == entry && change.undocumented.as_ref().is_none_or(&mut lacks_document)
+            });
+            let position = match known.filter(|_| is_current && !has_new_interfaces) {
                 Some(position) => position,
                 None => {
                     if let Some(outdated) = known {
@@ -199,6 +219,7 @@ impl OfferLog {
                     }
                     self.append(OfferChange {
                         directory: listing.directory.clone(),
+                        undocumented: revision_of(&entry).filter(&mut lacks_document),
                         entry,
                         is_removal: false,
                     })
@@ -258,12 +279,12 @@ mod tests {
     #[test]
     fn a_follower_gets_only_what_has_changed_and_new_instances_first() {
         let mut log = OfferLog::default();
-        log.update(&listings(&["a", "b"]));
+        log.update(&State::default(), &listings(&["a", "b"]));
         let mut cursor = log.begin(());
         assert_eq!(read(&log, &mut cursor), ["a", "b"]);
-        log.update(&listings(&["a", "b"]));
+        log.update(&State::default(), &listings(&["a", "b"]));
         assert!(read(&log, &mut cursor).is_empty());
-        log.update(&listings(&["a", "c"]));
+        log.update(&State::default(), &listings(&["a", "c"]));
         assert_eq!(read(&log, &mut cursor), ["c", "-b"]);
         assert_eq!(read(&log, &mut log.begin(())), ["a", "c"]);
     }
@@ -271,11 +292,11 @@ mod tests {
     #[test]
     fn a_vanished_directory_is_removed_and_a_returned_instance_is_not() {
         let mut log = OfferLog::default();
-        log.update(&listings(&["a", "b"]));
+        log.update(&State::default(), &listings(&["a", "b"]));
         let mut cursor = log.begin(());
         read(&log, &mut cursor);
-        log.update(&[]);
-        log.update(&listings(&["a"]));
+        log.update(&State::default(), &[]);
+        log.update(&State::default(), &listings(&["a"]));
         assert_eq!(read(&log, &mut cursor), ["-b", "a"]);
     }
 
@@ -283,15 +304,15 @@ mod tests {
     fn a_cursor_ends_with_its_log_its_view_and_the_removals_that_it_needs() {
         let mut log = OfferLog::default();
         let one = listings(&["a"]);
-        log.update(&one);
+        log.update(&State::default(), &one);
         let cursor = log.begin("view").to_string();
         assert!(log.resume("view", &cursor).is_some());
         assert!(log.resume("other view", &cursor).is_none());
         assert!(log.resume("view", "").is_none());
         assert!(OfferLog::default().resume("view", &cursor).is_none());
         for _ in 0..=MAX_REMOVALS {
-            log.update(&[]);
-            log.update(&one);
+            log.update(&State::default(), &[]);
+            log.update(&State::default(), &one);
         }
         assert!(log.resume("view", &cursor).is_none());
         assert!(log.resume("view", &log.begin("view").to_string()).is_some());
