@@ -106,7 +106,9 @@ impl Manual {
     }
 
     fn check_test_names(&self, path: &Path, page: &MarkdownPage) -> Option<String> {
-        if !path.starts_with("docs") || path.starts_with("docs/internals") {
+        // A field of the API can have the name of a scenario.
+        let is_exempt = path.starts_with("docs/internals") || path == Path::new("docs/reference/api.md");
+        if !path.starts_with("docs") || is_exempt {
             return None;
         }
         let names_test = |code: &&String| self.scenario_names.contains(*code) || code.starts_with("tests/scenarios");
