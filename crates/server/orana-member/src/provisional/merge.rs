@@ -88,7 +88,11 @@ impl Merge<'_> {
         // The leader may have decided on expiries before the report. It decides on none for a period now.
         self.wait_for_log().await?;
         self.wait_until_listed(&living).await?;
-        let silent = self.member.provisional.read(Overlay::silent_leases);
+        let replicated = self.member.replica.state.read().clone();
+        let silent = self
+            .member
+            .provisional
+            .read(|overlay| overlay.silent_leases(&replicated));
         let mut silent = silent.unwrap_or_default();
         for _ in 0..MAX_ROUNDS {
             if !self.write_round(std::mem::take(&mut silent)).await? {

@@ -1,7 +1,7 @@
 //! Decides which commands bring a replicated state to what the clients of a fork have asked for. This file reads no
 //! clock. Times are in milliseconds since 1970.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use orana_state::{Command, CommandAction, LeaseId, Registration, RegistrationKey, RegistrationOwner, State, Zxid};
 
@@ -110,13 +110,21 @@ impl Overlay {
         stored.collect()
     }
 
-    /// The leases from before the outage whose instances have left the lists of the fork for lack of renewals.
-    pub(super) fn silent_leases(&self) -> Vec<LeaseId> {
+    /// The leases of the replicated state whose instances have left the lists of the fork for lack of renewals.
+    pub(super) fn silent_leases(&self, replicated: &State) -> Vec<LeaseId> {
         let hidden = self
             .state
             .suspects()
             .filter(|lease| !self.state.has_listed_providers(*lease));
-        hidden.chain(self.lapsed.iter().copied()).collect()
+        let mut silent: BTreeSet<LeaseId> = hidden.chain(self.lapsed.iter().copied()).collect();
+        // A command from the first moment of the outage can be in the log, too.
+        for (subject, change) in &self.changes {
+            if !is_ending(&change.entry.command.action) && subject.lease_in(&self.state).is_none() {
+                let stored = subject.lease_in(replicated);
+                silent.extend(stored.filter(|lease| self.state.lease(*lease).is_none()));
+            }
+        }
+        Vec::from_iter(silent)
     }
 
     /// Replaces the fork by one of a newer state, with the same provisional changes.

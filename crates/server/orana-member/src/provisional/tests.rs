@@ -201,7 +201,7 @@ fn suspects_are_listed_while_fewer_than_half_are_known_to_live() {
     overlay.write(&register(4, "new"), CUT + 3100, &[]);
     review(&mut overlay, CUT + 3200, true);
     assert_eq!(listed(&overlay.state), ["new:4", "old:1"]);
-    assert_eq!(overlay.silent_leases().len(), 2);
+    assert_eq!(overlay.silent_leases(&overlay.base).len(), 2);
 
     overlay.write(&deregister(4), CUT + 3300, &[]);
     review(&mut overlay, CUT + 3400, true);
@@ -221,6 +221,17 @@ fn a_silent_instance_expires_unless_it_may_have_moved() {
         overlay.forget_ended(CUT + 3_600_000);
         assert_eq!(overlay.change_bytes, 0);
     }
+}
+
+#[test]
+fn an_expired_registration_that_has_also_reached_the_log_counts_as_silent() {
+    let mut majority = Majority::default();
+    let mut overlay = majority.cut_off();
+    overlay.write(&register(1, "new"), CUT, &[]);
+    majority.request(register(1, "new"), CUT);
+    assert!(overlay.silent_leases(&majority.state).is_empty());
+    review(&mut overlay, CUT + PERIOD_MS, false);
+    assert_eq!(overlay.silent_leases(&majority.state), [lease_of(&majority.state, 1)]);
 }
 
 #[test]

@@ -120,5 +120,5 @@ fn a_new_fork_does_not_list_again_what_has_renewed_nowhere() {
     majority.request(register(2, "new"), CUT + PERIOD_MS);
     overlay.rebase(majority.state.clone(), &majority.actions, CUT + PERIOD_MS);
     assert_eq!(listed(&overlay.state), ["new:2", "old:3"]);
-    assert_eq!(overlay.silent_leases().len(), 2);
+    assert_eq!(overlay.silent_leases(&overlay.base).len(), 2);
 }
