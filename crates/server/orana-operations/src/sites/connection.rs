@@ -21,6 +21,8 @@ const MAX_CURSOR_BYTES: usize = 256;
 pub(super) struct LinkFailure {
     pub(super) state: LinkState,
     pub(super) reason: String,
+    /// Whether the request got no answer at all.
+    is_silence: bool,
 }
 
 /// The clients for the addresses of one other site.
@@ -40,7 +42,11 @@ pub(super) fn printable(text: &impl ToString) -> String {
 impl LinkFailure {
     pub(super) fn new(state: LinkState, reason: impl ToString) -> LinkFailure {
         let reason = printable(&reason);
-        LinkFailure { state, reason }
+        LinkFailure {
+            state,
+            reason,
+            is_silence: false,
+        }
     }
 
     pub(super) fn refused(reason: impl ToString) -> LinkFailure {
@@ -53,6 +59,14 @@ impl LinkFailure {
         LinkFailure::new(LinkState::Connecting, reason)
     }
 
+    /// The failure that tells the operator more. A member that answers knows why its site cannot.
+    pub(super) fn or_earlier(self, earlier: Option<LinkFailure>) -> LinkFailure {
+        match earlier {
+            Some(earlier) if self.is_silence && !earlier.is_silence => earlier,
+            _ => self,
+        }
+    }
+
     fn of_request(url: &str, error: &ClientError) -> LinkFailure {
         let refused = |reason: String| LinkFailure::refused(format!("`{url}` {reason}"));
         let silent = |reason: String| LinkFailure::new(LinkState::NoAnswer, format!("`{url}` {reason}"));
@@ -63,7 +77,10 @@ impl LinkFailure {
             ClientFailure::Http(HttpError::NotConnected(cause)) if cause.contains("peer certificate") => refused(
                 format!("has a certificate that this site does not accept ({cause}); check `--ca` and `--url`"),
             ),
-            ClientFailure::Http(cause) => silent(format!("does not answer: {cause}")),
+            ClientFailure::Http(cause) => LinkFailure {
+                is_silence: true,
+                ..silent(format!("does not answer: {cause}"))
+            },
             ClientFailure::Undecodable(cause) => refused(format!("sends something that is no offer: {cause}")),
             ClientFailure::Refused(refusal) => match refusal.status {
                 StatusCode::UNAUTHORIZED => refused(
@@ -169,5 +186,22 @@ impl SiteConnection {
     /// Tries an address. No member knows the empty cursor, so the answer has no instances.
     pub(super) async fn probe(&self, address: usize) -> Result<OfferPage, LinkFailure> {
         self.read(address, Some(String::new()), Duration::ZERO).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_tells_more_than_a_silence() {
+        let answer = || LinkFailure::new(LinkState::NoAnswer, "no majority");
+        let silence = || LinkFailure {
+            is_silence: true,
+            ..LinkFailure::new(LinkState::NoAnswer, "connection refused")
+        };
+        assert_eq!(silence().or_earlier(Some(answer())).reason, "no majority");
+        assert_eq!(answer().or_earlier(Some(silence())).reason, "no majority");
+        assert_eq!(silence().or_earlier(None).reason, "connection refused");
     }
 }

@@ -120,18 +120,22 @@ impl SiteFollower {
         self.progress
             .send_modify(|progress| progress.status.answered_at = silent_since);
         let mut failures = 0_usize;
+        let mut of_earlier_address = None;
         let mut delay = MIN_RETRY_DELAY;
         loop {
             let started = Instant::now();
             let Err(failure) = Box::pin(self.follow_page()).await else {
                 failures = 0;
+                of_earlier_address = None;
                 delay = MIN_RETRY_DELAY;
                 sleep_until(started + MIN_ROUND).await;
                 continue;
             };
             self.address += 1;
             failures += 1;
+            let failure = failure.or_earlier(of_earlier_address.take());
             if !failures.is_multiple_of(self.link.urls.len()) {
+                of_earlier_address = Some(failure);
                 continue;
             }
             let max_delay = match failure.state {
