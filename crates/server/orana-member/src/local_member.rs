@@ -164,9 +164,10 @@ pub(crate) struct LocalMember {
 const LOG_FORMAT: u32 = 5;
 /// The oldest format that this version can write. A member that cannot read it is refused from the start.
 pub(crate) const MIN_LOG_FORMAT: u32 = 3;
-/// Only imports and sites need this format and later ones, so their first use chooses them. Until then, members can
+/// Only imports and sites need these formats, so their first use chooses them. Until then, members can
 /// return to a version that cannot read them.
-pub(crate) const ON_DEMAND_LOG_FORMAT: u32 = orana_state::stat_import::LOG_FORMAT;
+pub(crate) const ON_DEMAND_LOG_FORMATS: [u32; 2] =
+    [orana_state::stat_import::LOG_FORMAT, orana_state::site::LOG_FORMAT];
 
 /// Id of a member whose data directory is older than random ids.
 const FIRST_MEMBER: MemberId = MemberId(1);
