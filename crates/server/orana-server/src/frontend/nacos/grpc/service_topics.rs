@@ -1,18 +1,24 @@
 //! The services that gRPC clients have subscribed to. Each list is encoded once per change and filter, and
 //! all subscribers share the message.
+//!
+//! A new subscriber gets the list as a message, too. When the Java client subscribes again on a new connection, it
+//! drops the response (`RedoScheduledTask`), and would miss each change during its absence.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ahash::RandomState;
+use bytes::Bytes;
 use orana_access::Caller;
 use orana_catalog::{CatalogError, ServiceId};
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, Reservation};
 use orana_wire::nacos::server_response::EncodedService;
+use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep_until};
 
@@ -50,6 +56,9 @@ pub(super) struct ServiceTopics {
 
 struct TopicEntry {
     subscribers: HashMap<u64, Arc<PushQueue>, RandomState>,
+    /// The subscribers that have got no message yet.
+    newcomers: Vec<u64>,
+    has_newcomers: Arc<Notify>,
     /// Follows the service.
     task: AbortHandle,
 }
@@ -100,7 +109,7 @@ impl ServiceTopics {
         })
     }
 
-    /// Sends a message to `queue` after each change from now on.
+    /// Sends a message to `queue` now, and after each change.
     pub(super) fn subscribe(
         self: &Arc<Self>,
         caller: &Caller,
@@ -112,17 +121,23 @@ impl ServiceTopics {
         let reservation = share.reserve_subscription(name_bytes).map_err(CatalogError::from)?;
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let mut topics = self.topics.lock();
-        if let Some(topic) = topics.get_mut(id) {
-            topic.subscribers.insert(number, queue);
-        } else {
-            let changes = self.naming.subscribe(caller, share, &id.service)?;
-            let task = tokio::spawn(follow(Arc::downgrade(self), id.clone(), changes));
-            let entry = TopicEntry {
-                subscribers: [(number, queue)].into_iter().collect(),
-                task: task.abort_handle(),
-            };
-            topics.insert(id.clone(), entry);
-        }
+        let entry = match topics.entry(id.clone()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => {
+                let changes = self.naming.subscribe(caller, share, &id.service)?;
+                let has_newcomers = Arc::<Notify>::default();
+                let task = tokio::spawn(follow(Arc::downgrade(self), id.clone(), changes, has_newcomers.clone()));
+                new.insert(TopicEntry {
+                    subscribers: HashMap::default(),
+                    newcomers: Vec::new(),
+                    has_newcomers,
+                    task: task.abort_handle(),
+                })
+            }
+        };
+        entry.subscribers.insert(number, queue);
+        entry.newcomers.push(number);
+        entry.has_newcomers.notify_one();
         Ok(TopicSubscription {
             topics: self.clone(),
             id: id.clone(),
@@ -132,9 +147,21 @@ impl ServiceTopics {
     }
 
     fn publish(&self, topic: &Arc<ServiceTopic>, changed_at: std::time::Instant) {
-        if let Some(entry) = self.topics.lock().get(&topic.id) {
+        if let Some(entry) = self.topics.lock().get_mut(&topic.id) {
+            entry.newcomers.clear();
             for queue in entry.subscribers.values() {
                 queue.push_change(Push::Service(topic.clone()), changed_at);
+            }
+        }
+    }
+
+    /// `topic` is `None` if the list cannot be sent.
+    fn welcome(&self, id: &TopicId, topic: Option<&Arc<ServiceTopic>>) {
+        let mut topics = self.topics.lock();
+        let Some(entry) = topics.get_mut(id) else { return };
+        for number in std::mem::take(&mut entry.newcomers) {
+            if let Some((queue, topic)) = entry.subscribers.get(&number).zip(topic) {
+                queue.push(Push::Service(topic.clone()));
             }
         }
     }
@@ -152,21 +179,36 @@ pub(super) fn encode_list<'l>(service: &ServiceId, list: &'l [u8]) -> Result<Enc
     EncodedService::new(list).map_err(|error| format!("the list of `{service}` is not valid JSON: {error}"))
 }
 
-/// Sends the list of a service after its changes.
-async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubscription) {
+/// Sends the list of a service to new subscribers, and to all after its changes.
+async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubscription, has_newcomers: Arc<Notify>) {
     let filter = id.filter();
     let mut topic: Option<Arc<ServiceTopic>> = None;
+    let mut previous: Option<Bytes> = None;
     let mut next_message = Instant::now();
     loop {
-        changes.changed().await;
+        let has_changed = tokio::select! {
+            biased;
+            () = changes.changed() => true,
+            () = has_newcomers.notified() => false,
+        };
         let changed_at = std::time::Instant::now();
-        sleep_until(next_message).await;
-        next_message = Instant::now() + MERGE_INTERVAL;
+        if has_changed {
+            sleep_until(next_message).await;
+            next_message = Instant::now() + MERGE_INTERVAL;
+        }
+        let Some(topics) = topics.upgrade() else { return };
         let list = changes.current(&filter, NameStyle::Plain);
+        // The reading for a newcomer can contain a change that has not woken this task yet.
+        let is_news = has_changed || previous.as_ref().is_some_and(|previous| *previous != list);
+        if previous.replace(list.clone()).is_some() && !is_news {
+            topics.welcome(&id, topic.as_ref());
+            continue;
+        }
         let message = match encode_list(&id.service, &list) {
             Ok(fields) => PushMessage::new("NotifySubscriberRequest", "naming", fields),
             Err(error) => {
                 tracing::error!("{error}; its subscribers keep their previous list");
+                topics.welcome(&id, None);
                 continue;
             }
         };
@@ -177,9 +219,10 @@ async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSub
             })
         });
         *topic.latest.lock() = message;
-        match topics.upgrade() {
-            Some(topics) => topics.publish(topic, changed_at),
-            None => return,
+        if is_news {
+            topics.publish(topic, changed_at);
+        } else {
+            topics.welcome(&id, Some(topic));
         }
     }
 }

@@ -157,6 +157,7 @@ async fn instances_live_as_long_as_their_connection() {
     let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
     let first = consumer.call(subscribe).await.expect("subscribed").service_info;
     assert!(ports(&first.expect("a service")).is_empty());
+    assert!(matches!(consumer.push().await, ServerPush::Service(list) if ports(&list).is_empty()));
     provider.register(8080).await;
     let ServerPush::Service(pushed) = consumer.push().await else {
         panic!("not a service")
@@ -178,6 +179,22 @@ async fn instances_live_as_long_as_their_connection() {
         }
     }
     assert_eq!(frontend.connection_count(), 1);
+}
+
+#[tokio::test]
+async fn each_new_subscriber_gets_the_list_as_a_push() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let frontend = frontend(dir.path()).await;
+    let provider = TestClient::connect(&frontend, 1).await;
+    provider.register(8080).await;
+    let mut subscribers = Vec::new();
+    for port in [2, 3] {
+        let mut subscriber = TestClient::connect(&frontend, port).await;
+        let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+        subscriber.call(subscribe).await.expect("subscribed");
+        assert!(matches!(subscriber.push().await, ServerPush::Service(list) if ports(&list) == [8080]));
+        subscribers.push(subscriber);
+    }
 }
 
 #[tokio::test]
