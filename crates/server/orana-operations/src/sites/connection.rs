@@ -35,7 +35,7 @@ pub(super) struct SiteConnection {
 }
 
 /// A text that may quote the other site, as one short line.
-pub(super) fn printable(text: &impl ToString) -> String {
+pub(crate) fn printable(text: &impl ToString) -> String {
     shorten(text).replace(char::is_control, " ")
 }
 

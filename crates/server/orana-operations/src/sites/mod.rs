@@ -29,6 +29,7 @@ use orana_member::unix_ms;
 use orana_state::{ServiceDirectory, State, site};
 
 use self::connection::SiteConnection;
+pub(crate) use self::connection::printable;
 use self::follower::LinkStatus;
 pub(crate) use self::settings::MAX_KEEP;
 pub(crate) use self::supervisor::SiteLinks;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::record::FollowerRecord;
 use crate::drains::DrainRecord;
 use crate::governance::dry_run::MAX_LISTED;
-use crate::shorten;
+use crate::sites::printable;
 
 /// A follower that has an open drain reports several times in each second.
 const ANSWER_MS: i64 = 5_000;
@@ -47,16 +47,12 @@ fn within_limits(site: &str, mut report: DrainReport) -> DrainReport {
     consumers.missing = consumers.missing.iter().take(MAX_LISTED).cloned().collect();
     for consumer in &mut consumers.missing {
         consumer.client = printable(&consumer.client);
-        consumer.application = consumer.application.as_deref().map(printable);
+        consumer.application = consumer.application.as_ref().map(printable);
         consumer.site = Some(site.to_owned());
     }
     let services = report.without_provider.iter().take(MAX_LISTED);
-    report.without_provider = services.map(|id| printable(id)).collect();
+    report.without_provider = services.map(printable).collect();
     report
-}
-
-fn printable(text: &str) -> String {
-    shorten(&text).replace(char::is_control, " ")
 }
 
 impl FollowerContacts {
