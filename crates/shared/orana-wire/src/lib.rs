@@ -8,10 +8,12 @@
 
 pub mod discovery;
 pub mod dubbo;
+#[cfg(feature = "eureka")]
 pub mod eureka;
 pub mod hessian;
 mod lenient_json;
 pub mod multicast;
+#[cfg(feature = "nacos")]
 pub mod nacos;
 pub mod proxy;
 pub mod redis;

@@ -142,6 +142,7 @@ fn build(settings: &HttpSettings) -> Result<reqwest::Client, HttpError> {
         .user_agent(USER_AGENT)
         .redirect(reqwest::redirect::Policy::none())
         .no_proxy()
+        .no_gzip()
         .connect_timeout(settings.connect_timeout);
     let builder = match settings.connections {
         ConnectionMode::OnePerRequest => builder.http1_only().pool_max_idle_per_host(0),
