@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use orana_core::Backoff;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::registry_state::RegistryState;
@@ -21,7 +22,7 @@ pub(crate) async fn run(shared: &RegistryState) {
         if failures == 0 {
             cache.wait_changed().await;
         }
-        let wait = SAVE_DELAY.saturating_mul(1 << failures.min(10)).min(MAX_RETRY_DELAY);
+        let wait = Backoff::new(SAVE_DELAY, MAX_RETRY_DELAY).delay(failures);
         match cache.synchronous {
             false => sleep(wait).await,
             // A notification waits until its change was written or failed, so retry at the next change

@@ -15,6 +15,7 @@ mod tests;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use orana_core::jitter;
 use tokio::time::Instant;
 
 /// How failed steps are retried.
@@ -460,5 +461,5 @@ fn schedule(due: &mut BTreeSet<(Instant, ItemId)>, id: ItemId, item: &mut Desire
 }
 
 fn with_jitter(period: Duration, chance: f64) -> Duration {
-    period.mul_f64(0.8 + 0.4 * chance.clamp(0.0, 1.0))
+    jitter(period, 0.8..1.2, chance)
 }

@@ -111,7 +111,7 @@ impl CheckSchedule {
 
 /// Spreads the checks: 75 to 125 % of the interval.
 fn jitter(interval: Duration) -> Duration {
-    interval.mul_f64(0.75 + fastrand::f64() / 2.0)
+    orana_core::jitter(interval, 0.75..1.25, fastrand::f64())
 }
 
 impl Catalog {

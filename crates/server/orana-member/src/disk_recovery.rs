@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_core::Backoff;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -42,7 +43,7 @@ pub(crate) struct DiskRecovery {
 impl DiskRecovery {
     /// Starts a new engine after each failure of the store. Ends if the engine has a fault.
     pub(crate) async fn run(self) {
-        let mut delay = MIN_RETRY_DELAY;
+        let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
         loop {
             let started = Instant::now();
             let mut reason = match self.raft.wait_for_end().await {
@@ -61,15 +62,14 @@ impl DiskRecovery {
                  itself"
             );
             if started.elapsed() > STABLE_TIME {
-                delay = MIN_RETRY_DELAY;
+                backoff.reset();
             }
             let (closed, ()) = tokio::join!(self.raft.close_store(), self.raft.resign());
             let Some(mut durable) = closed else {
                 return self.raft.report_fault(reason);
             };
             loop {
-                tokio::time::sleep(delay).await;
-                delay = (delay * 2).min(MAX_RETRY_DELAY);
+                tokio::time::sleep(backoff.next_delay()).await;
                 let Err(error) = self.restart(&mut durable).await else {
                     break;
                 };

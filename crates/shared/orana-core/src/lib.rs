@@ -4,6 +4,7 @@
 //! are those that all protocols use unchanged: service URLs, service keys and ZooKeeper node names.
 
 mod attachments;
+mod backoff;
 mod callback;
 mod error;
 mod escape;
@@ -21,6 +22,7 @@ pub mod rule;
 mod url;
 
 pub use attachments::Attachments;
+pub use backoff::{Backoff, jitter};
 pub use callback::{CallbackArgument, CallbackListener, WeakCallbackListener};
 pub use error::{Exception, RpcError, RpcErrorCode};
 pub use escape::{escape_control, escape_control_in_json};

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_core::{Backoff, jitter};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -96,7 +97,7 @@ struct ActiveSession<C, R> {
 
 /// Adds jitter, so that clients do not all return at the same moment.
 pub(crate) fn with_jitter(delay: Duration) -> Duration {
-    delay.mul_f64(0.75 + fastrand::f64() / 2.0)
+    jitter(delay, 0.75..1.25, fastrand::f64())
 }
 
 /// The error of a request without a connection.
@@ -239,7 +240,7 @@ async fn run<P: SessionProtocol>(
     mut closing: CloseSignal,
 ) {
     let registry = &*address;
-    let mut delay = RETRY_DELAY;
+    let mut backoff = Backoff::new(RETRY_DELAY, protocol.max_retry_delay());
     loop {
         let connected = tokio::select! {
             connected = protocol.connect() => connected,
@@ -267,16 +268,16 @@ async fn run<P: SessionProtocol>(
                 publisher.session.send_replace(None);
                 let reason = reason.into();
                 publisher.status.send_replace(ConnectionStatus::Refused { reason });
-                REFUSED_RETRY_DELAY.min(next_delay(&mut delay, protocol.max_retry_delay()) * REFUSED_DELAY_FACTOR)
+                REFUSED_RETRY_DELAY.min(backoff.next_delay() * REFUSED_DELAY_FACTOR)
             }
             SessionError::Unreachable(reason) => {
                 tracing::debug!(registry, reason, "not connected, retrying");
                 publisher.set_disconnected(reason);
                 if lasted {
-                    delay = RETRY_DELAY;
+                    backoff.reset();
                     Duration::ZERO
                 } else {
-                    next_delay(&mut delay, protocol.max_retry_delay())
+                    backoff.next_delay()
                 }
             }
         };
@@ -315,13 +316,6 @@ pub(crate) async fn connect_first<'s, C, F: Future<Output = Result<C, SessionErr
     })
 }
 
-/// Returns the current delay and doubles the next one.
-fn next_delay(delay: &mut Duration, max: Duration) -> Duration {
-    let due = (*delay).min(max);
-    *delay = due * 2;
-    due
-}
-
 impl<C: Clone, R> Clone for ActiveSession<C, R> {
     fn clone(&self) -> ActiveSession<C, R> {
         ActiveSession {
@@ -335,19 +329,5 @@ impl<C, R> Drop for SessionHandle<C, R> {
     fn drop(&mut self) {
         // The loop closes the session and ends.
         self.closing.send_replace(true);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn delays_double_up_to_the_maximum() {
-        let mut delay = RETRY_DELAY;
-        let delays: Vec<_> = (0..7)
-            .map(|_| next_delay(&mut delay, Duration::from_secs(2)).as_millis())
-            .collect();
-        assert_eq!(delays, [100, 200, 400, 800, 1600, 2000, 2000]);
     }
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_core::{ServiceUrl, UrlPool};
+use orana_core::{Backoff, ServiceUrl, UrlPool, jitter};
 use orana_wire::discovery::{MetadataInfo, ServiceInstance};
 use tokio::time::Instant;
 
@@ -289,10 +289,9 @@ impl ServedInstance {
 
 /// The delay after the given number of failures. Jitter shortens it by up to a quarter.
 fn retry_delay(failures: usize, chance: f64) -> Duration {
-    let doublings = u32::try_from(failures.saturating_sub(1)).unwrap_or(u32::MAX).min(10);
-    (RETRY_DELAY * 2_u32.pow(doublings))
-        .min(MAX_RETRY_DELAY)
-        .mul_f64(1.0 - chance / 4.0)
+    let retries = u32::try_from(failures.saturating_sub(1)).unwrap_or(u32::MAX);
+    let delay = Backoff::new(RETRY_DELAY, MAX_RETRY_DELAY).delay(retries);
+    jitter(delay, 0.75..1.0, 1.0 - chance)
 }
 
 #[cfg(test)]

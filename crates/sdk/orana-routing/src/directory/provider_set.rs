@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ahash::HashMap;
-use orana_core::{Connector, Invoker, RpcError, ServiceUrl, UrlPool, build_filter_chain};
+use orana_core::{Backoff, Connector, Invoker, RpcError, ServiceUrl, UrlPool, build_filter_chain, jitter};
 use tokio::time::Instant;
 
 use super::previous_list::{EntryOutcome, EntryVerdict, PreviousList};
@@ -278,11 +278,9 @@ impl ProviderSet {
 /// The delay before retry number `failures` + 1. It doubles with each failure up to a limit. Up to 25 %
 /// random jitter keeps many consumers from retrying at the same time.
 fn retry_delay(options: &DirectoryOptions, failures: u32, random: u64) -> Duration {
-    let delay = options
-        .retry_delay
-        .saturating_mul(1 << failures.min(16))
-        .min(options.max_retry_delay);
-    delay + delay.mul_f64((random >> 32) as f64 / f64::from(u32::MAX) / 4.0)
+    let delay = Backoff::new(options.retry_delay, options.max_retry_delay).delay(failures);
+    let chance = (random >> 32) as f64 / f64::from(u32::MAX);
+    jitter(delay, 1.0..1.25, chance)
 }
 
 /// Weak caches that the endpoints of a directory share: statistics, which survive a change of the

@@ -12,7 +12,7 @@
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use orana_core::ServiceUrl;
+use orana_core::{Backoff, ServiceUrl};
 use parking_lot::Mutex;
 
 use crate::call_outcome::{CallOutcome, HealthSignal};
@@ -144,10 +144,7 @@ impl OutlierRecord {
 
     fn eject(&self, settings: &OutlierSettings, now: Instant) {
         let before = self.ejections.fetch_add(1, Ordering::Relaxed);
-        let duration = settings
-            .base_ejection_time
-            .saturating_mul(1_u32 << before.min(16))
-            .min(settings.max_ejection_time);
+        let duration = Backoff::new(settings.base_ejection_time, settings.max_ejection_time).delay(before);
         let millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         self.ejected_until
             .store(self.millis(now).saturating_add(millis), Ordering::Relaxed);

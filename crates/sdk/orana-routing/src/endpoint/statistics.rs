@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use orana_core::Backoff;
+
 use super::outlier::OutlierRecord;
 use super::sliding_average::SlidingAverage;
 use crate::bounded_map::BoundedMap;
@@ -158,11 +160,8 @@ impl Drop for ActiveCall<'_> {
     }
 }
 
-/// Back-off after the first failure, in milliseconds. It doubles with each consecutive failure.
-const INITIAL_BACKOFF_MS: u64 = 100;
-
-/// Maximum back-off in milliseconds.
-const MAX_BACKOFF_MS: u64 = 10_000;
+/// How long other providers are preferred after consecutive failures.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
 
 /// Number of consecutive failures, and the time of the last one.
 #[derive(Debug, Default)]
@@ -196,13 +195,11 @@ impl FailureBackoff {
         if failures == 0 {
             return false;
         }
-        let duration = INITIAL_BACKOFF_MS
-            .saturating_mul(1 << failures.saturating_sub(1).min(16))
-            .min(MAX_BACKOFF_MS);
+        let duration = BACKOFF.delay(failures - 1);
         // If the clock was set back, the back-off ends.
         now.0
             .checked_sub(self.failed_at.load(Ordering::Relaxed))
-            .is_some_and(|since| since < duration)
+            .is_some_and(|since| Duration::from_millis(since) < duration)
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use orana_core::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -276,13 +277,13 @@ async fn keep_connected(
     state: watch::Sender<LinkState>,
     was_interrupted: Arc<AtomicBool>,
 ) {
-    let mut delay = MIN_RETRY_DELAY;
+    let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
     loop {
         let reported = address.borrow_and_update().clone();
         let hello = shared.hello.subscribe();
         match shared.dial(member, purpose, &reported).await {
             Ok(connection) => {
-                delay = MIN_RETRY_DELAY;
+                backoff.reset();
                 let connection = Arc::new(connection);
                 state.send_replace(LinkState::Up(connection.clone()));
                 let end = tokio::select! {
@@ -309,8 +310,8 @@ async fn keep_connected(
             }
         }
         tokio::select! {
-            () = tokio::time::sleep(delay) => delay = (delay * 2).min(MAX_RETRY_DELAY),
-            Ok(()) = address.changed() => delay = MIN_RETRY_DELAY,
+            () = tokio::time::sleep(backoff.next_delay()) => {}
+            Ok(()) = address.changed() => backoff.reset(),
         }
     }
 }

@@ -10,6 +10,7 @@ use orana_api::client::ApiClient;
 use orana_api::drains::DrainConsumers;
 use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
 use orana_catalog::{LinkRecord, ServiceId, Snapshot, SubscriberReport};
+use orana_core::Backoff;
 use orana_member::unix_ms;
 use orana_state::{ServiceDirectory, State, Zxid, drain};
 use tokio::task::{AbortHandle, JoinSet};
@@ -147,19 +148,19 @@ impl FollowedDrain {
 impl DrainReporter {
     /// Runs until the link is removed, or another member leads.
     async fn run(mut self) {
-        let mut delay = INTERVAL;
+        let mut failures = 0_u32;
         while self.operations.member.is_leader() {
             let link = self.operations.member.read(|state| LinkRecord::read(state, &self.site));
             match link {
                 Ok(Some(link)) => match Box::pin(self.report(link)).await {
-                    Ok(()) => delay = INTERVAL,
+                    Ok(()) => failures = 0,
                     Err(error) => {
                         // The link itself has reported a site that does not answer, so once is enough.
-                        if delay == INTERVAL {
+                        if failures == 0 {
                             let site = &self.site;
                             tracing::warn!(site, %error, "cannot report on the drains of another site; retrying");
                         }
-                        delay = (delay * 2).min(MAX_RETRY_DELAY);
+                        failures = failures.saturating_add(1);
                     }
                 },
                 // The drains of the other site matter until the copies are gone.
@@ -168,7 +169,7 @@ impl DrainReporter {
                 // The state of the link says that its record is damaged.
                 Err(_) => {}
             }
-            sleep(delay).await;
+            sleep(Backoff::new(INTERVAL, MAX_RETRY_DELAY).delay(failures)).await;
         }
     }
 

@@ -7,6 +7,7 @@ use orana_api::client::ApiClient;
 use orana_api::site_offer::OfferPage;
 use orana_api::sites::LinkState;
 use orana_catalog::LinkRecord;
+use orana_core::Backoff;
 use orana_member::unix_ms;
 use orana_state::{State, Zxid};
 use serde::{Deserialize, Serialize};
@@ -121,13 +122,13 @@ impl SiteFollower {
             .send_modify(|progress| progress.status.answered_at = silent_since);
         let mut failures = 0_usize;
         let mut of_earlier_address = None;
-        let mut delay = MIN_RETRY_DELAY;
+        let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_DELAY_AFTER_REFUSAL);
         loop {
             let started = Instant::now();
             let Err(failure) = Box::pin(self.follow_page()).await else {
                 failures = 0;
                 of_earlier_address = None;
-                delay = MIN_RETRY_DELAY;
+                backoff.reset();
                 sleep_until(started + MIN_ROUND).await;
                 continue;
             };
@@ -143,8 +144,7 @@ impl SiteFollower {
                 _ => MAX_RETRY_DELAY,
             };
             Box::pin(self.note_failure(failure)).await;
-            sleep(delay.min(max_delay)).await;
-            delay = (delay * 2).min(max_delay);
+            sleep(backoff.next_delay().min(max_delay)).await;
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_core::{LogThrottle, RpcError};
+use orana_core::{Backoff, LogThrottle, RpcError, jitter};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -214,7 +214,8 @@ async fn reconnect_loop(
             ProbeState::NeedsResponse => (UNRESPONSIVE_RETRY_DELAY, MAX_UNRESPONSIVE_RETRY_DELAY),
             ProbeState::Trusted | ProbeState::NeedsMessage => (RETRY_DELAY, MAX_RETRY_DELAY),
         };
-        let pause = retry_delay(failures, first, most, fastrand::f64());
+        // Consumers must not reconnect to a restarted provider at the same time.
+        let pause = jitter(Backoff::new(first, most).delay(failures), 1.0..1.5, fastrand::f64());
         failures += 1;
         tokio::select! {
             () = state.closed() => return,
@@ -257,25 +258,4 @@ pub(super) async fn connect(options: &ConnectionOptions) -> Result<TcpStream, Rp
         .set_nodelay(true)
         .map_err(|error| network_error(format!("not connected: {error}")).with_source(error))?;
     Ok(socket)
-}
-
-/// The delay after a number of failures. It doubles each time, plus up to 50 % jitter so that consumers do
-/// not reconnect to a restarted provider at the same time.
-fn retry_delay(failures: u32, first: Duration, most: Duration, jitter: f64) -> Duration {
-    let pause = first.saturating_mul(1 << failures.min(10)).min(most);
-    pause.mul_f64(1.0 + jitter / 2.0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retry_delays_grow_up_to_a_limit_with_jitter() {
-        let pause = |failures, jitter| retry_delay(failures, RETRY_DELAY, MAX_RETRY_DELAY, jitter);
-        assert_eq!(pause(0, 0.0), Duration::from_millis(100));
-        assert_eq!(pause(2, 0.0), Duration::from_millis(400));
-        assert_eq!(pause(99, 0.0), MAX_RETRY_DELAY);
-        assert_eq!(pause(99, 1.0), MAX_RETRY_DELAY.mul_f64(1.5));
-    }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use h2::client::{Connection, SendRequest};
 use h2::{Ping, PingPong};
-use orana_core::{RpcError, RpcErrorCode};
+use orana_core::{Backoff, RpcError, RpcErrorCode};
 use orana_tls::{TlsClient, TlsClientStream};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -129,7 +129,7 @@ async fn connect_loop(
     }
     // Connections that no longer accept requests finish their calls.
     let mut connections = JoinSet::new();
-    let mut delay = RETRY_DELAY;
+    let mut backoff = Backoff::new(RETRY_DELAY, MAX_RETRY_DELAY);
     let mut attempts = 0;
     loop {
         let connected = tokio::select! {
@@ -166,7 +166,7 @@ async fn connect_loop(
                 });
                 // A port with another protocol accepts each connection and closes it at once.
                 if connected_at.elapsed() >= MAX_RETRY_DELAY {
-                    delay = RETRY_DELAY;
+                    backoff.reset();
                     continue;
                 }
             }
@@ -177,10 +177,9 @@ async fn connect_loop(
         }
         tokio::select! {
             () = state.closed() => return,
-            () = sleep(delay) => {}
+            () = sleep(backoff.next_delay()) => {}
             () = attempt_requested(&mut requests, attempts) => {}
         }
-        delay = (delay * 2).min(MAX_RETRY_DELAY);
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use http::Method;
-use orana_core::BoxFuture;
+use orana_core::{Backoff, BoxFuture};
 use orana_wire::nacos::setup::{ConnectionPurpose, ConnectionSetupRequest, HealthCheckRequest, ServerCheckRequest};
 use orana_wire::nacos::{Payload, PushRequest, ServerPush, acknowledge, server_version};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -250,7 +250,7 @@ async fn renew_login(client: &NacosGrpcClient, mut renewal: Option<Duration>) ->
 /// Waits until the server accepts requests on the connection. Before that it rejects all except the
 /// first.
 async fn wait_registered(client: NacosGrpcClient) -> Result<(), NacosRequestError> {
-    let mut pause = SETUP_POLL_DELAY;
+    let mut backoff = Backoff::new(SETUP_POLL_DELAY, SETUP_POLL_DELAY * 32);
     loop {
         match client
             .call_with_timeout(&HealthCheckRequest::default(), SETUP_TIMEOUT)
@@ -258,10 +258,7 @@ async fn wait_registered(client: NacosGrpcClient) -> Result<(), NacosRequestErro
         {
             Ok(_) => return Ok(()),
             // The caller has its own deadline.
-            Err(failure) if failure.is_connection_loss() => {
-                sleep(pause).await;
-                pause = (pause * 2).min(SETUP_POLL_DELAY * 32);
-            }
+            Err(failure) if failure.is_connection_loss() => sleep(backoff.next_delay()).await,
             Err(failure) => return Err(failure),
         }
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::{
-    BoxFuture, CallbackListener, Category, Invocation, Invoker, RpcError, RpcErrorCode, RpcReply, ServiceUrl,
+    Backoff, BoxFuture, CallbackListener, Category, Invocation, Invoker, RpcError, RpcErrorCode, RpcReply, ServiceUrl,
 };
 use orana_rpc::decode_arguments;
 use parking_lot::Mutex;
@@ -87,11 +87,10 @@ async fn run_lookups(
     }
     let argument = listener.unregister_as(LISTENER_ARGUMENT);
     // The listener is released, but the registry keeps sending to it. The task ends with the connection.
-    let mut delay = LOOKUP_RETRY_DELAY;
+    let mut backoff = Backoff::new(LOOKUP_RETRY_DELAY, LOOKUP_RETRY_DELAY * 64);
     while let Err(error) = session.call::<()>("unsubscribe", &url, Some(argument.clone())).await {
         tracing::debug!(%error, "cannot unsubscribe; retrying");
-        sleep(delay).await;
-        delay = (delay * 2).min(LOOKUP_RETRY_DELAY * 64);
+        sleep(backoff.next_delay()).await;
     }
 }
 

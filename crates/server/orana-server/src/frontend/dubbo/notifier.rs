@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use orana_core::{BoxFuture, Invocation, Invoker, RpcError, RpcErrorCode, ServiceKey, ServiceMethod};
+use orana_core::{Backoff, BoxFuture, Invocation, Invoker, RpcError, RpcErrorCode, ServiceKey, ServiceMethod};
 use orana_rpc::dubbo::Callback;
 use orana_wire::dubbo::url::JavaPackage;
 
@@ -56,7 +56,7 @@ impl NotifyListener for RemoteListener {
 /// Delivers all pending lists. Returns when none is left or the connection has closed.
 pub(super) async fn deliver(session: Arc<ClientSession>, subscription: Arc<ClientSubscription>) {
     let stats = &session.frontend.stats;
-    let mut pause = RETRY_DELAY;
+    let mut backoff = Backoff::new(RETRY_DELAY, MAX_RETRY_DELAY);
     let mut queued_at = None;
     while let Some(list) = subscription.next_list() {
         // A list that is sent again keeps its time.
@@ -72,7 +72,7 @@ pub(super) async fn deliver(session: Arc<ClientSession>, subscription: Arc<Clien
                 stats.push_delays.record(queued_at.elapsed());
             }
             subscription.mark_notified();
-            pause = RETRY_DELAY;
+            backoff.reset();
             continue;
         };
         // The error code does not help: a busy subscriber and a disconnected one return the same.
@@ -84,8 +84,7 @@ pub(super) async fn deliver(session: Arc<ClientSession>, subscription: Arc<Clien
         // An encoding error, such as a list that is too long, would repeat.
         if error.code() != RpcErrorCode::Serialization {
             subscription.requeue(list);
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(MAX_RETRY_DELAY);
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 }
