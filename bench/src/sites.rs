@@ -230,7 +230,7 @@ impl SitePair {
     /// From the request of a registration in `west` until a Nacos subscriber in `east` has decoded a list with it.
     async fn time_changes(&self, count: usize) -> Result<LatencyHistogram> {
         let service = format!("changing-{}", self.leases.len());
-        let subscriber = Application::new("subscriber").registry(&format!("nacos://{}", self.east.server.nacos));
+        let subscriber = Application::new("subscriber").registry(&format!("nacos://{}", self.east.server.nacos))?;
         let mut watch = subscriber.instances(&service).await?;
         let lease = self.west.api.grant_lease(LEASE).await?.lease;
         let mut times = Vec::new();

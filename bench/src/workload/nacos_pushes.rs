@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
-use orana::{Application, InstanceWatch};
+use orana::Application;
+use orana::instance::InstanceWatch;
 
 use super::Workload;
 use crate::latency::LatencyHistogram;
@@ -40,7 +41,7 @@ impl Workload for NacosPushes {
         let mut applications = Vec::new();
         let mut watches = Vec::new();
         for _ in 0..self.subscriber_count {
-            let application = Application::new("subscriber").registry(&format!("nacos://{}", server.address));
+            let application = Application::new("subscriber").registry(&format!("nacos://{}", server.address))?;
             watches.push(application.instances(&nacos_client::service_name(0)).await?);
             applications.push(application);
         }

@@ -8,9 +8,10 @@ use clap::Args;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use orana::config::Layers;
-use orana::{Application, Reference, ReferenceBuilder, ServiceUrl};
+use orana::consumer::ReferenceBuilder;
+use orana::{Application, Reference};
 use orana_api::explain::ExplainCall;
-use orana_core::ServiceKey;
+use orana_core::{ServiceKey, ServiceUrl};
 use tokio::time::timeout;
 
 use crate::failure::{CommandError, FailureKind};
@@ -114,15 +115,15 @@ impl ConsumerArgs {
         let mut application = Application::new(self.caller().0);
         for url in registries {
             let registry = url.edit().set("register", "false").build();
-            application = application.registry(&registry.full_text());
+            application = application.registry(&registry.full_text())?;
         }
         if let Some(url) = &self.config_center {
-            application = application.config_center(&url.full_text());
+            application = application.config_center(&url.full_text())?;
         }
         let layers = Layers::new().filter_external(is_accepted);
         let error = match application.clone().configure_from_center(layers).await {
             Ok(configured) => return Ok(configured),
-            Err(error) => error,
+            Err(error) => orana::Error::from(error),
         };
         // Without `--config-center`, a registry is the configuration centre. If it is the only one and
         // unreachable, nothing else can work.

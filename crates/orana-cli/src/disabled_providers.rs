@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use orana::{Application, ServiceUrl};
+use orana::Application;
+use orana_core::ServiceUrl;
 
 use crate::consumer::settle;
 use crate::instance::ServiceInstance;
@@ -11,7 +12,7 @@ use crate::instance::ServiceInstance;
 /// rules.
 pub(crate) async fn mark_disabled(registry: &ServiceUrl, entries: &mut [ServiceInstance]) -> orana::Result<()> {
     let registry = registry.edit().set("register", "false").build();
-    let application = Application::new("orana-cli").registry(&registry.full_text());
+    let application = Application::new("orana-cli").registry(&registry.full_text())?;
     let consumer = application.consumer().explain_only();
     let services: BTreeSet<_> = entries.iter().map(ServiceInstance::service).collect();
     for service in services {

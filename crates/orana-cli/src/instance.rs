@@ -2,8 +2,7 @@
 
 use std::fmt::Debug;
 
-use orana::ServiceUrl;
-use orana_core::ServiceKey;
+use orana_core::{ServiceKey, ServiceUrl};
 use serde::Serialize;
 
 /// A provider or a consumer.

@@ -1,8 +1,8 @@
 //! Sends one query to several registries and reports the results: as table rows, as JSON and as an exit
 //! code.
 
-use orana::ServiceUrl;
-use orana::registry::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, discovery};
+use orana_core::ServiceUrl;
+use orana_discovery::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, discovery};
 use serde::Serialize;
 use tokio::task::JoinSet;
 

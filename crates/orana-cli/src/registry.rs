@@ -5,9 +5,9 @@ use std::future::Future;
 use std::time::Duration;
 
 use clap::Args;
-use orana::registry::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, multiple};
-use orana::{ErrorCode, ServiceUrl};
-use orana_core::{Category, ServiceKey, UrlError};
+use orana::ErrorCode;
+use orana_core::{Category, ServiceKey, ServiceUrl, UrlError};
+use orana_discovery::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, multiple};
 use serde::Serialize;
 use tokio::time::timeout;
 
@@ -314,12 +314,18 @@ fn registry_failure_kind(error: &RegistryError) -> FailureKind {
 
 /// Whether the provider refused to execute the call.
 pub(crate) fn refused_by_provider(error: &orana::Error) -> bool {
-    std::error::Error::source(error).is_some_and(|source| source.is::<orana::ErrorResponse>())
+    std::error::Error::source(error).is_some_and(|source| source.is::<orana_rpc::dubbo::ErrorResponse>())
 }
 
 impl From<orana::Error> for CommandError {
     fn from(error: orana::Error) -> CommandError {
         CommandError::new(failure_kind(&error), error)
+    }
+}
+
+impl From<orana::SetupError> for CommandError {
+    fn from(error: orana::SetupError) -> CommandError {
+        CommandError::new(failure_kind(&error.clone().into()), error)
     }
 }
 

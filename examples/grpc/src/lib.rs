@@ -48,12 +48,11 @@ fn check(note: Note) -> Result<Note, Status> {
 /// Exports the service on a free port, and registers it.
 pub async fn provide(application: &Application) -> orana::Result<Provider> {
     let service = TonicService::new(EchoServer::new(NoteEcho), DESCRIPTORS)?;
-    application
+    let provider = application
         .provider()
-        .listen("tri://127.0.0.1:0")
-        .export(service)
-        .start()
-        .await
+        .protocol(orana::Protocol::Triple)
+        .listen("127.0.0.1:0");
+    Ok(provider.export(service).start().await?)
 }
 
 /// A client whose calls go to the providers in the registry.
@@ -70,7 +69,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_http_client_calls_a_method_with_json() -> Result<(), Box<dyn std::error::Error>> {
-        let provider = provide(&Application::new("notes").registry("memory://json")).await?;
+        let provider = provide(&Application::new("notes").registry("memory://json")?).await?;
         for (method, body, status, expected) in [
             ("One", r#"{"text":"a"}"#, 200, r#"{"text":"a"}"#),
             ("one", r#"[{"text":"b"}]"#, 200, r#"{"text":"b"}"#),
@@ -101,7 +100,7 @@ mod tests {
     #[tokio::test]
     async fn a_generated_client_follows_generated_servers_through_the_registry()
     -> Result<(), Box<dyn std::error::Error>> {
-        let application = Application::new("notes").registry("memory://grpc");
+        let application = Application::new("notes").registry("memory://grpc")?;
         let (first, _second) = (provide(&application).await?, provide(&application).await?);
         let mut client = refer(&application).await?;
         first.stop().await;

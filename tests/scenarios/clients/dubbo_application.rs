@@ -190,7 +190,7 @@ async fn find_each_other(
         .argument(format!("name={SHOP}"))
         .argument(format!("metadata={metadata}"));
     let rust = Application::new("rust")
-        .registry(&format!("{registry}?register-mode={mode}&file-cache=false"))
+        .registry(&format!("{registry}?register-mode={mode}&file-cache=false"))?
         .parameter("metadata-type", metadata);
 
     let theirs = shop.start_provider(&format!("provider-{port}"))?.ready()?;

@@ -226,7 +226,7 @@ fn real_clients_follow_the_majority() {
                 others(|ports| ports.zookeeper)
             ),
         ] {
-            let application = Application::new("web").registry(&registry);
+            let application = Application::new("web").registry(&registry)?;
             let watch = runtime.block_on(application.instances("shop"))?;
             watches.push((registry, application, watch));
         }

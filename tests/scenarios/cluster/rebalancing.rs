@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana::{Application, ServiceInstance};
+use orana::Application;
+use orana::instance::ServiceInstance;
 use orana_tests::admin_client::AdminClient;
 use orana_tests::frontends::FrontendCluster;
 use orana_tests::scenario::eventually;
@@ -28,7 +29,7 @@ fn clients_are_spread_again_after_a_rolling_restart_and_stay_listed() {
         let registry = cluster.registry("nacos", |ports| ports.nacos);
         let mut clients = Vec::new();
         for port in 1..=CLIENTS {
-            let application = Application::new(&format!("shop-{port}")).registry(&registry);
+            let application = Application::new(&format!("shop-{port}")).registry(&registry)?;
             let instance = ServiceInstance::new("shop", "127.0.0.1", port);
             let registration = runtime.block_on(application.register_instance(&instance))?;
             clients.push((application, registration));

@@ -95,7 +95,7 @@ fn the_command_the_consumer_and_real_calls_agree_on_the_providers() {
         let tree = TreeClient::new(subject.address())?;
         let runtime = Runtime::new()?;
         let providers = runtime.block_on(start_providers(&registry))?;
-        let application = Application::new("shop").registry(&registry);
+        let application = Application::new("shop").registry(&registry)?;
         let reference: Reference = runtime.block_on(async {
             let refer = application.consumer().refer_to(INTERFACE);
             let refer = refer.parameter("region", "hangzhou").retries(0);
@@ -136,7 +136,7 @@ async fn start_providers(registry: &str) -> Result<Vec<Provider>> {
     let mut providers = Vec::new();
     for number in 0..PROVIDERS {
         let region = ["hangzhou", "beijing", "shanghai"][number % 3];
-        let application = Application::new("order-service").registry(registry);
+        let application = Application::new("order-service").registry(registry)?;
         let export = Export::new(OrderServiceService::new(OrderProvider(number.to_string())))
             .parameter("region", region)
             .parameter("warmup", 0);
@@ -216,7 +216,7 @@ async fn called_providers(calls: &Reference) -> orana::Result<BTreeSet<String>> 
     for _ in 0..CALLS {
         let arguments = [Value::from("vip")];
         let call = calls.call("find", &["java.lang.String"], &arguments);
-        let (outcome, answered) = orana::with_response_context(call).await;
+        let (outcome, answered) = orana::call::with_response_context(call).await;
         outcome?;
         called_providers.extend(answered.provider.map(|provider| provider.to_string()));
     }

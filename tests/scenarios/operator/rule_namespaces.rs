@@ -41,7 +41,7 @@ async fn start_consumer(ports: FrontendPorts, namespace: &str) -> Result<(Applic
         "nacos://127.0.0.1:{}?namespace={namespace}&app-name=web&file-cache=false",
         ports.nacos
     );
-    let application = Application::new("web").registry(&registry);
+    let application = Application::new("web").registry(&registry)?;
     let consumer = application.consumer().explain_only();
     let reference = consumer.refer_to(STOCK).check(false).await?;
     Ok((application, reference))

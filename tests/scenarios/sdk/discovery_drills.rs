@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
-use orana::{Application, Client, Export, Provider, RegisterMode, ServiceInstance};
+use orana::instance::ServiceInstance;
+use orana::{Application, Client, Export, Provider, RegisterMode};
 use orana_core::ServiceUrl;
 use orana_tests::scenario::eventually;
 use orana_tests::{TreeClient, run_scenario, tier};
@@ -55,8 +56,11 @@ fn run_drills(protocol: &str) {
     run_scenario(&format!("discovery-drills-{protocol}"), 0, |scenario| {
         let (server, runtime) = (scenario.start_default_server()?, Runtime::new()?);
         let tree = TreeClient::new(server.address())?;
-        let application =
-            |name: &str| Application::new(name).registry(&format!("zookeeper://{}?file-cache=false", server.address()));
+        let application = |name: &str| {
+            Application::new(name)
+                .registry(&format!("zookeeper://{}?file-cache=false", server.address()))
+                .unwrap()
+        };
         // The weight is a part of the revision.
         let start = |name: &str, mode, weight: u32| {
             let service = Export::new(StockService::new(Shop))

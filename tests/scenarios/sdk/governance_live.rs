@@ -58,7 +58,7 @@ async fn run_edits(scenario: &TestScenario) -> Result<()> {
     }
     let ports = ports(&providers)?;
     let url = format!("zookeeper://{}", registry.address());
-    let application = Application::new(CONSUMER).registry(&url);
+    let application = Application::new(CONSUMER).registry(&url)?;
     let refer = application.consumer().refer::<GreeterClient>().retries(0);
     let greeter = refer.timeout(Duration::from_secs(5)).await?;
     let mut check = LiveCheck::start(greeter, RuleOperator::connect(&registry.address()).await?, ports).await?;
@@ -75,7 +75,7 @@ async fn run_edits(scenario: &TestScenario) -> Result<()> {
 }
 
 async fn provider(registry: &str, port: u16, region: &str) -> Result<Provider> {
-    let application = Application::new(PROVIDER).registry(&format!("zookeeper://{registry}"));
+    let application = Application::new(PROVIDER).registry(&format!("zookeeper://{registry}"))?;
     let export = Export::from(GreeterService::new(GreeterProvider(port))).parameter("region", region);
     let builder = application.provider().listen(format!("{}:{port}", Ipv4Addr::LOCALHOST));
     // Without this a new provider gets few calls in its first ten minutes.

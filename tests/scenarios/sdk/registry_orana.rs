@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana::{Application, InstanceWatch, ServiceInstance};
+use orana::Application;
+use orana::instance::{InstanceWatch, ServiceInstance};
 use orana_core::{BoxFuture, ServiceUrl};
 use orana_discovery::RegistryError;
 use orana_discovery::backend::{BACKENDS, BackendEntry, RegistryBackend};
@@ -69,7 +70,8 @@ fn a_new_client_of_a_busy_member_is_told_when_to_return() {
             refusal.contains(" 503 ") && refusal.contains("retry-after: "),
             "{refusal}"
         );
-        let application = Application::new("web").registry(&format!("orana://127.0.0.1:{}?timeout=20000", ports.http));
+        let application =
+            Application::new("web").registry(&format!("orana://127.0.0.1:{}?timeout=20000", ports.http))?;
         let registration = runtime.spawn(async move {
             application
                 .register_instance(&ServiceInstance::new("shop", "127.0.0.1", 1))
@@ -98,7 +100,7 @@ fn a_plain_instance_is_seen_through_all_protocols_and_returns_after_a_loss_of_da
         ];
         let (runtime, mut watches, mut registrations) = (Runtime::new()?, Vec::new(), Vec::new());
         for (registry, port) in registries.iter().zip(1..) {
-            let application = Application::new("web").registry(registry);
+            let application = Application::new("web").registry(registry)?;
             let mut instance = ServiceInstance::new("shop", "127.0.0.1", port);
             instance.metadata.insert("zone".into(), "east".into());
             watches.push(runtime.block_on(application.instances("shop"))?);
@@ -139,10 +141,12 @@ fn a_client_that_knows_one_member_continues_at_the_others() {
         })?;
         let runtime = Runtime::new()?;
         let at = |member: usize| {
-            Application::new("web").registry(&format!(
-                "orana://127.0.0.1:{}?session=4000",
-                cluster.ports[member].http
-            ))
+            Application::new("web")
+                .registry(&format!(
+                    "orana://127.0.0.1:{}?session=4000",
+                    cluster.ports[member].http
+                ))
+                .unwrap()
         };
         let (first, last) = (at(0), at(2));
         let _first = runtime.block_on(first.register_instance(&ServiceInstance::new("shop", "::1", 1)))?;

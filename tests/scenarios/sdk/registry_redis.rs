@@ -66,8 +66,10 @@ fn redis_stores_the_metadata_of_applications() {
         runtime()?.block_on(async {
             let application = |name: &str| {
                 let registry = "memory://redis-metadata?register-mode=instance";
-                let application = Application::new(name).registry(registry);
-                let application = application.metadata_report(&format!("redis://{}", redis.address()));
+                let application = Application::new(name).registry(registry).unwrap();
+                let application = application
+                    .metadata_report(&format!("redis://{}", redis.address()))
+                    .unwrap();
                 application.parameter("metadata-type", "remote")
             };
             let consumer = application("consumer");

@@ -106,7 +106,11 @@ async fn migrate(scenario: &TestScenario, mut new: RunningRegistry, old: &Runnin
             let (url, session) = (registry.url(), SESSION.as_millis());
             format!("{url}?file-cache=false&recovery-grace=2000&session={session}")
         };
-        Rust::new(name).registry(&url(&new)).registry(&url(old))
+        Rust::new(name)
+            .registry(&url(&new))
+            .unwrap()
+            .registry(&url(old))
+            .unwrap()
     };
     let port = scenario.reserve_port()?;
     let provider = both("rust-provider").provider().listen(format!("127.0.0.1:{port}"));

@@ -8,7 +8,8 @@ use std::thread::{self, sleep};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana::{Application, ServiceInstance};
+use orana::Application;
+use orana::instance::ServiceInstance;
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
 use orana_tests::admin_client::{AdminClient, ensure_fields};
@@ -113,7 +114,7 @@ fn a_client_whose_connection_was_lost_is_hidden_until_it_returns() {
     on_one_and_three("lost-connection", &[], |_, near, far| {
         let runtime = Runtime::new()?;
         let proxy = TcpProxy::new(near.http)?;
-        let application = Application::new("shop").registry(&format!("orana://{}?session=600000", proxy.address()));
+        let application = Application::new("shop").registry(&format!("orana://{}?session=600000", proxy.address()))?;
         let registration =
             runtime.block_on(application.register_instance(&ServiceInstance::new("shop", "127.0.0.1", 1)))?;
         let mut dying = register_session(near, 2, 20_000)?;

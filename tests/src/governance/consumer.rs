@@ -27,7 +27,7 @@ struct ConsumerFlags {
 /// runtime starts, by [`host`].
 pub async fn run(arguments: &[String], questions: impl BufRead, mut answers: impl Write) -> Result<()> {
     let flags = ConsumerFlags::read(arguments)?;
-    let application = Application::new(&flags.application).registry(&flags.registry);
+    let application = Application::new(&flags.application).registry(&flags.registry)?;
     let mut refer = application
         .consumer()
         .refer::<OrderServiceClient>()

@@ -57,7 +57,7 @@ pub async fn start_providers(registry: &str) -> Result<Vec<Provider>> {
     // The instance of an application has one port for each service, and these providers share the
     // application.
     let application = Application::new(APPLICATION)
-        .registry(registry)
+        .registry(registry)?
         .register_mode(orana::RegisterMode::Interface);
     let mut providers = Vec::new();
     for number in 1..=PROVIDERS {

@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use orana::{Application, Client, ReferenceBuilder};
+use orana::consumer::ReferenceBuilder;
+use orana::{Application, Client};
 
 /// Time-out of a call. On a busy machine 5 MB take a while.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -31,7 +32,7 @@ impl PeerFlags {
         let application = Application::new(values.get("application").map_or("rust-peer", String::as_str));
         let application = match values.get("registry").map(String::as_str) {
             None | Some("N/A") => application,
-            Some(url) => application.registry(url),
+            Some(url) => application.registry(url)?,
         };
         Ok(PeerFlags { values, application })
     }

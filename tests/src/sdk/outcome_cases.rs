@@ -62,7 +62,7 @@ async fn exceptions(corpus: &CorpusClient, cases: &mut CaseChecker) {
     let call = async {
         match corpus.declared("no".into(), 7).await {
             Ok(answer) => Ok(answer),
-            Err(error) => match orana::caught::<Refused>(&error) {
+            Err(error) => match orana::exception::caught::<Refused>(&error) {
                 Some(refused) => Ok(format!("{:?} {}", refused.exception.message, refused.code)),
                 None => Err(error),
             },
@@ -119,7 +119,7 @@ async fn attachments(corpus: &CorpusClient, cases: &mut CaseChecker) {
     let call = async {
         let with = |calls, (name, text): &(String, String)| orana::Reference::attachment(calls, name, text);
         let accompanied = corpus.with(|calls| sent.iter().fold(calls, with));
-        let (arrived, answered) = orana::with_response_context(accompanied.attachments("peer.".into())).await;
+        let (arrived, answered) = orana::call::with_response_context(accompanied.attachments("peer.".into())).await;
         let of_ours = answered
             .attachments
             .iter()

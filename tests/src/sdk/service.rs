@@ -32,7 +32,7 @@ impl ToCanonical for SortedSlice<'_> {
 }
 
 fn refused(message: String, code: i32) -> Error {
-    orana::throw(&Refused {
+    orana::exception::throw(&Refused {
         exception: Exception::new(message),
         code,
     })

@@ -58,7 +58,7 @@ impl PeerArguments {
         if let Some(session) = self.text("session") {
             url.push_str(&format!("&session={session}"));
         }
-        let application = Application::new(name).registry(&url);
+        let application = Application::new(name).registry(&url)?;
         Ok(match self.text("metadata") {
             Some(storage) => application.parameter("metadata-type", storage),
             None => application,

@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use orana::{Application, ErrorCode, Reference, ServiceUrl, Value, json_text, json_value, pretty_json_text};
+use orana::{Application, ErrorCode, Reference, Value, json};
+use orana_core::ServiceUrl;
 use serde::Serialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
@@ -259,7 +260,7 @@ impl CallCommand {
         let types: Option<Vec<&str>> = types.map(|types| types.iter().map(String::as_str).collect());
         let started = Instant::now();
         let (outcome, answered) =
-            orana::with_response_context(reference.call_generic(&self.method, types.as_deref(), arguments)).await;
+            orana::call::with_response_context(reference.call_generic(&self.method, types.as_deref(), arguments)).await;
         let elapsed_us = micros_since(started);
         let mut provider = answered.provider.map(|provider| provider.to_string());
         let outcome = match outcome {
@@ -286,9 +287,9 @@ impl CallCommand {
     /// Formats a result as JSON: in one line with `--json`, else indented.
     fn format_result(&self, value: &Value) -> Result<Box<RawValue>, CallFailure> {
         let text = if self.json {
-            json_text(value, MAX_RESULT_BYTES)
+            json::to_text(value, MAX_RESULT_BYTES)
         } else {
-            pretty_json_text(value, MAX_RESULT_BYTES)
+            json::to_pretty_text(value, MAX_RESULT_BYTES)
         };
         let text = text.map_err(|error| error.to_string());
         let result = text.and_then(|text| RawValue::from_string(text).map_err(|error| error.to_string()));
@@ -326,7 +327,7 @@ fn explain_failure(error: orana::Error, reference: &Reference, method: &str) -> 
 /// Parses the arguments: a JSON array, or a single value.
 pub(super) fn parse_arguments(text: &str) -> Result<Vec<Value>, CommandError> {
     let refuse = |error: String| CommandError::new(FailureKind::Usage, format_args!("invalid arguments: {error}"));
-    let document = json_value(text, "java.lang.Object").map_err(|error| {
+    let document = json::to_value(text, "java.lang.Object").map_err(|error| {
         refuse(format!(
             "{error}; a string needs JSON quotes: '\"{}\"'",
             text.trim_matches('\'')

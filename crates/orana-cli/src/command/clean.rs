@@ -4,8 +4,8 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use clap::Args;
-use orana::ServiceUrl;
-use orana::registry::backend::clean_redis;
+use orana_core::ServiceUrl;
+use orana_discovery::backend::clean_redis;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::grammar::parse_duration;

@@ -2,7 +2,8 @@
 //! Builds the same reference as the consumer, but neither connects to providers nor registers a consumer.
 
 use clap::Args;
-use orana::{Application, ExplainStage, ExplainedCandidate, Explanation, Reference, SourcedValue};
+use orana::explain::{ExplainStage, ExplainedCandidate, Explanation, SourcedValue};
+use orana::{Application, Reference};
 use orana_api::explain::{CallExplanation, NumberSetting, TextSetting};
 use orana_api::site_policies::{GetServiceSites, ServiceSites};
 use orana_core::ServiceKey;
@@ -207,8 +208,8 @@ fn not_found(message: String) -> CommandError {
 #[cfg(test)]
 mod tests {
     use clap::Parser;
-    use orana::registry::config_center::MemoryConfigCenter;
-    use orana::registry::{Registry, ServiceQuery};
+    use orana_discovery::config_center::MemoryConfigCenter;
+    use orana_discovery::{Registry, ServiceQuery};
 
     use super::*;
 

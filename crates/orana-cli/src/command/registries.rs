@@ -2,9 +2,9 @@
 //! default ports and URL parameters. The information comes from the SDK; no registry is accessed.
 
 use clap::Args;
-use orana::registry::backend::{BACKENDS, BackendDescription, COMMON_PARAMETERS, UrlParameter};
-use orana::registry::config_center::CONFIG_BACKENDS;
-use orana::registry::multiple;
+use orana_discovery::backend::{BACKENDS, BackendDescription, COMMON_PARAMETERS, UrlParameter};
+use orana_discovery::config_center::CONFIG_BACKENDS;
+use orana_discovery::multiple;
 use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};

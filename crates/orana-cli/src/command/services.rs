@@ -4,10 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use clap::Args;
-use orana::ServiceUrl;
-use orana::registry::{ServiceQuery, discovery};
 use orana_api::services::{ListServices, RemoveService, Service, ServiceState};
-use orana_core::{Category, ServiceKey};
+use orana_core::{Category, ServiceKey, ServiceUrl};
+use orana_discovery::{ServiceQuery, discovery};
 use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};

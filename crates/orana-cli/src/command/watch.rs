@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use orana::registry::backend::ConnectionStatus;
-use orana::registry::{Notification, Registry, ServiceQuery, Subscription, discovery};
 use orana_core::{Category, ServiceKey, escape_control};
+use orana_discovery::backend::ConnectionStatus;
+use orana_discovery::{Notification, Registry, ServiceQuery, Subscription, discovery};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
@@ -282,7 +282,7 @@ impl KnownInstances {
 /// Returns the parameters that differ between two URLs.
 fn changed_parameters(before: &ServiceInstance, after: &ServiceInstance) -> Vec<ChangedParameter> {
     let parameters = |entry: &ServiceInstance| -> BTreeMap<String, String> {
-        match orana::ServiceUrl::parse(&entry.url) {
+        match orana_core::ServiceUrl::parse(&entry.url) {
             Ok(url) => url
                 .parameters()
                 .map(|(key, value)| (key.to_owned(), value.to_owned()))
@@ -308,7 +308,7 @@ impl ListingEvent {
     fn note(&self, service: &ServiceKey) -> Option<String> {
         match self {
             ListingEvent::Added { category, entry } if *category == Category::Providers.name() => {
-                empty_parameter_note(&orana::ServiceUrl::parse(&entry.url).ok()?, service)
+                empty_parameter_note(&orana_core::ServiceUrl::parse(&entry.url).ok()?, service)
             }
             _ => None,
         }
@@ -356,8 +356,8 @@ impl ListingEvent {
 
 #[cfg(test)]
 mod tests {
-    use orana::ServiceUrl;
-    use orana::registry::{CategoryList, Freshness, ListStatus, ServiceLists, SkippedEntries};
+    use orana_core::ServiceUrl;
+    use orana_discovery::{CategoryList, Freshness, ListStatus, ServiceLists, SkippedEntries};
 
     use super::*;
 

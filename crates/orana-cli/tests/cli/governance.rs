@@ -4,9 +4,10 @@
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use orana::registry::config_center::ConfigCenter;
-use orana::registry::{Registration, Registry};
-use orana::{Application, Export, Provider, ServiceUrl};
+use orana::{Application, Export, Provider};
+use orana_core::ServiceUrl;
+use orana_discovery::config_center::ConfigCenter;
+use orana_discovery::{Registration, Registry};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
@@ -71,7 +72,7 @@ impl Registrations {
 
     /// Starts a real provider of `com.a.Stock`.
     fn provide(&self) -> Provider {
-        let provider = Application::new("stock").registry(&self.url).provider();
+        let provider = Application::new("stock").registry(&self.url).unwrap().provider();
         let provider = provider
             .listen("127.0.0.1:0")
             .export(Export::from(StockService::new(Shelf)));

@@ -30,6 +30,11 @@ impl RegistryFactory {
         }
     }
 
+    /// The products of this factory.
+    pub fn backends(&self) -> &RegistryBackends {
+        &self.backends
+    }
+
     /// Returns the registry at the address of `url`, or creates it. Two URLs name the same registry if
     /// scheme, credentials, hosts, `group` and `namespace` are equal. All other parameters are those of
     /// the first caller.

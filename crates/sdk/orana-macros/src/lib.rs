@@ -122,7 +122,7 @@ pub fn hessian(input: TokenStream) -> TokenStream {
 /// The same as [`Hessian`](macro@Hessian) for users of the crate `orana`, which exports it under that name.
 #[proc_macro_derive(HessianOfOrana, attributes(hessian))]
 pub fn hessian_of_orana(input: TokenStream) -> TokenStream {
-    derive_hessian::expand(input.into(), "::orana::hessian").into()
+    derive_hessian::expand(input.into(), "::orana::macros::hessian").into()
 }
 
 /// A compile error that marks the tokens `at`.

@@ -26,7 +26,7 @@ struct Arguments {
 async fn main() -> orana::Result<()> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let arguments = Arguments::parse();
-    let application = Application::new(&arguments.application).registry(&arguments.registry);
+    let application = Application::new(&arguments.application).registry(&arguments.registry)?;
     let builder = application.provider().listen(format!("127.0.0.1:{}", arguments.port));
     let provider = builder.export(GreeterService::new(Hello)).start().await?;
     let greeter = application.consumer().refer::<GreeterClient>().await?;

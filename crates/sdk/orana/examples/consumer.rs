@@ -33,7 +33,7 @@ async fn main() -> orana::Result<()> {
         .discovery
         .registry
         .get_or_insert("zookeeper://127.0.0.1:2181".into());
-    let application = arguments.discovery.application("rust-consumer");
+    let application = arguments.discovery.application("rust-consumer")?;
     let mut greeter = application.consumer().refer::<GreeterClient>();
     if let Some(protocol) = &arguments.discovery.protocol {
         greeter = greeter.parameter("protocol", protocol);

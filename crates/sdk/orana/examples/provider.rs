@@ -8,7 +8,6 @@ mod flags;
 mod greeter;
 
 use clap::Parser;
-use orana::{Application, Component, Container, Provider};
 
 use crate::greeter::{GreeterService, Hello};
 
@@ -21,46 +20,19 @@ struct Arguments {
     port: u16,
 }
 
-/// The provider as a component of the program.
-struct Serving {
-    application: Application,
-    address: String,
-    provider: Option<Provider>,
-}
-
-impl Component for Serving {
-    fn name(&self) -> &str {
-        "provider"
-    }
-
-    fn start(&mut self) -> orana::BoxFuture<'_, orana::Result<()>> {
-        Box::pin(async {
-            let builder = self.application.provider().listen(&self.address);
-            let provider = builder.export(GreeterService::new(Hello)).start().await?;
-            println!("READY");
-            self.provider = Some(provider);
-            Ok(())
-        })
-    }
-
-    fn stop(&mut self) -> orana::BoxFuture<'_, ()> {
-        Box::pin(async {
-            if let Some(provider) = self.provider.take() {
-                provider.stop().await;
-            }
-            self.application.close().await;
-        })
-    }
-}
-
 #[tokio::main]
 async fn main() -> orana::Result<()> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let arguments = Arguments::parse();
-    let serving = Serving {
-        application: arguments.discovery.application("rust-provider"),
-        address: arguments.discovery.listen_address(arguments.port),
-        provider: None,
-    };
-    Container::new().component(serving).run().await
+    let application = arguments.discovery.application("rust-provider")?;
+    let stop_requested = orana::shutdown_signal();
+    let builder = application
+        .provider()
+        .listen(arguments.discovery.listen_address(arguments.port));
+    let provider = builder.export(GreeterService::new(Hello)).start().await?;
+    println!("READY");
+    stop_requested.await;
+    provider.stop().await;
+    application.close().await;
+    Ok(())
 }

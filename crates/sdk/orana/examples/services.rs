@@ -53,7 +53,7 @@ async fn main() -> anyhow::Result<()> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let Arguments { discovery, port } = Arguments::parse();
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let application = discovery.application("rust-provider");
+    let application = discovery.application("rust-provider")?;
     let mut builder = application
         .provider()
         .listen(discovery.listen_address(port))

@@ -20,7 +20,7 @@ impl Greeter for Hello {
 
 #[tokio::main]
 async fn main() -> orana::Result<()> {
-    let app = Application::new("shop").registry("zookeeper://127.0.0.1:2181");
+    let app = Application::new("shop").registry("zookeeper://127.0.0.1:2181")?;
     let provider = app
         .provider()
         .listen("tri://127.0.0.1:20882")

@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 use futures_util::stream::{self, TryStreamExt};
-use orana::{Application, Client, Result, with_response_context};
+use orana::call::with_response_context;
+use orana::{Application, Client, Result};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
@@ -61,7 +62,10 @@ struct Arguments {
 async fn main() -> ExitCode {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let arguments = Arguments::parse();
-    let application = arguments.discovery.application("rust-talk");
+    let application = arguments
+        .discovery
+        .application("rust-talk")
+        .expect("the addresses are valid");
     let error = call(&application, &arguments).await.err();
     let (status, message) = error
         .as_ref()

@@ -16,10 +16,10 @@ use tokio::time::timeout;
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Environment variables for the advertised host. The first one that is set is used.
-pub const ADDRESS_VARIABLES: [&str; 2] = ["DUBBO_DUBBO_IP_TO_REGISTRY", "DUBBO_IP_TO_REGISTRY"];
+pub(crate) const ADDRESS_VARIABLES: [&str; 2] = ["DUBBO_DUBBO_IP_TO_REGISTRY", "DUBBO_IP_TO_REGISTRY"];
 
 /// Environment variables for the advertised port. The first one that is set is used.
-pub const PORT_VARIABLES: [&str; 2] = ["DUBBO_DUBBO_PORT_TO_REGISTRY", "DUBBO_PORT_TO_REGISTRY"];
+pub(crate) const PORT_VARIABLES: [&str; 2] = ["DUBBO_DUBBO_PORT_TO_REGISTRY", "DUBBO_PORT_TO_REGISTRY"];
 
 /// Everything that the selection depends on.
 #[derive(Clone, Debug, Default)]

@@ -1,27 +1,30 @@
 //! An application: its name, its registries, and the settings that its references and services share.
 
-use std::error::Error;
+mod address_check;
+
 use std::fmt;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use orana_core::{Filter, RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::ServiceUrl;
+use orana_discovery::backend::RegistryBackend;
 use orana_discovery::config_center::{ConfigCenter, ConfigCenterFactory};
 use orana_discovery::discovery::{InstanceRegistration, InstanceWatch, PlainServices};
-use orana_discovery::{Registry, RegistryError, RegistryFactory, multiple};
+use orana_discovery::{Registry, RegistryError, RegistryErrorKind, RegistryFactory, multiple};
 use orana_routing::configurator::ServiceSide;
 use orana_routing::filter::{CustomFilter, FilterContext};
 use orana_rpc::ServiceDefinition;
 use orana_wire::discovery::ServiceInstance;
 
-use crate::Result;
 use crate::config::{Configuration, EndpointConfig, Layers, Settings};
 use crate::consumer::Consumer;
+use crate::extension::{Filter, custom_filter};
 use crate::governance::RuleObserver;
 use crate::monitor::{self, MonitorLink};
 use crate::provider::ProviderBuilder;
 use crate::register_mode::{self, RegisterMode, is_application_registry};
-use crate::remote_config::{self, RemoteConfig};
+use crate::remote_config::RemoteConfig;
+use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
 
 /// A program that provides services, consumes services, or both. Cheap to clone.
 #[derive(Clone)]
@@ -34,7 +37,7 @@ pub struct Application {
     pub(crate) parameters: Vec<(String, String)>,
     pub(crate) consumer_filters: Vec<CustomFilter>,
     pub(crate) provider_filters: Vec<CustomFilter>,
-    config_center_url: Option<String>,
+    config_center_url: Option<ServiceUrl>,
     metadata_report_url: Option<String>,
     config_centers: Arc<ConfigCenterFactory>,
     filter_context: FilterContext,
@@ -74,8 +77,8 @@ impl Application {
     /// # Errors
     /// An invalid value, with its file and line or variable: a value of the wrong type, an address that
     /// is not a URL.
-    pub fn configure(mut self, layers: Layers) -> Result<Application> {
-        let configuration = Configuration::load(layers).map_err(remote_config::invalid_configuration)?;
+    pub fn configure(mut self, layers: Layers) -> Result<Application, SetupError> {
+        let configuration = Configuration::load(layers)?;
         for warning in configuration.warnings() {
             tracing::warn!(application = &*self.name, "{warning}");
         }
@@ -97,7 +100,22 @@ impl Application {
         }
         self.configuration = Arc::new(ArcSwap::from_pointee(configuration));
         self.apply_configured_name();
+        self.check_configured_addresses()?;
         Ok(self)
+    }
+
+    /// Checks the addresses that the application uses unless a service names others.
+    fn check_configured_addresses(&self) -> SetupResult<()> {
+        for endpoint in self.endpoints()?.iter().filter(|endpoint| endpoint.default) {
+            address_check::check_registry(&endpoint.url, self.registries.backends())?;
+        }
+        if let Some(url) = self.explicit_config_center()? {
+            address_check::check_config_center(&url)?;
+        }
+        match self.configuration().metadata_reports()?.first() {
+            Some(report) if self.metadata_report_url.is_none() => address_check::check_metadata_report(&report.url),
+            _ => Ok(()),
+        }
     }
 
     /// Like [`Application::configure`], and also loads the documents `dubbo.properties` of the
@@ -107,11 +125,11 @@ impl Application {
     ///
     /// # Errors
     /// The errors of [`Application::configure`], or the centre is unreachable and its `check` is on.
-    pub async fn configure_from_center(self, layers: Layers) -> Result<Application> {
+    pub async fn configure_from_center(self, layers: Layers) -> Result<Application, SetupError> {
         let mut application = self.configure(layers.clone())?;
         let of_registry = || {
             let urls = application.registries_with("use-as-config-center")?;
-            Ok::<_, RpcError>(urls.iter().find_map(ConfigCenter::url_from_registry))
+            Ok::<_, SetupError>(urls.iter().find_map(ConfigCenter::url_from_registry))
         };
         let url = match application.explicit_config_center()? {
             Some(url) => Some(url),
@@ -146,11 +164,16 @@ impl Application {
     /// several registries, services are registered in all of them and looked up in all of them, except
     /// in registries with `register=false` or `subscribe=false`. The `cluster` parameter of the last
     /// registry, or `registry.cluster` of a consumer, sets how calls use several registries:
-    /// `zone-aware`, `prefer` or `merge`. The URL is checked at its first use.
-    #[must_use]
-    pub fn registry(mut self, url: &str) -> Application {
+    /// `zone-aware`, `prefer` or `merge`.
+    ///
+    /// The first provider or reference opens the connection.
+    ///
+    /// # Errors
+    /// The address or one of its parameters is invalid, or the cargo feature of its scheme is off.
+    pub fn registry(mut self, url: &str) -> Result<Application, SetupError> {
+        address_check::check_registry_text(url, self.registries.backends())?;
         self.registry_urls.push(url.to_owned());
-        self
+        Ok(self)
     }
 
     /// Sets which records providers have in the registries. The parameter `register-mode` of a registry is
@@ -160,28 +183,42 @@ impl Application {
         self.parameter(register_mode::PARAMETER, mode)
     }
 
-    /// Uses these registries with their settings and back-ends instead of the built-in ones.
-    /// Applications with the same `registries` share connections.
+    /// Adds the back-end of a registry product for addresses with this `scheme`, or replaces the built-in one.
+    /// Call it before [`Application::registry`]. `connect` gets the address, and returns without waiting for
+    /// the connection. Retries, caches and the protection against empty lists come on top of the back-end.
     #[must_use]
-    pub fn with_registries(mut self, registries: Arc<RegistryFactory>) -> Application {
-        self.registries = registries;
+    pub fn registry_backend<B, C>(mut self, scheme: &str, connect: C) -> Application
+    where
+        B: RegistryBackend,
+        C: Fn(&ServiceUrl) -> Result<B, RegistryError> + Send + Sync + 'static,
+    {
+        let backends = self.registries.backends().clone();
+        let backends = backends.with(scheme, move |url| Ok(Arc::new(connect(url)?) as _));
+        self.registries = Arc::new(RegistryFactory::new(backends));
         self
     }
 
     /// Reads rules from the configuration centre at `url`. By default, a registry that also is a
     /// configuration centre is used.
-    #[must_use]
-    pub fn config_center(mut self, url: &str) -> Application {
-        self.config_center_url = Some(url.to_owned());
-        self
+    ///
+    /// # Errors
+    /// The address or one of its parameters is invalid.
+    pub fn config_center(mut self, url: &str) -> Result<Application, SetupError> {
+        let url = address_check::parse_address(url, "configuration centre")?;
+        address_check::check_config_center(&url)?;
+        self.config_center_url = Some(url);
+        Ok(self)
     }
 
     /// Stores the metadata of application-level registration at `url`: `nacos://…`, `redis://…` or
     /// `zookeeper://…`. The default is `dubbo.metadata-report.address`, and otherwise the registry.
-    #[must_use]
-    pub fn metadata_report(mut self, url: &str) -> Application {
+    ///
+    /// # Errors
+    /// The address or one of its parameters is invalid.
+    pub fn metadata_report(mut self, url: &str) -> Result<Application, SetupError> {
+        address_check::check_metadata_report(&address_check::parse_address(url, "metadata report")?)?;
         self.metadata_report_url = Some(url.to_owned());
-        self
+        Ok(self)
     }
 
     /// Reports the numbers and times of calls once a minute to the monitor at `HOST:PORT`. With `registry`,
@@ -222,14 +259,14 @@ impl Application {
     /// Adds a filter around every outgoing call. The filter that was added first runs first.
     #[must_use]
     pub fn consumer_filter(mut self, filter: impl Filter) -> Application {
-        self.consumer_filters.push(CustomFilter::new(Arc::new(filter)));
+        self.consumer_filters.push(custom_filter(filter));
         self
     }
 
     /// Adds a filter around every incoming call. The filter that was added first runs first.
     #[must_use]
     pub fn provider_filter(mut self, filter: impl Filter) -> Application {
-        self.provider_filters.push(CustomFilter::new(Arc::new(filter)));
+        self.provider_filters.push(custom_filter(filter));
         self
     }
 
@@ -254,8 +291,8 @@ impl Application {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> orana::Result<()> {
-    /// let app = orana::Application::new("web").registry("memory://instances");
-    /// let instance = orana::ServiceInstance::new("shop", "10.0.0.5", 8080);
+    /// let app = orana::Application::new("web").registry("memory://instances")?;
+    /// let instance = orana::instance::ServiceInstance::new("shop", "10.0.0.5", 8080);
     /// let registration = app.register_instance(&instance).await?;
     ///
     /// let mut shop = app.instances("shop").await?;
@@ -268,7 +305,7 @@ impl Application {
     ///
     /// # Errors
     /// There is no such registry, or it is unreachable.
-    pub async fn instances(&self, service: &str) -> Result<InstanceWatch> {
+    pub async fn instances(&self, service: &str) -> Result<InstanceWatch, SetupError> {
         let registries = self.registries_with("subscribe")?;
         let registry = registries.first().ok_or_else(|| no_registry(service))?;
         self.plain_services
@@ -282,7 +319,7 @@ impl Application {
     ///
     /// # Errors
     /// There is no such registry, or one of them is unreachable or refuses the instance.
-    pub async fn register_instance(&self, instance: &ServiceInstance) -> Result<InstanceRegistration> {
+    pub async fn register_instance(&self, instance: &ServiceInstance) -> Result<InstanceRegistration, SetupError> {
         let registries = self.registries_with("register")?;
         if registries.is_empty() {
             return Err(no_registry(&instance.application));
@@ -293,7 +330,7 @@ impl Application {
     }
 
     /// The addresses of the default registries in which `flag` is not switched off.
-    fn registries_with(&self, flag: &str) -> Result<Vec<ServiceUrl>> {
+    fn registries_with(&self, flag: &str) -> SetupResult<Vec<ServiceUrl>> {
         let mut urls = Vec::new();
         for endpoint in self.endpoints()?.iter().filter(|endpoint| endpoint.default) {
             urls.extend(multiple::expand(&endpoint.url).map_err(|error| registry_error("registry", error))?);
@@ -303,8 +340,8 @@ impl Application {
     }
 
     /// Disconnects from all registries of the application, so that its registrations are removed at once
-    /// instead of when the session expires. References keep their last provider list. Applications that
-    /// share the registries ([`Application::with_registries`]) are disconnected too.
+    /// instead of when the session expires. References keep their last provider list. All clones of the
+    /// application are disconnected.
     pub async fn close(&self) {
         for endpoint in self.endpoints().unwrap_or_default() {
             for url in registry_urls(&endpoint.url, ServiceSide::Consumer).unwrap_or_default() {
@@ -333,20 +370,17 @@ impl Application {
     }
 
     /// The configuration centre from code, else from the configuration.
-    fn explicit_config_center(&self) -> Result<Option<ServiceUrl>> {
-        let subject = "configuration centre";
-        if let Some(text) = &self.config_center_url {
-            let url = ServiceUrl::parse(text).map_err(|error| registry_error(subject, error))?;
-            return Ok(Some(url));
+    fn explicit_config_center(&self) -> SetupResult<Option<ServiceUrl>> {
+        if let Some(url) = &self.config_center_url {
+            return Ok(Some(url.clone()));
         }
-        let config_centers = self.configuration().config_centers();
-        let config_centers = config_centers.map_err(|error| registry_error(subject, error))?;
+        let config_centers = self.configuration().config_centers()?;
         Ok(config_centers.into_iter().next().map(|config_center| config_center.url))
     }
 
     /// The configuration centre for rules about services in these registries: the configured one, else the
     /// first registry that also is a configuration centre.
-    pub(crate) fn config_center_for(&self, registries: &[(ServiceUrl, Registry)]) -> Result<Option<ConfigCenter>> {
+    pub(crate) fn config_center_for(&self, registries: &[(ServiceUrl, Registry)]) -> SetupResult<Option<ConfigCenter>> {
         let explicit = self.explicit_config_center()?.filter(|_| !registries.is_empty());
         let of_registry = || {
             registries
@@ -366,21 +400,25 @@ impl Application {
     }
 
     /// All registries, in the order in which they were added.
-    fn endpoints(&self) -> Result<Vec<EndpointConfig>> {
+    fn endpoints(&self) -> SetupResult<Vec<EndpointConfig>> {
         let configuration = self.configuration();
         let endpoints = configuration.registries_for(&self.parameters, &self.registry_urls);
-        endpoints.map_err(|error| registry_error("registry", error))
+        Ok(endpoints?)
     }
 
     /// The default registries for one side of the application, each with its URL.
-    pub(crate) fn registries(&self, side: ServiceSide) -> Result<Vec<(ServiceUrl, Registry)>> {
+    pub(crate) fn registries(&self, side: ServiceSide) -> SetupResult<Vec<(ServiceUrl, Registry)>> {
         let endpoints = self.endpoints()?;
         self.open_registries(endpoints.iter().filter(|endpoint| endpoint.default), side)
     }
 
     /// The registries for one service or reference. Its settings `registry-ids` or `registry` select
     /// them; without these settings, the default registries are used.
-    pub(crate) fn registries_of(&self, settings: &Settings, side: ServiceSide) -> Result<Vec<(ServiceUrl, Registry)>> {
+    pub(crate) fn registries_of(
+        &self,
+        settings: &Settings,
+        side: ServiceSide,
+    ) -> SetupResult<Vec<(ServiceUrl, Registry)>> {
         let named = settings.text("registry-ids").or_else(|| settings.text("registry"));
         let named = named.unwrap_or_default().split(',').map(str::trim);
         let named: Vec<&str> = named.filter(|id| !id.is_empty()).collect();
@@ -394,7 +432,7 @@ impl Application {
         let known: Vec<&str> = endpoints.iter().filter_map(|endpoint| endpoint.id.as_deref()).collect();
         if let Some(unknown) = named.iter().find(|id| !known.contains(id)) {
             let message = format!("unknown registry id `{unknown}`; configured: `{}`", known.join("`, `"));
-            return Err(RpcError::new(RpcErrorCode::Registry, message).with_subject("registry"));
+            return Err(SetupError::invalid(message).with_subject("registry"));
         }
         let is_named = |endpoint: &&EndpointConfig| endpoint.id.as_deref().is_some_and(|id| named.contains(&id));
         self.open_registries(endpoints.iter().filter(is_named), side)
@@ -405,9 +443,8 @@ impl Application {
         &self,
         endpoints: impl Iterator<Item = &'a EndpointConfig>,
         side: ServiceSide,
-    ) -> Result<Vec<(ServiceUrl, Registry)>> {
-        let configured = self.configuration().metadata_reports();
-        let configured = configured.map_err(|error| registry_error("metadata report", error))?;
+    ) -> SetupResult<Vec<(ServiceUrl, Registry)>> {
+        let configured = self.configuration().metadata_reports()?;
         let of_configuration = || Some(configured.first()?.url.full_text());
         let metadata_report = self.metadata_report_url.clone().or_else(of_configuration);
         let mut opened = Vec::new();
@@ -436,17 +473,17 @@ fn registry_urls(address: &ServiceUrl, side: ServiceSide) -> Result<Vec<ServiceU
     Ok(urls.collect::<Result<Vec<_>, _>>()?.concat())
 }
 
-fn no_registry(service: &str) -> RpcError {
-    RpcError::new(
-        RpcErrorCode::Registry,
-        "the application has no registry; add one with `registry`",
-    )
-    .with_subject(service)
+fn no_registry(service: &str) -> SetupError {
+    SetupError::invalid("the application has no registry; add one with `registry`").with_subject(service)
 }
 
 /// The error of a registry or configuration centre, or of its address.
-pub(crate) fn registry_error(subject: impl fmt::Display, error: impl Error + Send + Sync + 'static) -> RpcError {
-    RpcError::new(RpcErrorCode::Registry, error.to_string())
+pub(crate) fn registry_error(subject: impl fmt::Display, error: RegistryError) -> SetupError {
+    let kind = match error.kind() {
+        RegistryErrorKind::Invalid | RegistryErrorKind::Unsupported => SetupErrorKind::Invalid,
+        _ => SetupErrorKind::Registry,
+    };
+    SetupError::new(kind, error.to_string())
         .with_subject(subject)
         .with_source(error)
 }

@@ -16,7 +16,7 @@ pub trait Client: Sized {
     fn reference(&self) -> &Reference;
 
     /// A clone of the client with a changed reference: `greeter.with(|calls|
-    /// calls.timeout(Duration::from_millis(50)).attachment("dubbo.tag", "gray")).say_hello(…)`.
+    /// calls.timeout(Duration::from_millis(50)).tag("gray")).say_hello(…)`.
     #[must_use]
     fn with(&self, change: impl FnOnce(Reference) -> Reference) -> Self {
         Self::over(change(self.reference().clone()))

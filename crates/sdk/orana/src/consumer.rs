@@ -1,4 +1,4 @@
-//! References to remote services.
+//! Builds references to remote services. Begin with [`Application::consumer`].
 
 mod lazy;
 mod registry_invokers;
@@ -11,9 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{OptionFuture, select_all};
-use orana_core::{
-    BoxFuture, Connector, Filter, Invoker, RpcError, RpcErrorCode, ServiceKey, ServiceUrl, build_filter_chain,
-};
+use orana_core::{BoxFuture, Connector, Invoker, ServiceKey, ServiceUrl, build_filter_chain};
 use orana_routing::configurator::ServiceSide;
 use orana_routing::filter::{self, CustomFilter};
 use orana_routing::{
@@ -24,12 +22,12 @@ use orana_rpc::triple::TripleConnector;
 use orana_rpc::{MethodDefinition, ProtocolConnector, ServiceDefinition};
 use orana_wire::hessian::Value;
 
-use crate::Result;
 use crate::advertise;
 use crate::application::Application;
 use crate::client::Client;
 use crate::config::{CodeSettings, Settings};
 use crate::explain::OfflineConnector;
+use crate::extension::{Filter, custom_filter};
 use crate::governance::ProgramRules;
 use crate::merger::ValueMergers;
 use crate::mock::ValueMocks;
@@ -37,6 +35,8 @@ use crate::provider_url::{self, RELEASE, method_names};
 use crate::reference::{Reference, ReferenceState};
 use crate::registry_invoker::{RegistryInvoker, combine};
 use crate::registry_mode::RegistryMode;
+use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
+use crate::typed_settings::{ClusterStrategy, LoadBalancer, Protocol, TAG, java_int, timeout_millis};
 
 pub use self::lazy::LazyReference;
 
@@ -70,6 +70,7 @@ pub struct ReferenceBuilder<C> {
     consumer: Consumer,
     service: RequestedService,
     direct: Vec<String>,
+    protocol: Option<Protocol>,
     parameters: Vec<(String, String)>,
     filters: Vec<CustomFilter>,
     program_rules: ProgramRules,
@@ -104,6 +105,18 @@ impl Consumer {
             host: None,
             parameters: Vec::new(),
         }
+    }
+
+    /// Sets the default of [`ReferenceBuilder::timeout`].
+    #[must_use]
+    pub fn timeout(self, timeout: Duration) -> Consumer {
+        self.parameter("timeout", timeout_millis(timeout))
+    }
+
+    /// Sets the default of [`ReferenceBuilder::retries`].
+    #[must_use]
+    pub fn retries(self, retries: u32) -> Consumer {
+        self.parameter("retries", java_int(retries))
     }
 
     /// Adds a parameter to the URL of every reference: `timeout`, `retries`, `say.timeout`, …
@@ -157,6 +170,7 @@ impl Consumer {
                 definition,
             },
             direct: Vec::new(),
+            protocol: None,
             parameters: Vec::new(),
             filters: Vec::new(),
             program_rules: ProgramRules::default(),
@@ -190,14 +204,36 @@ impl<C> ReferenceBuilder<C> {
         self
     }
 
-    /// Sets the timeout for each attempt of a call.
-    pub fn timeout(self, timeout: Duration) -> ReferenceBuilder<C> {
-        self.parameter("timeout", timeout.as_millis())
+    /// Calls only providers with this protocol. By default, both are called.
+    pub fn protocol(mut self, protocol: Protocol) -> ReferenceBuilder<C> {
+        self.protocol = Some(protocol);
+        self.parameter("protocol", protocol.accepted_schemes())
     }
 
-    /// Sets how many other providers are tried after a failure that allows a retry.
+    /// Sets what a call does when a provider fails. The default is [`ClusterStrategy::Failover`].
+    pub fn cluster(self, strategy: ClusterStrategy) -> ReferenceBuilder<C> {
+        self.parameter("cluster", strategy)
+    }
+
+    /// Selects the load balancer. The default is that of the providers, or [`LoadBalancer::Random`].
+    pub fn load_balance(self, balancer: LoadBalancer) -> ReferenceBuilder<C> {
+        self.parameter("loadbalance", balancer)
+    }
+
+    /// Prefers the providers with this tag. If there is none, calls go to the providers without a tag.
+    pub fn tag(self, tag: &str) -> ReferenceBuilder<C> {
+        self.parameter(TAG, tag)
+    }
+
+    /// Sets the time-out for each attempt of a call. The default is that of the provider, or 1 s.
+    pub fn timeout(self, timeout: Duration) -> ReferenceBuilder<C> {
+        self.parameter("timeout", timeout_millis(timeout))
+    }
+
+    /// Sets how many other providers are tried after a failure that allows a retry. The default is that of
+    /// the providers, or 2.
     pub fn retries(self, retries: u32) -> ReferenceBuilder<C> {
-        self.parameter("retries", retries)
+        self.parameter("retries", java_int(retries))
     }
 
     /// Names the applications that provide the service, separated by commas. By default the registry knows
@@ -206,7 +242,8 @@ impl<C> ReferenceBuilder<C> {
         self.parameter("provided-by", applications)
     }
 
-    /// Adds a parameter to the consumer's URL. It overrides the value of the provider.
+    /// Sets any other parameter by its name in Dubbo, such as `actives`, or `find.timeout` for one method. It
+    /// overrides the value of the provider.
     pub fn parameter(mut self, key: &str, value: impl ToString) -> ReferenceBuilder<C> {
         self.parameters.push((key.to_owned(), value.to_string()));
         self
@@ -214,21 +251,21 @@ impl<C> ReferenceBuilder<C> {
 
     /// Adds a filter around calls. It runs after the filters of the application.
     pub fn filter(mut self, filter: impl Filter) -> ReferenceBuilder<C> {
-        self.filters.push(CustomFilter::new(Arc::new(filter)));
+        self.filters.push(custom_filter(filter));
         self
     }
 
-    /// Adds a load balancer, which the parameter `loadbalance` can select by name.
-    pub fn load_balance(mut self, name: &str, balance: impl LoadBalance) -> ReferenceBuilder<C> {
+    /// Selects a load balancer of the program. Explanations and rules know it by `name`.
+    pub fn custom_load_balance(mut self, name: &str, balance: impl LoadBalance) -> ReferenceBuilder<C> {
         self.load_balancers.push((name.to_owned(), Arc::new(balance)));
-        self
+        self.parameter("loadbalance", name)
     }
 
     /// Adds a function that merges the results of several groups. The parameter `merger` selects it by
     /// name.
     pub fn merger<F>(mut self, name: &str, merge: F) -> ReferenceBuilder<C>
     where
-        F: Fn(Vec<Value>) -> Result<Value> + Send + Sync + 'static,
+        F: Fn(Vec<Value>) -> crate::Result<Value> + Send + Sync + 'static,
     {
         self.mergers = self.mergers.with(name, merge);
         self
@@ -255,7 +292,7 @@ impl<C> ReferenceBuilder<C> {
     }
 
     /// Creates the reference.
-    async fn build(mut self) -> Result<Reference> {
+    async fn build(mut self) -> SetupResult<Reference> {
         self.check_rules()?;
         let settings = self.resolve_settings();
         let registries = match self.direct.is_empty() {
@@ -277,7 +314,7 @@ impl<C> ReferenceBuilder<C> {
         if self.direct.is_empty() && registries.is_empty() {
             let message = "the application has no registry and the reference has no provider address; call \
              `registry` or `direct`";
-            return Err(RpcError::new(RpcErrorCode::Registry, message).with_subject(service));
+            return Err(SetupError::invalid(message).with_subject(service));
         }
         let registry_mode = self.registry_mode(&registries, &url, &service)?;
         let registry_invokers = match self.direct.is_empty() {
@@ -302,9 +339,11 @@ impl<C> ReferenceBuilder<C> {
                     .iter()
                     .find(|registry_invoker| registry_invoker.directory().state() != DirectoryState::Waiting);
                 return Err(match answered.or(registry_invokers.first()) {
-                    Some(registry_invoker) => registry_invoker.invoker.unavailable_error().with_subject(service),
-                    None => RpcError::new(RpcErrorCode::Registry, "`subscribe` is `false` for all registries")
-                        .with_subject(service),
+                    Some(registry_invoker) => {
+                        let error = registry_invoker.invoker.unavailable_error();
+                        SetupError::from_rpc_error(SetupErrorKind::NoProvider, error).with_subject(service)
+                    }
+                    None => SetupError::invalid("`subscribe` is `false` for all registries").with_subject(service),
                 });
             }
         }
@@ -347,10 +386,10 @@ impl<C> ReferenceBuilder<C> {
         directory: Arc<Directory>,
         url: &ServiceUrl,
         service: &Arc<ServiceKey>,
-    ) -> Result<Arc<ClusterInvoker>> {
+    ) -> SetupResult<Arc<ClusterInvoker>> {
         let named = |name: &str, known: Vec<&str>, what: &str| {
             let message = format!("unknown {what} `{name}`; supported: {}", known.join(", "));
-            RpcError::new(RpcErrorCode::Validation, message).with_subject(service)
+            SetupError::invalid(message).with_subject(service)
         };
         let balances = self
             .load_balancers
@@ -384,7 +423,7 @@ impl<C> ReferenceBuilder<C> {
     }
 
     /// The filters around each call. Order: filters of the URL, of the application, of the reference.
-    fn call_filters(&self, url: &ServiceUrl) -> Result<Vec<Arc<dyn Filter>>> {
+    fn call_filters(&self, url: &ServiceUrl) -> SetupResult<Vec<Arc<dyn orana_core::Filter>>> {
         let application = &self.consumer.application;
         let own: Vec<_> = application
             .consumer_filters
@@ -401,7 +440,7 @@ impl<C> ReferenceBuilder<C> {
             &nothing,
             &own,
         )
-        .map_err(|error| RpcError::new(RpcErrorCode::Validation, error.to_string()).with_source(error))
+        .map_err(|error| SetupError::invalid(error.to_string()).with_source(error))
     }
 
     /// The consumer's URL: the requested service, the consumer itself, and the parameters of its calls.
@@ -427,7 +466,11 @@ impl<C> ReferenceBuilder<C> {
             .set("side", "consumer")
             .set("timestamp", EpochMillis::now().0)
             .extend(JAVA_DEFAULTS)
-            .extend(self.service.needs_triple().then_some(("protocol", "tri,grpc")))
+            .extend(
+                self.service
+                    .needs_triple()
+                    .then_some(("protocol", Protocol::Triple.accepted_schemes())),
+            )
             .extend(identity)
             .extend(settings.parameters())
             .build()
@@ -470,8 +513,8 @@ impl<C> ReferenceBuilder<C> {
 }
 
 impl<C: Client + 'static> IntoFuture for ReferenceBuilder<C> {
-    type Output = Result<C>;
-    type IntoFuture = BoxFuture<'static, Result<C>>;
+    type Output = Result<C, SetupError>;
+    type IntoFuture = BoxFuture<'static, Result<C, SetupError>>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move { self.build().await.map(C::over) })

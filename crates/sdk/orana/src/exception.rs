@@ -2,7 +2,8 @@
 //! an interface declares.
 
 use bytes::Bytes;
-use orana_core::{Exception, RpcError, RpcErrorCode};
+pub use orana_core::Exception;
+use orana_core::{RpcError, RpcErrorCode};
 use orana_wire::hessian::java::{JavaType, Throwable};
 use orana_wire::hessian::{FromHessian, ToHessian, from_bytes, to_bytes};
 
@@ -21,12 +22,12 @@ use orana_wire::hessian::{FromHessian, ToHessian, from_bytes, to_bytes};
 ///
 /// fn buy(count: i32) -> orana::Result<()> {
 ///     let exception = orana::hessian::java::Exception::new("too few");
-///     Err(orana::throw(&SoldOut { exception, left: count - 1 }))
+///     Err(orana::exception::throw(&SoldOut { exception, left: count - 1 }))
 /// }
 ///
 /// let error = buy(3).unwrap_err();
 /// assert_eq!(error.to_string(), "org.example.SoldOut: too few");
-/// assert_eq!(orana::caught::<SoldOut>(&error).unwrap().left, 2);
+/// assert_eq!(orana::exception::caught::<SoldOut>(&error).unwrap().left, 2);
 /// ```
 pub fn throw<E: ToHessian + JavaType>(exception: &E) -> RpcError {
     let refuse = |why: String| {

@@ -1,5 +1,5 @@
-//! Explains where calls of a reference go and why, with the same code that real calls use. Also contains
-//! a connector that opens no connections, for tools that only explain.
+//! Explains where the calls of a reference go and why, with the same code that real calls use. Begin with
+//! [`Reference::explain`].
 
 use std::sync::Arc;
 
@@ -8,11 +8,13 @@ use orana_core::{
 };
 use orana_routing::EpochMillis;
 use orana_routing::cluster::{self, preferred_registry, registry_shares};
-use orana_routing::explain::{ExplainRequest, Explanation, SourcedValue};
+use orana_routing::explain::ExplainRequest;
+pub use orana_routing::explain::{ExplainStage, ExplainedCandidate, Explanation, SourcedValue};
 use orana_rpc::encode_values;
 use orana_wire::hessian::Value;
 
 use crate::Result;
+pub use crate::governance::RegistrySnapshot;
 use crate::reference::Reference;
 use crate::registry_invoker::RegistryInvoker;
 use crate::registry_mode::RegistryMode;

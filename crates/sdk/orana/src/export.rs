@@ -2,14 +2,17 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
-use orana_core::Filter;
 use orana_routing::filter::CustomFilter;
 use orana_rpc::Service;
 
+use crate::extension::{Filter, custom_filter};
+use crate::typed_settings::{LoadBalancer, java_int, timeout_millis};
+
 /// A service with the settings of its registration. Any [`Service`] converts into an `Export` with
 /// default settings. To change them:
-/// `Export::new(GreeterService::new(Polite)).group("blue").parameter("weight", 50)`.
+/// `Export::new(GreeterService::new(Polite)).group("blue").retries(0)`.
 pub struct Export {
     pub(crate) service: Arc<dyn Service>,
     pub(crate) group: Option<String>,
@@ -47,7 +50,25 @@ impl Export {
         self
     }
 
-    /// Adds a parameter to the URL: `weight`, `timeout`, `say.retries`, … Consumers use it as a default.
+    /// Sets the time-out of consumers that set none.
+    #[must_use]
+    pub fn timeout(self, timeout: Duration) -> Export {
+        self.parameter("timeout", timeout_millis(timeout))
+    }
+
+    /// Sets the retries of consumers that set none. Use 0 if a call must not run twice.
+    #[must_use]
+    pub fn retries(self, retries: u32) -> Export {
+        self.parameter("retries", java_int(retries))
+    }
+
+    /// Sets the load balancer of consumers that set none. Java has no [`LoadBalancer::PowerOfTwoChoices`].
+    #[must_use]
+    pub fn load_balance(self, balancer: LoadBalancer) -> Export {
+        self.parameter("loadbalance", balancer)
+    }
+
+    /// Sets any other parameter by its name in Dubbo, such as `executes`, or `find.retries` for one method.
     #[must_use]
     pub fn parameter(mut self, key: &str, value: impl ToString) -> Export {
         self.parameters.push((key.to_owned(), value.to_string()));
@@ -57,7 +78,7 @@ impl Export {
     /// Adds a filter around calls of this service. It runs after the filters of the application.
     #[must_use]
     pub fn filter(mut self, filter: impl Filter) -> Export {
-        self.filters.push(CustomFilter::new(Arc::new(filter)));
+        self.filters.push(custom_filter(filter));
         self
     }
 

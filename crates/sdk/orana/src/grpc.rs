@@ -23,7 +23,8 @@ use tonic::metadata::{AsciiMetadataKey, KeyAndValueRef, MetadataMap};
 use tonic::server::{NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::{Client, Consumer, Reference, ReferenceBuilder, Result};
+use crate::consumer::ReferenceBuilder;
+use crate::{Client, Consumer, Reference, Result};
 
 /// A generated server as a [`Service`] that a provider exports.
 pub struct TonicService<S> {

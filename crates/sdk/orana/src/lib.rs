@@ -23,7 +23,7 @@
 //! }
 //!
 //! # async fn run() -> orana::Result<()> {
-//! let app = orana::Application::new("shop").registry("zookeeper://127.0.0.1:2181");
+//! let app = orana::Application::new("shop").registry("zookeeper://127.0.0.1:2181")?;
 //!
 //! let service = GreeterService::new(Polite);
 //! let provider = app.provider().listen("127.0.0.1:20880").export(service).start().await?;
@@ -46,21 +46,23 @@ mod advertise;
 mod application;
 mod client;
 pub mod config;
-mod consumer;
-mod container;
+pub mod consumer;
 mod context_propagation;
-mod exception;
-mod explain;
+pub mod exception;
+pub mod explain;
 mod export;
+pub mod extension;
 mod governance;
 #[cfg(feature = "tonic")]
 pub mod grpc;
+pub mod hessian;
+pub mod instance;
 #[doc(hidden)]
 pub mod macros;
 mod merger;
 mod mock;
 mod monitor;
-mod provider;
+pub mod provider;
 mod provider_url;
 mod reference;
 mod register_mode;
@@ -68,22 +70,32 @@ mod registry_invoker;
 mod registry_mode;
 mod remote_config;
 mod response_context;
+mod setup_error;
+mod shutdown;
+pub mod telemetry;
+mod typed_settings;
 
-pub use advertise::{ADDRESS_VARIABLES, PORT_VARIABLES};
+/// What travels with a call besides its arguments and its result.
+pub mod call {
+    pub use orana_core::{Attachments, GrpcStatus};
+
+    pub use crate::context_propagation::ForwardedAttachments;
+    pub use crate::response_context::{ResponseContext, with_response_context};
+}
+
+/// Converts between [`Value`] and JSON, for programs that call methods by name.
+pub mod json {
+    pub use orana_rpc::{
+        JsonTooLong, json_text as to_text, json_value as to_value, pretty_json_text as to_pretty_text,
+    };
+}
+
 pub use application::Application;
 pub use client::Client;
-pub use consumer::{Consumer, LazyReference, ReferenceBuilder};
-pub use container::{Component, Container};
-pub use context_propagation::ForwardedAttachments;
-pub use exception::{caught, throw};
+pub use consumer::Consumer;
 pub use export::Export;
 pub use futures_util::Stream;
-pub use governance::RegistrySnapshot;
-pub use orana_core::{
-    Attachments, BoxFuture, Exception, Filter, GrpcStatus, RpcError as Error, RpcErrorCode as ErrorCode, ServiceUrl,
-};
-pub use orana_discovery as registry;
-pub use orana_discovery::discovery::{InstanceRegistration, InstanceWatch};
+pub use orana_core::{RpcError as Error, RpcErrorCode as ErrorCode};
 pub use orana_macros::HessianOfOrana as Hessian;
 /// ```
 /// #[orana::service(interface = "org.example.Archive", version = "1.0.0")]
@@ -96,18 +108,14 @@ pub use orana_macros::HessianOfOrana as Hessian;
 /// }
 /// ```
 pub use orana_macros::service;
-pub use orana_routing as cluster;
-pub use orana_routing::explain::{ExplainStage, ExplainedCandidate, Explanation, SourcedValue};
-pub use orana_rpc::dubbo::{ErrorResponse, ServerOptions, ShutdownReport};
-pub use orana_rpc::{
-    Context, JsonTooLong, MethodDefinition, Service, ServiceDefinition, json_text, json_value, pretty_json_text, tls,
-};
-pub use orana_wire::discovery::ServiceInstance;
-pub use orana_wire::hessian::{self, Value};
-pub use provider::{Provider, ProviderBuilder};
+pub use orana_rpc::{Context, tls};
+pub use orana_wire::hessian::Value;
+pub use provider::Provider;
 pub use reference::Reference;
 pub use register_mode::RegisterMode;
-pub use response_context::{ResponseContext, with_response_context};
+pub use setup_error::SetupError;
+pub use shutdown::shutdown_signal;
+pub use typed_settings::{ClusterStrategy, LoadBalancer, Protocol};
 
-/// The result of a call, a reference or an export.
+/// The result of a call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;

@@ -8,7 +8,8 @@ use orana_routing::telemetry::{Monitor, MonitorReporter, MonitorSink};
 use orana_rpc::{MethodDefinition, ServiceDefinition};
 use orana_wire::dubbo::url::{JavaPackage, UrlObject};
 
-use crate::{Application, Client, LazyReference, Reference, Result};
+use crate::consumer::LazyReference;
+use crate::{Application, Client, Reference, Result};
 
 /// The address that stands for the monitor in the registries of the application.
 pub(crate) const REGISTRY: &str = "registry";

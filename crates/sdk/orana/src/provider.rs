@@ -19,22 +19,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use orana_core::{RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::ServiceUrl;
 use orana_discovery::Registry;
-use orana_rpc::dubbo::{RpcServer, ServerOptions, ShutdownReport};
+use orana_rpc::dubbo::RpcServer;
+pub use orana_rpc::dubbo::{ServerOptions, ShutdownReport};
 use orana_rpc::tls::TlsPolicy;
+pub use orana_rpc::{MethodDefinition, Service, ServiceDefinition};
 
-use crate::Result;
 use crate::advertise::{self, ADDRESS_VARIABLES, AddressSources, NO_ADDRESS, PORT_VARIABLES};
 use crate::application::Application;
 use crate::config::ProtocolConfig;
 use crate::export::Export;
+use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
+use crate::shutdown::shutdown_signal;
+use crate::typed_settings::{Protocol, TAG, java_int};
 
 use self::dynamic_export::DynamicExport;
 use self::service_set::{AdvertisedPort, ServiceSet};
-
-/// The protocols with their default ports. The first one is the default.
-const PROTOCOLS: [(&str, u16); 2] = [("dubbo", 20880), ("tri", 50051)];
 
 /// The default address: Dubbo's port, reachable from this machine only.
 const DEFAULT_HOST: &str = "127.0.0.1";
@@ -47,6 +48,7 @@ const DEFAULT_STOP_LIMIT: Duration = Duration::from_secs(10);
 pub struct ProviderBuilder {
     application: Application,
     listen: Option<String>,
+    protocol: Option<Protocol>,
     advertise: Option<String>,
     options: Option<ServerOptions>,
     tls: Option<Arc<TlsPolicy>>,
@@ -70,6 +72,7 @@ impl ProviderBuilder {
         ProviderBuilder {
             application,
             listen: None,
+            protocol: None,
             advertise: None,
             options: None,
             tls: None,
@@ -83,11 +86,28 @@ impl ProviderBuilder {
     /// addresses of the machine. The default is `dubbo.protocol.host` and `.port`, and otherwise
     /// `127.0.0.1:20880`, which only programs on this machine can reach.
     ///
-    /// `tri://HOST:PORT` registers the services with Triple instead of `dubbo://`. The port itself accepts
-    /// both protocols, and JSON over HTTP.
+    /// A scheme sets the [protocol](ProviderBuilder::protocol), too: `tri://HOST:PORT`.
     pub fn listen(mut self, address: impl Into<String>) -> ProviderBuilder {
         self.listen = Some(address.into());
         self
+    }
+
+    /// Sets the protocol with which the services are registered, and so the default port: 20880 or 50051. The
+    /// port itself accepts both protocols, and JSON over HTTP. The default is `dubbo.protocol.name`, or
+    /// [`Protocol::Dubbo`].
+    pub fn protocol(mut self, protocol: Protocol) -> ProviderBuilder {
+        self.protocol = Some(protocol);
+        self
+    }
+
+    /// Reserves the provider for the calls with this tag.
+    pub fn tag(self, tag: &str) -> ProviderBuilder {
+        self.parameter(TAG, tag)
+    }
+
+    /// Sets the share of calls, compared with the weights of the other providers. The default is 100.
+    pub fn weight(self, weight: u32) -> ProviderBuilder {
+        self.parameter("weight", java_int(weight))
     }
 
     /// The host, optionally with a port, that consumers should use. Needed if the detected address is
@@ -132,13 +152,16 @@ impl ProviderBuilder {
     /// Opens the port, exports the services and registers them. If a registry is unreachable, its
     /// `check` parameter decides whether this is an error or whether registration continues in the
     /// background. With several registries, one successful registration is enough.
-    pub async fn start(self) -> Result<Provider> {
+    ///
+    /// # Errors
+    /// A setting is invalid, the port is taken, or no registry accepts a service.
+    pub async fn start(self) -> Result<Provider, SetupError> {
         let configuration = self.application.configuration();
         let (protocol, listen, protocol_config) = self.listen_address(configuration.protocols())?;
         let mut services = ServiceSet::new(self.application.clone(), self.parameters.clone(), protocol_config)?;
         let enabled = services.prepare(&self.exports)?;
         let listen_error = |error: io::Error| {
-            RpcError::new(RpcErrorCode::Network, format!("cannot listen: {error}"))
+            SetupError::new(SetupErrorKind::Listen, format!("cannot listen: {error}"))
                 .with_address(&listen)
                 .with_source(error)
         };
@@ -184,29 +207,21 @@ impl ProviderBuilder {
     fn listen_address(
         &self,
         configured: Vec<ProtocolConfig>,
-    ) -> Result<(&'static str, String, Option<ProtocolConfig>)> {
+    ) -> SetupResult<(&'static str, String, Option<ProtocolConfig>)> {
         let with_scheme = self.listen.as_deref().and_then(|listen| listen.split_once("://"));
-        let (protocol, default_port) = match with_scheme {
-            Some((scheme, _)) => PROTOCOLS.into_iter().find(|(name, _)| *name == scheme).ok_or_else(|| {
-                RpcError::new(
-                    RpcErrorCode::Validation,
-                    format!("cannot listen with `{scheme}://`; use `dubbo://` or `tri://`"),
-                )
-            })?,
-            None => {
-                let is_configured = |(name, _): &(&str, u16)| configured.iter().any(|config| config.name == *name);
-                PROTOCOLS.into_iter().find(is_configured).unwrap_or(PROTOCOLS[0])
-            }
-        };
-        let config = configured.into_iter().find(|config| config.name == protocol);
+        let protocol = select_protocol(with_scheme.map(|(scheme, _)| scheme), self.protocol, &configured)?;
+        let config = configured.into_iter().find(|config| config.name == protocol.scheme());
         let host = config.as_ref().and_then(ProtocolConfig::host).unwrap_or(DEFAULT_HOST);
-        let port = config.as_ref().and_then(ProtocolConfig::port).unwrap_or(default_port);
+        let port = config
+            .as_ref()
+            .and_then(ProtocolConfig::port)
+            .unwrap_or(protocol.default_port());
         let address = match with_scheme.map(|(_, address)| address).or(self.listen.as_deref()) {
             Some(address) => address.to_owned(),
             None if host.contains(':') && !host.starts_with('[') => format!("[{host}]:{port}"),
             None => format!("{host}:{port}"),
         };
-        Ok((protocol, address, config))
+        Ok((protocol.scheme(), address, config))
     }
 
     /// The host and port that consumers should use.
@@ -214,7 +229,7 @@ impl ProviderBuilder {
         &self,
         address: SocketAddr,
         registries: &[(ServiceUrl, Registry)],
-    ) -> Result<(String, u16)> {
+    ) -> SetupResult<(String, u16)> {
         let routes = join_all(registries.iter().map(|(url, _)| advertise::route_to(url))).await;
         let sources = AddressSources {
             configured: self.advertise.clone(),
@@ -223,9 +238,8 @@ impl ProviderBuilder {
             routes: routes.into_iter().flatten().collect(),
             shared: registries.iter().any(|(url, _)| advertise::is_shared(url)),
         };
-        let host = advertise::choose_host(&sources).ok_or_else(|| {
-            RpcError::new(RpcErrorCode::Validation, NO_ADDRESS).with_subject(format!("a provider at {address}"))
-        })?;
+        let host = advertise::choose_host(&sources)
+            .ok_or_else(|| SetupError::invalid(NO_ADDRESS).with_subject(format!("a provider at {address}")))?;
         let variable = advertise::first_variable(&PORT_VARIABLES).and_then(|port| port.parse().ok());
         // An address can have the form `host:port`. A bare IPv6 address also has colons, but more than
         // one.
@@ -255,7 +269,7 @@ impl Provider {
     /// # Errors
     /// The service is exported already, its settings are invalid, or no registry accepts it. The other
     /// services are not affected.
-    pub async fn export(&mut self, service: impl Into<Export>) -> Result<()> {
+    pub async fn export(&mut self, service: impl Into<Export>) -> Result<(), SetupError> {
         let exports = [service.into()];
         let enabled = self.services.prepare(&exports)?;
         let mut exported = self
@@ -265,6 +279,13 @@ impl Provider {
         self.services.register(&mut exported, &enabled).await?;
         self.services.exported.append(&mut exported);
         Ok(())
+    }
+
+    /// Serves until the program gets SIGTERM or Ctrl-C, and then [stops](Provider::stop). See
+    /// [`shutdown_signal`].
+    pub async fn run(self) -> ShutdownReport {
+        shutdown_signal().await;
+        self.stop().await
     }
 
     /// Stops gracefully within the stop limit: notifies consumers over their connections, unregisters,
@@ -300,6 +321,29 @@ impl Provider {
         drop(exposed);
         drop(self.services);
         stopped
+    }
+}
+
+/// The protocol of a provider: from the scheme of its address, from the program, or from the configuration.
+fn select_protocol(
+    scheme: Option<&str>,
+    selected: Option<Protocol>,
+    configured: &[ProtocolConfig],
+) -> SetupResult<Protocol> {
+    let Some(scheme) = scheme else {
+        let is_configured = |protocol: &Protocol| configured.iter().any(|config| config.name == protocol.scheme());
+        let of_configuration = Protocol::ALL.into_iter().find(is_configured);
+        return Ok(selected.or(of_configuration).unwrap_or_default());
+    };
+    let Some(of_scheme) = Protocol::ALL.into_iter().find(|protocol| protocol.scheme() == scheme) else {
+        let message = format!("cannot listen with `{scheme}://`; use `dubbo://` or `tri://`");
+        return Err(SetupError::invalid(message));
+    };
+    match selected {
+        Some(protocol) if protocol != of_scheme => Err(SetupError::invalid(format!(
+            "the protocol is `{protocol}`, but the address begins with `{scheme}://`; remove one of them"
+        ))),
+        _ => Ok(of_scheme),
     }
 }
 

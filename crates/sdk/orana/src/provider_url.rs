@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
-use orana_core::{RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::ServiceUrl;
 use orana_rpc::ServiceDefinition;
 
-use crate::Result;
+use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
 
 /// The Dubbo release that providers and consumers announce. Peers use it to find out which features are
 /// supported.
@@ -115,11 +115,11 @@ pub(crate) fn resolve_token(url: &ServiceUrl, generated: &str) -> ServiceUrl {
 }
 
 /// A random token for `token=true`. It stays the same while the service is provided.
-pub(crate) fn generate_token() -> Result<String> {
+pub(crate) fn generate_token() -> SetupResult<String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| {
-        RpcError::new(
-            RpcErrorCode::Unknown,
+        SetupError::new(
+            SetupErrorKind::System,
             format!("the system provides no random numbers: {error}"),
         )
     })?;

@@ -20,6 +20,7 @@ use crate::exception::unwrap_generic;
 use crate::registry_invoker::RegistryInvoker;
 use crate::registry_mode::RegistryMode;
 use crate::response_context;
+use crate::typed_settings::TAG;
 
 /// A reference to a remote service. Cheap to clone. When the last clone is dropped, its connections
 /// close and the consumer is unregistered.
@@ -128,6 +129,12 @@ impl Reference {
         self
     }
 
+    /// Prefers the providers with this tag. The provider passes the tag on to the calls that it makes meanwhile.
+    #[must_use]
+    pub fn tag(self, tag: &str) -> Reference {
+        self.attachment(TAG, tag)
+    }
+
     /// Sends calls only to the provider at `address` (`host:port`).
     #[must_use]
     pub fn target(mut self, address: &str) -> Reference {
@@ -150,6 +157,7 @@ impl Reference {
     }
 
     /// Calls a method by its index in the definition. Used by the code that `#[service]` generates.
+    #[doc(hidden)]
     pub async fn call_method<T>(
         &self,
         method: usize,

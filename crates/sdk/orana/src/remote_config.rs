@@ -4,13 +4,12 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use orana_core::{RpcError, RpcErrorCode};
 use orana_discovery::config_center::{ConfigCenter, ConfigSubscription};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::Result;
 use crate::application::registry_error;
 use crate::config::{Configuration, ExternalScope, Layers};
+use crate::setup_error::SetupResult;
 
 /// The key of both documents.
 const PROPERTIES: &str = "dubbo.properties";
@@ -39,7 +38,7 @@ impl RemoteConfig {
         application: Arc<str>,
         layers: Layers,
         configuration: Arc<ArcSwap<Configuration>>,
-    ) -> Result<RemoteConfig> {
+    ) -> SetupResult<RemoteConfig> {
         let center_error = |error| registry_error(format!("configuration centre {}", config_center.address()), error);
         let subscribe = |group| config_center.subscribe(group, PROPERTIES);
         let mut properties = RemoteProperties {
@@ -81,7 +80,7 @@ impl RemoteConfig {
 }
 
 impl RemoteProperties {
-    fn load(&self) -> Result<Configuration> {
+    fn load(&self) -> SetupResult<Configuration> {
         let properties = [
             (ExternalScope::Global, "dubbo", &self.global),
             (ExternalScope::Application, &*self.application, &self.own),
@@ -90,18 +89,13 @@ impl RemoteProperties {
         for (scope, group, subscription) in properties {
             if let Some(text) = subscription.current().text {
                 let place = format!("{}/{group}/{PROPERTIES}", self.address);
-                layers = layers.external(scope, &place, &text).map_err(invalid_configuration)?;
+                layers = layers.external(scope, &place, &text)?;
             }
         }
-        let configuration = Configuration::load(layers).map_err(invalid_configuration)?;
+        let configuration = Configuration::load(layers)?;
         for warning in configuration.warnings() {
             tracing::warn!(application = &*self.application, "{warning}");
         }
         Ok(configuration)
     }
-}
-
-/// Converts an error in the configuration.
-pub(crate) fn invalid_configuration(error: crate::config::ConfigError) -> RpcError {
-    RpcError::new(RpcErrorCode::Validation, error.to_string()).with_subject("configuration")
 }

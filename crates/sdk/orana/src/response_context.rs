@@ -23,7 +23,7 @@ pub struct ResponseContext {
 ///
 /// ```no_run
 /// # async fn f(greeter: impl Future<Output = orana::Result<String>>) -> orana::Result<()> {
-/// let (greeting, response) = orana::with_response_context(greeter).await;
+/// let (greeting, response) = orana::call::with_response_context(greeter).await;
 /// println!("{} from {:?}", greeting?, response.attachments.get("region"));
 /// # Ok(())
 /// # }

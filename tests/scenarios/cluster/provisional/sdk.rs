@@ -5,7 +5,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana::{Application, Provider, RegisterMode, ServiceInstance};
+use orana::instance::ServiceInstance;
+use orana::{Application, Provider, RegisterMode};
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
 use orana_tests::admin_client::AdminClient;
@@ -52,7 +53,7 @@ fn providers_start_and_are_called_and_write_their_documents_later() {
         let registry = cluster.registry("orana", |ports| ports.http) + "&file-cache=false";
         let api = AdminClient::new(cluster.ports[0].http);
         let runtime = Runtime::new()?;
-        let application = |name: &str| Application::new(name).registry(&registry);
+        let application = |name: &str| Application::new(name).registry(&registry).unwrap();
         let known = || application("known").register_mode(RegisterMode::Instance);
         let first_start = known();
         runtime.block_on(async {
@@ -112,7 +113,7 @@ fn a_client_moves_to_the_majority_if_it_can_and_stays_registered_if_not() {
         let runtime = Runtime::new()?;
         let register = |service: &str, backup: u16| {
             let registry = format!("orana://{HOST}:{}?backup={HOST}:{backup}&file-cache=false", cut.http);
-            let application = Application::new("web").registry(&registry);
+            let application = Application::new("web").registry(&registry)?;
             let registration =
                 runtime.block_on(application.register_instance(&ServiceInstance::new(service, HOST, 1)))?;
             anyhow::Ok((application, registration))

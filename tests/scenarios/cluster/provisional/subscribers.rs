@@ -85,7 +85,7 @@ fn pushes_deltas_and_long_polls_follow_provisional_changes() {
             format!("nacos://{HOST}:{}?", survivor.nacos),
             format!("eureka://{HOST}:{}?registry-fetch-interval=200&", survivor.eureka),
         ] {
-            let application = Application::new("web").registry(&format!("{registry}file-cache=false"));
+            let application = Application::new("web").registry(&format!("{registry}file-cache=false"))?;
             let watch = runtime.block_on(application.instances("shop"))?;
             watches.push((registry, application, watch));
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use orana::config::Layers;
-use orana::{Application, Provider};
+use orana::{Application, Provider, SetupError};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -160,7 +160,7 @@ pub(super) async fn start(environment: &Environment<'_>) -> Result<DubboShop, Co
     })
 }
 
-async fn provide_stock(environment: &Environment<'_>, machine: &StockMachine) -> orana::Result<Provider> {
+async fn provide_stock(environment: &Environment<'_>, machine: &StockMachine) -> Result<Provider, SetupError> {
     let host = environment.host(machine.number);
     let service = StockService::new(StockProvider { delay: machine.delay });
     let provider = application(environment, "stock-service", host)?.provider();
@@ -170,7 +170,7 @@ async fn provide_stock(environment: &Environment<'_>, machine: &StockMachine) ->
     listen(provider, host).export(service).start().await
 }
 
-async fn provide_orders(environment: &Environment<'_>, machine: u8) -> orana::Result<Provider> {
+async fn provide_orders(environment: &Environment<'_>, machine: u8) -> Result<Provider, SetupError> {
     let host = environment.host(machine);
     let application = application(environment, "order-service", host)?;
     let consumer = application.consumer().host(&host.to_string());
@@ -182,14 +182,14 @@ async fn provide_orders(environment: &Environment<'_>, machine: u8) -> orana::Re
     listen(provider, host).export(service).start().await
 }
 
-fn listen(provider: orana::ProviderBuilder, host: Ipv4Addr) -> orana::ProviderBuilder {
+fn listen(provider: orana::provider::ProviderBuilder, host: Ipv4Addr) -> orana::provider::ProviderBuilder {
     // Otherwise each provider would be shown as starting for ten minutes.
     let provider = provider.parameter("warmup", 0);
     provider.listen(format!("{host}:0")).advertise(host.to_string())
 }
 
-fn application(environment: &Environment<'_>, name: &str, host: Ipv4Addr) -> orana::Result<Application> {
-    let application = Application::new(name).registry(&environment.dubbo_url(name, host));
+fn application(environment: &Environment<'_>, name: &str, host: Ipv4Addr) -> Result<Application, SetupError> {
+    let application = Application::new(name).registry(&environment.dubbo_url(name, host))?;
     if !environment.stage.is_production() {
         return Ok(application);
     }

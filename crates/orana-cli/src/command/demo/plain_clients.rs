@@ -2,8 +2,10 @@
 
 use std::net::Ipv4Addr;
 
-use orana::registry::config_center::{ConfigCenter, ConfigSubscription};
-use orana::{Application, InstanceRegistration, InstanceWatch, ServiceInstance, ServiceUrl};
+use orana::Application;
+use orana::instance::{InstanceRegistration, InstanceWatch, ServiceInstance};
+use orana_core::ServiceUrl;
+use orana_discovery::config_center::{ConfigCenter, ConfigSubscription};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -41,7 +43,7 @@ pub(super) async fn start(environment: &Environment<'_>) -> Result<PlainClients,
         clients.serve("mall-search", &registry, host, zone).await?;
     }
     let registry = environment.nacos_url("mall-gateway", environment.host(GATEWAY_MACHINE));
-    let gateway = Application::new("mall-gateway").registry(&registry);
+    let gateway = Application::new("mall-gateway").registry(&registry)?;
     let watch = with_restarts(|| gateway.instances("mall-search")).await?;
     clients.subscribers.push((gateway, watch));
 
@@ -70,7 +72,7 @@ impl PlainClients {
         self.http_servers.spawn(answer_requests(listener));
         let mut instance = ServiceInstance::new(name, &host.to_string(), port);
         instance.metadata.insert("zone".to_owned(), zone.to_owned());
-        let application = Application::new(name).registry(registry);
+        let application = Application::new(name).registry(registry)?;
         let registration = with_restarts(|| application.register_instance(&instance)).await?;
         self.registrations.push(registration);
         Ok(())

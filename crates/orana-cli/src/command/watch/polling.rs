@@ -3,9 +3,8 @@
 
 use std::time::Duration;
 
-use orana::ServiceUrl;
 use orana_api::services::Service;
-use orana_core::Category;
+use orana_core::{Category, ServiceUrl};
 
 use super::{KnownInstances, ListingEvent, WatchCommand};
 use crate::failure::{CommandError, FailureKind};

@@ -21,6 +21,7 @@ use crate::snapshot::ServiceSnapshot;
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "memory",
     connect: |url| Ok(Arc::new(MemoryBackend::from_url(url)?)),
+    check: |_| Ok(()),
     description: BackendDescription {
         product: "a registry in memory, for tests and examples; the host of the URL is its name",
         port: None,

@@ -108,12 +108,17 @@ pub(crate) fn service_location<'u>(
 /// [`RegistryBackend::connection_status`]. Called in a tokio runtime.
 pub type ConnectFn<B = dyn RegistryBackend> = fn(&ServiceUrl) -> Result<Arc<B>, RegistryError>;
 
+/// Checks the servers and the parameters of a URL as [`ConnectFn`] does, without a connection or a runtime.
+pub type CheckFn = fn(&ServiceUrl) -> Result<(), RegistryError>;
+
 /// A URL scheme and its back-end.
 pub struct BackendEntry<B: ?Sized + 'static = dyn RegistryBackend> {
     /// The scheme: `zookeeper`, `memory`, …
     pub scheme: &'static str,
     /// Creates the back-end.
     pub connect: ConnectFn<B>,
+    /// Checks an address.
+    pub check: CheckFn,
     /// The help text.
     pub description: BackendDescription,
 }

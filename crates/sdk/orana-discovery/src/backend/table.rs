@@ -6,15 +6,16 @@ use std::sync::Arc;
 
 use orana_core::ServiceUrl;
 
-use super::{BACKENDS, BackendEntry, RegistryBackend};
+use super::{BACKENDS, BackendEntry, CheckFn, RegistryBackend};
 use crate::error::{RegistryError, RegistryErrorKind};
 
 /// Schemes whose back-end is a cargo feature of the same name.
-const OPTIONAL_SCHEMES: [&str; 7] = [
+const OPTIONAL_SCHEMES: [&str; 8] = [
     "dubbo",
     "eureka",
     "multicast",
     "nacos",
+    "orana",
     "redis",
     "service-discovery-registry",
     "zookeeper",
@@ -26,7 +27,12 @@ type SharedConnectFn<B> = Arc<dyn Fn(&ServiceUrl) -> Result<Arc<B>, RegistryErro
 pub type RegistryBackends = BackendTable<dyn RegistryBackend>;
 
 /// Back-ends by URL scheme. Cheap to clone. `B` is the trait of the back-ends.
-pub struct BackendTable<B: ?Sized + 'static>(Arc<BTreeMap<String, SharedConnectFn<B>>>);
+pub struct BackendTable<B: ?Sized + 'static>(Arc<BTreeMap<String, BackendRow<B>>>);
+
+struct BackendRow<B: ?Sized> {
+    connect: SharedConnectFn<B>,
+    check: CheckFn,
+}
 
 impl RegistryBackends {
     /// The built-in back-ends.
@@ -38,7 +44,13 @@ impl RegistryBackends {
 impl<B: ?Sized + 'static> BackendTable<B> {
     /// Builds a table from built-in entries.
     pub(crate) fn from_entries(rows: &[BackendEntry<B>]) -> BackendTable<B> {
-        let row = |row: &BackendEntry<B>| (row.scheme.to_owned(), Arc::new(row.connect) as SharedConnectFn<B>);
+        let row = |entry: &BackendEntry<B>| {
+            let row = BackendRow {
+                connect: Arc::new(entry.connect),
+                check: entry.check,
+            };
+            (entry.scheme.to_owned(), row)
+        };
         BackendTable(Arc::new(rows.iter().map(row).collect()))
     }
 
@@ -48,7 +60,11 @@ impl<B: ?Sized + 'static> BackendTable<B> {
         C: Fn(&ServiceUrl) -> Result<Arc<B>, RegistryError> + Send + Sync + 'static,
     {
         let mut table = Arc::unwrap_or_clone(self.0);
-        table.insert(scheme.to_owned(), Arc::new(connect));
+        let row = BackendRow {
+            connect: Arc::new(connect),
+            check: |_| Ok(()),
+        };
+        table.insert(scheme.to_owned(), row);
         BackendTable(Arc::new(table))
     }
 
@@ -62,17 +78,39 @@ impl<B: ?Sized + 'static> BackendTable<B> {
     /// # Errors
     /// [`RegistryErrorKind::Invalid`] if the scheme is unknown, and the errors of the back-end.
     pub fn connect(&self, url: &ServiceUrl) -> Result<Arc<B>, RegistryError> {
+        (self.row(url)?.connect)(url)
+    }
+
+    /// Checks `url` without a connection. Of an added back-end, only the scheme is known.
+    ///
+    /// # Errors
+    /// [`RegistryErrorKind::Invalid`] if the scheme is unknown, or a server or a parameter is invalid.
+    pub fn check(&self, url: &ServiceUrl) -> Result<(), RegistryError> {
+        (self.row(url)?.check)(url)
+    }
+
+    fn row(&self, url: &ServiceUrl) -> Result<&BackendRow<B>, RegistryError> {
         let scheme = url.protocol().unwrap_or_default();
-        let Some(connect) = self.0.get(scheme) else {
+        let Some(row) = self.0.get(scheme) else {
             let supported = self.0.keys().map(String::as_str).collect::<Vec<_>>().join("`, `");
-            let message = if OPTIONAL_SCHEMES.contains(&scheme) {
+            let message = if OPTIONAL_SCHEMES.contains(&scheme) && !BACKENDS.iter().any(|entry| entry.scheme == scheme)
+            {
                 format!("support for `{scheme}` is not compiled in; enable the cargo feature `{scheme}`")
             } else {
                 format!("unknown registry scheme `{scheme}`; supported: `{supported}`")
             };
             return Err(RegistryError::new(RegistryErrorKind::Invalid, url.address(), message));
         };
-        connect(url)
+        Ok(row)
+    }
+}
+
+impl<B: ?Sized> Clone for BackendRow<B> {
+    fn clone(&self) -> BackendRow<B> {
+        BackendRow {
+            connect: Arc::clone(&self.connect),
+            check: self.check,
+        }
     }
 }
 

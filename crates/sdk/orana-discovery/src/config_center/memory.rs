@@ -17,6 +17,7 @@ use crate::memory_server::{MemoryClient, MemoryContent, MemoryServer, MemoryServ
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     scheme: "memory",
     connect: |url| Ok(Arc::new(MemoryConfigBackend::from_url(url)?)),
+    check: |_| Ok(()),
     description: BackendDescription {
         product: "a configuration center in memory, for tests and examples; the host of the URL is its name",
         port: None,

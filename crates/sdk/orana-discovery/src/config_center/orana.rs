@@ -17,6 +17,7 @@ use crate::error::RegistryError;
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     scheme: "orana",
     connect,
+    check: crate::backend::orana::ENTRY.check,
     description: BackendDescription {
         parameters: &[
             parameter("backup", "", "further members of the cluster: HOST:PORT,HOST:PORT"),

@@ -48,4 +48,4 @@ pub use metadata_report::{MappingRecord, MetadataReport};
 pub use metadata_service::MetadataService;
 pub use plain_services::{InstanceRegistration, InstanceWatch, PlainServices};
 pub(crate) use product::ENTRY;
-pub use product::{SCHEME, application_registry};
+pub use product::{SCHEME, application_registry, check_metadata_report};

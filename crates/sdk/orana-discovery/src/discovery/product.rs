@@ -19,7 +19,7 @@ use super::orana::OranaDiscovery;
 use super::redis::RedisReport;
 #[cfg(feature = "zookeeper")]
 use super::zookeeper::ZooKeeperDiscovery;
-use crate::backend::{BackendDescription, BackendEntry, RegistryBackend, parameter};
+use crate::backend::{BackendDescription, BackendEntry, RegistryBackend, RegistryBackends, parameter};
 use crate::error::{RegistryError, RegistryErrorKind};
 
 /// The scheme of application-level discovery.
@@ -29,6 +29,7 @@ pub const SCHEME: &str = "service-discovery-registry";
 pub(crate) const ENTRY: BackendEntry = BackendEntry {
     scheme: SCHEME,
     connect,
+    check,
     description: BackendDescription {
         product: "the instances of Dubbo 3 applications; all parameters of the product in `registry` are valid",
         port: None,
@@ -133,23 +134,52 @@ fn connect_report(url: &ServiceUrl) -> Result<Arc<dyn MetadataReport>, RegistryE
     }
     match PRODUCTS.iter().find(|(name, _)| *name == scheme) {
         Some((_, connect)) => Ok(connect(url, InstanceFormat::Dubbo)?.report),
-        None => {
-            let message = format!("`{scheme}` is no metadata report; use `nacos`, `redis` or `zookeeper`");
-            Err(RegistryError::new(RegistryErrorKind::Invalid, url.address(), message))
-        }
+        None => Err(no_report(url)),
     }
+}
+
+/// Checks the address of a metadata report, without a connection.
+///
+/// # Errors
+/// [`RegistryErrorKind::Invalid`] if the product stores no metadata, or a parameter is invalid.
+pub fn check_metadata_report(url: &ServiceUrl) -> Result<(), RegistryError> {
+    RegistryBackends::built_in().check(url)?;
+    let scheme = url.protocol().unwrap_or_default();
+    if scheme == "redis" || PRODUCTS.iter().any(|(name, _)| *name == scheme) {
+        return Ok(());
+    }
+    Err(no_report(url))
+}
+
+fn no_report(url: &ServiceUrl) -> RegistryError {
+    let scheme = url.protocol().unwrap_or_default();
+    let message = format!("`{scheme}` is no metadata report; use `nacos`, `redis` or `zookeeper`");
+    RegistryError::new(RegistryErrorKind::Invalid, url.address(), message)
+}
+
+/// The product that the parameter `registry` names.
+fn named_product(url: &ServiceUrl) -> Result<(&'static str, ConnectProductFn), RegistryError> {
+    let product = url.parameter("registry").unwrap_or_default();
+    PRODUCTS
+        .iter()
+        .copied()
+        .find(|(name, _)| *name == product)
+        .ok_or_else(|| {
+            let names: Vec<_> = PRODUCTS.iter().map(|(name, _)| *name).collect();
+            let names = names.join("`, `");
+            let message = format!("the parameter `registry` is `{product}`, but must be one of `{names}`");
+            RegistryError::new(RegistryErrorKind::Invalid, url.address(), message)
+        })
+}
+
+fn check(url: &ServiceUrl) -> Result<(), RegistryError> {
+    let (product, _) = named_product(url)?;
+    RegistryBackends::built_in().check(&url.edit().protocol(product).build())
 }
 
 fn connect(url: &ServiceUrl) -> Result<Arc<dyn RegistryBackend>, RegistryError> {
     let invalid = |message: String| RegistryError::new(RegistryErrorKind::Invalid, url.address(), message);
-    let product = url.parameter("registry").unwrap_or_default();
-    let Some((_, connect)) = PRODUCTS.iter().find(|(name, _)| *name == product) else {
-        let names: Vec<_> = PRODUCTS.iter().map(|(name, _)| *name).collect();
-        let names = names.join("`, `");
-        return Err(invalid(format!(
-            "the parameter `registry` is `{product}`, but must be one of `{names}`"
-        )));
-    };
+    let (_, connect) = named_product(url)?;
     let storage = match url.parameter("metadata-type") {
         None | Some("" | "local") => StorageType::Local,
         Some("remote") => StorageType::Remote,

@@ -30,7 +30,7 @@ pub(super) fn generate(input: &ServiceTrait) -> TokenStream {
             }
         }
 
-        impl<T: #trait_name> #root::Service for #service<T> {
+        impl<T: #trait_name> #root::macros::Service for #service<T> {
             fn definition(&self) -> &#root::macros::ServiceDefinition {
                 <#client as #root::Client>::definition()
             }

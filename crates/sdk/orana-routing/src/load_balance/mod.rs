@@ -37,7 +37,9 @@ pub trait LoadBalance: Send + Sync + 'static {
 
     /// Selection probability of each candidate for such a call, in order. `None` if it cannot be
     /// calculated. Does not change any state.
-    fn shares(&self, call: &RoutingCall<'_>, candidates: &Candidates<'_>) -> Option<Vec<f64>>;
+    fn shares(&self, _call: &RoutingCall<'_>, _candidates: &Candidates<'_>) -> Option<Vec<f64>> {
+        None
+    }
 }
 
 /// Creates a load balancer. Each reference has its own.

@@ -36,7 +36,11 @@ pub trait Router: Send + Sync + 'static {
 
     /// Appends the call attributes that the router uses. The result of [`Router::route`] is cached for
     /// calls with the same key, consumer and list. A router that ignores the call appends nothing.
-    fn route_key(&self, call: &RoutingCall<'_>, key: &mut RouteKey);
+    ///
+    /// The default turns the cache off, so the routers run for each call.
+    fn route_key(&self, _call: &RoutingCall<'_>, key: &mut RouteKey) {
+        key.disable_caching();
+    }
 
     /// Returns the candidates of `set` that are left, and records in `report` which part of a rule removed
     /// the others.

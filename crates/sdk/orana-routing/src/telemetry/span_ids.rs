@@ -14,7 +14,7 @@ use super::traceparent::TraceParent;
 ///
 /// ```text
 /// use opentelemetry::trace::{SpanContext, SpanId, TraceContextExt, TraceFlags, TraceId, TraceState};
-/// use orana::cluster::filter::FilterContext;
+/// use orana::telemetry::FilterContext;
 /// use orana::cluster::telemetry::{SpanIds, TraceParent, TraceSettings};
 /// use tracing_opentelemetry::OpenTelemetrySpanExt;
 ///

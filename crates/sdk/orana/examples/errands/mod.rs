@@ -98,7 +98,7 @@ impl Errands for ErrandServer {
 
     async fn refuse(&self, message: String, code: i32) -> Result<String> {
         let exception = Exception::new(message);
-        Err(orana::throw(&PeerException { exception, code }))
+        Err(orana::exception::throw(&PeerException { exception, code }))
     }
 
     async fn fail(&self, message: String) -> Result<String> {

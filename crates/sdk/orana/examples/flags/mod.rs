@@ -1,6 +1,6 @@
 //! The flags that the examples share.
 
-use orana::Application;
+use orana::{Application, SetupError};
 
 #[derive(clap::Args)]
 pub(crate) struct DiscoveryFlags {
@@ -25,17 +25,17 @@ pub(crate) struct DiscoveryFlags {
 }
 
 impl DiscoveryFlags {
-    pub(crate) fn application(&self, default_name: &str) -> Application {
+    pub(crate) fn application(&self, default_name: &str) -> Result<Application, SetupError> {
         let mut application = Application::new(self.application.as_deref().unwrap_or(default_name))
             .parameter("register-mode", &self.register_mode)
             .parameter("metadata-type", &self.metadata_type);
         if let Some(url) = &self.registry {
-            application = application.registry(url);
+            application = application.registry(url)?;
         }
         if let Some(url) = &self.metadata_report {
-            application = application.metadata_report(url);
+            application = application.metadata_report(url)?;
         }
-        application
+        Ok(application)
     }
 
     #[allow(dead_code, reason = "consumers do not listen")]

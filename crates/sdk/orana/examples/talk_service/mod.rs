@@ -5,7 +5,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use orana::{Context, Error, ErrorCode, GrpcStatus, Result, Stream};
+use orana::call::GrpcStatus;
+use orana::{Context, Error, ErrorCode, Result, Stream};
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Word {

@@ -30,7 +30,7 @@ pub struct EndpointConfig {
 pub(super) const ADDRESS: &str = "address";
 
 /// The address that stands for no registry.
-const NOT_AVAILABLE: &str = "N/A";
+pub(crate) const NOT_AVAILABLE: &str = "N/A";
 
 /// The endpoints at an address. `;` and `|` separate several endpoints (`UrlUtils.parseURLs`).
 /// Parameters in the address win over separate settings.

@@ -41,9 +41,11 @@ mod tests;
 
 pub use self::configuration::{CodeSettings, Configuration};
 pub use self::endpoint::EndpointConfig;
+pub(crate) use self::endpoint::NOT_AVAILABLE;
 pub use self::error::ConfigError;
 pub use self::layers::Layers;
 pub use self::origin::{ExternalScope, Origin};
 pub use self::protocol::ProtocolConfig;
 pub use self::settings::{Setting, SettingLevel, Settings};
 pub use self::warning::ConfigWarning;
+pub use crate::setup_error::SetupErrorKind;

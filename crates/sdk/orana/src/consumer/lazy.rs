@@ -5,8 +5,8 @@ use std::future::IntoFuture;
 use tokio::sync::OnceCell;
 
 use super::ReferenceBuilder;
-use crate::Result;
 use crate::client::Client;
+use crate::setup_error::SetupError;
 
 /// A reference that is created at its first use, see [`ReferenceBuilder::lazy`].
 pub struct LazyReference<C> {
@@ -40,7 +40,7 @@ impl<C: Client + Clone + 'static> LazyReference<C> {
     ///
     /// # Errors
     /// The reference cannot be created. The next call tries again.
-    pub async fn get(&self) -> Result<&C> {
+    pub async fn get(&self) -> Result<&C, SetupError> {
         self.reference
             .get_or_try_init(|| self.builder.clone().into_future())
             .await

@@ -7,19 +7,20 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use orana_core::rule::{MigrationSettings, MigrationStep};
-use orana_core::{RpcError, RpcErrorCode, ServiceKey, ServiceUrl};
+use orana_core::{ServiceKey, ServiceUrl};
 use orana_discovery::backend::ConnectionStatus;
 use orana_discovery::{Freshness, Registry, RegistryError, Subscription};
 use tokio::time::{Instant, sleep};
 
 use super::ReferenceBuilder;
-use crate::Result;
 use crate::application::registry_error;
 use crate::config::Configuration;
 use crate::governance::{ConsumerRules, DirectoryUpdater, MergedRegistries, RegistrationKind};
 use crate::register_mode;
 use crate::registry_invoker::RegistryInvoker;
 use crate::registry_mode::RegistryMode;
+use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
+use crate::typed_settings::Protocol;
 
 /// How often the registries are polled for their first answer.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -37,9 +38,9 @@ impl<C> ReferenceBuilder<C> {
         registries: &[(ServiceUrl, Registry)],
         url: &ServiceUrl,
         service: &Arc<ServiceKey>,
-    ) -> Result<RegistryMode> {
+    ) -> SetupResult<RegistryMode> {
         let (mode, note) = RegistryMode::resolve(url, registries.iter().map(|(url, _)| url))
-            .map_err(|reason| RpcError::new(RpcErrorCode::Validation, reason).with_subject(service))?;
+            .map_err(|reason| SetupError::invalid(reason).with_subject(service))?;
         if let Some(note) = note {
             tracing::warn!(%service, "{note}");
         }
@@ -59,7 +60,7 @@ impl<C> ReferenceBuilder<C> {
         url: &ServiceUrl,
         service: &Arc<ServiceKey>,
         check: bool,
-    ) -> Result<Vec<RegistryInvoker>> {
+    ) -> SetupResult<Vec<RegistryInvoker>> {
         let selected = |(url, _): &(ServiceUrl, Registry)| url.flag_or("subscribe", true);
         let selected: Vec<_> = registries.into_iter().filter(selected).collect();
         let products = selected.chunk_by(|(url, _), (next, _)| register_mode::is_same_product(url, next));
@@ -78,7 +79,7 @@ impl<C> ReferenceBuilder<C> {
             let registry_subscriptions: Vec<_> = registry_subscriptions.into_iter().flatten().collect();
             wait_for_any(&registry_subscriptions)
                 .await
-                .map_err(|reason| RpcError::new(RpcErrorCode::Registry, reason).with_subject(service))?;
+                .map_err(|reason| SetupError::new(SetupErrorKind::Registry, reason).with_subject(service))?;
         }
         Ok(registry_invokers)
     }
@@ -91,7 +92,7 @@ impl<C> ReferenceBuilder<C> {
         url: &ServiceUrl,
         service: &Arc<ServiceKey>,
         check: bool,
-    ) -> Result<(RegistryInvoker, Vec<RegistrySubscription>)> {
+    ) -> SetupResult<(RegistryInvoker, Vec<RegistrySubscription>)> {
         let application = &self.consumer.application;
         let mut addresses: Vec<_> = registries.iter().map(|(url, _)| url.address()).collect();
         addresses.dedup();
@@ -156,7 +157,7 @@ impl<C> ReferenceBuilder<C> {
     }
 
     /// Creates the invoker for providers with fixed addresses.
-    pub(super) fn direct_invoker(&self, url: &ServiceUrl, service: &Arc<ServiceKey>) -> Result<RegistryInvoker> {
+    pub(super) fn direct_invoker(&self, url: &ServiceUrl, service: &Arc<ServiceKey>) -> SetupResult<RegistryInvoker> {
         let directory = self.directory(url, "a fixed list");
         let rules = ConsumerRules::new(url.host().unwrap_or_default(), self.program_rules.clone());
         directory.set_governance(rules.governance());
@@ -172,19 +173,17 @@ impl<C> ReferenceBuilder<C> {
     }
 
     /// The fixed addresses as provider URLs, in the form in which a registry would list them.
-    fn direct_urls(&self, service: &ServiceKey) -> Result<Arc<[ServiceUrl]>> {
+    fn direct_urls(&self, service: &ServiceKey) -> SetupResult<Arc<[ServiceUrl]>> {
         let provider = |text: &String| {
             let whole = match text.contains("://") {
                 true => text.clone(),
-                false if self.service.needs_triple() => format!("tri://{text}"),
+                false if self.service.needs_triple() || self.protocol == Some(Protocol::Triple) => {
+                    format!("tri://{text}")
+                }
                 false => format!("dubbo://{text}"),
             };
             let url = ServiceUrl::parse(&whole).map_err(|error| {
-                RpcError::new(
-                    RpcErrorCode::Validation,
-                    format!("invalid provider address `{text}`: {error}"),
-                )
-                .with_subject(service)
+                SetupError::invalid(format!("invalid provider address `{text}`: {error}")).with_subject(service)
             })?;
             // A path in the address is the provider's own (`contextpath`, `path`).
             let path = url.path().unwrap_or(service.interface()).to_owned();

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use orana_core::{RpcError, RpcErrorCode};
 use orana_routing::Router;
 
 use super::ReferenceBuilder;
-use crate::Result;
+use crate::setup_error::{SetupError, SetupResult};
 
 /// Rules in the format of a configuration centre's documents. An invalid rule fails the creation of the
 /// reference, with its line.
@@ -46,10 +45,10 @@ impl<C> ReferenceBuilder<C> {
         self
     }
 
-    pub(super) fn check_rules(&self) -> Result<()> {
+    pub(super) fn check_rules(&self) -> SetupResult<()> {
         let invalid = |error: orana_core::rule::RuleError| {
             let interface = &self.service.definition.interface;
-            RpcError::new(RpcErrorCode::Validation, error.to_string()).with_subject(interface)
+            SetupError::invalid(error.to_string()).with_subject(interface)
         };
         self.program_rules.check().map_err(invalid)
     }

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use futures_util::future::FutureExt;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use orana_core::{RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::ServiceUrl;
 use orana_discovery::{Registration, Registry, RegistryError};
 use orana_routing::telemetry::Metrics;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::Result;
+use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
 
 /// How long the start waits for the other registries after the first one has succeeded.
 const OTHER_REGISTRIES_TIMEOUT: Duration = Duration::from_secs(1);
@@ -21,7 +21,7 @@ const OTHER_REGISTRIES_TIMEOUT: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// All registries failed, and `check` is on for at least one of them. Nothing stays registered then.
-pub(super) async fn register(url: &ServiceUrl, registries: &[Registry]) -> Result<Vec<(Registry, Registration)>> {
+pub(super) async fn register(url: &ServiceUrl, registries: &[Registry]) -> SetupResult<Vec<(Registry, Registration)>> {
     if let [only] = registries {
         let registration = only.register(url).await.map_err(|error| registry_error(url, error))?;
         return Ok(vec![(only.clone(), registration)]);
@@ -82,7 +82,11 @@ fn is_registered((_, registration): &(Registry, Registration)) -> bool {
 }
 
 /// Records the outcome of registering `url` in `metrics`, once per registry.
-pub(super) fn record_metrics(url: &ServiceUrl, outcome: &Result<Vec<(Registry, Registration)>>, metrics: &Metrics) {
+pub(super) fn record_metrics(
+    url: &ServiceUrl,
+    outcome: &SetupResult<Vec<(Registry, Registration)>>,
+    metrics: &Metrics,
+) {
     let Some(service) = url.service_key() else {
         return;
     };
@@ -95,18 +99,18 @@ pub(super) fn record_metrics(url: &ServiceUrl, outcome: &Result<Vec<(Registry, R
 }
 
 /// One error with the messages of all failures. Its source is the first failure.
-fn combine_errors(url: &ServiceUrl, failures: Vec<RegistryError>) -> Option<RpcError> {
+fn combine_errors(url: &ServiceUrl, failures: Vec<RegistryError>) -> Option<SetupError> {
     let all: Vec<_> = failures.iter().map(ToString::to_string).collect();
     let first = failures.into_iter().next()?;
     Some(register_error(url, &all.join("; ")).with_source(first))
 }
 
-fn registry_error(url: &ServiceUrl, error: RegistryError) -> RpcError {
+fn registry_error(url: &ServiceUrl, error: RegistryError) -> SetupError {
     register_error(url, &error.to_string()).with_source(error)
 }
 
-fn register_error(url: &ServiceUrl, why: &str) -> RpcError {
-    RpcError::new(RpcErrorCode::Registry, format!("cannot register: {why}"))
+fn register_error(url: &ServiceUrl, why: &str) -> SetupError {
+    SetupError::new(SetupErrorKind::Registry, format!("cannot register: {why}"))
         .with_subject(url.path().unwrap_or_default())
 }
 

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use orana_core::{RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::{RpcError, ServiceUrl};
 use orana_discovery::Registry;
 use orana_discovery::config_center::ConfigCenter;
 use orana_discovery::discovery::{self, MetadataService};
@@ -17,12 +17,12 @@ use orana_rpc::{ExportGuard, Exporter, LocalInvoker, Service, ServiceDefinition}
 use super::dynamic_export::{DynamicExport, OriginalUrl, RuleSources};
 use super::exported_service::{ExportedService, InvokerBuilder, ServedCall};
 use super::registration;
-use crate::Result;
 use crate::application::Application;
 use crate::config::{CodeSettings, ProtocolConfig, Settings};
 use crate::export::Export;
 use crate::provider_url::{self, ProviderDetails};
 use crate::register_mode;
+use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
 
 /// The services, and the connections that they need.
 pub(super) struct ServiceSet {
@@ -59,7 +59,7 @@ impl ServiceSet {
         application: Application,
         parameters: Vec<(String, String)>,
         protocol: Option<ProtocolConfig>,
-    ) -> Result<ServiceSet> {
+    ) -> SetupResult<ServiceSet> {
         Ok(ServiceSet {
             registries: application.registries(ServiceSide::Provider)?,
             application,
@@ -73,7 +73,7 @@ impl ServiceSet {
     }
 
     /// Leaves out the services with `export=false`.
-    pub(super) fn prepare<'e>(&mut self, exports: &'e [Export]) -> Result<Vec<PreparedService<'e>>> {
+    pub(super) fn prepare<'e>(&mut self, exports: &'e [Export]) -> SetupResult<Vec<PreparedService<'e>>> {
         let mut enabled = Vec::new();
         for export in exports {
             let settings = self.effective_settings(export);
@@ -101,11 +101,11 @@ impl ServiceSet {
         exporter: &Exporter,
         port: &AdvertisedPort,
         enabled: &[PreparedService<'_>],
-    ) -> Result<Vec<DynamicExport>> {
+    ) -> SetupResult<Vec<DynamicExport>> {
         let origins: Vec<_> = enabled
             .iter()
             .map(|service| self.original_url(port, service))
-            .collect::<Result<_>>()?;
+            .collect::<SetupResult<_>>()?;
         self.config_center = self.application.config_center_for(&self.registries)?;
         let (name, config_center) = (self.application.name(), self.config_center.as_ref());
         let rule_sources = origins.iter().zip(enabled).map(|(origin, service)| {
@@ -133,14 +133,19 @@ impl ServiceSet {
                     .path(&definition.interface)
                     .build();
                 let invoker = Arc::new(LocalInvoker::new(url, Arc::new(service)));
-                self.metadata_services.push(exporter.export(definition, invoker)?);
+                let exported = exporter.export(definition, invoker).map_err(export_error)?;
+                self.metadata_services.push(exported);
             }
         }
         Ok(services)
     }
 
     /// Registers all services, and returns the first failure.
-    pub(super) async fn register(&self, services: &mut [DynamicExport], enabled: &[PreparedService<'_>]) -> Result<()> {
+    pub(super) async fn register(
+        &self,
+        services: &mut [DynamicExport],
+        enabled: &[PreparedService<'_>],
+    ) -> SetupResult<()> {
         let mut at_once = Vec::new();
         for (
             service,
@@ -179,7 +184,7 @@ impl ServiceSet {
         failed.map_or(Ok(()), Err)
     }
 
-    fn original_url(&self, port: &AdvertisedPort, service: &PreparedService<'_>) -> Result<OriginalUrl> {
+    fn original_url(&self, port: &AdvertisedPort, service: &PreparedService<'_>) -> SetupResult<OriginalUrl> {
         let (definition, settings) = (service.export.service.definition(), &service.settings);
         check_overloads(definition)?;
         if let Some(method) = definition
@@ -188,10 +193,10 @@ impl ServiceSet {
             .find(|method| method.needs_triple() && port.protocol != "tri")
         {
             let message = format!(
-                "`{}` has streams or protobuf messages; listen on `tri://HOST:PORT`",
+                "`{}` has streams or protobuf messages; set the protocol `Protocol::Triple`, or listen on `tri://HOST:PORT`",
                 method.name
             );
-            return Err(RpcError::new(RpcErrorCode::Validation, message).with_subject(&definition.interface));
+            return Err(SetupError::invalid(message).with_subject(&definition.interface));
         }
         let details = ProviderDetails {
             protocol: port.protocol,
@@ -241,7 +246,7 @@ impl ServiceSet {
         export: &Export,
         origin: &OriginalUrl,
         sources: &RuleSources,
-    ) -> Result<ExportedService> {
+    ) -> SetupResult<ExportedService> {
         let own = self.application.provider_filters.iter().chain(&export.filters);
         let offer = InvokerBuilder {
             service: Arc::clone(&export.service),
@@ -259,9 +264,9 @@ impl ServiceSet {
             Err(error) => {
                 // Invalid rules must not prevent a start; invalid settings of the program must.
                 url = origin.without_rules();
-                let invoker = offer.build(&url).map_err(|error| {
-                    RpcError::new(RpcErrorCode::Validation, error.to_string()).with_subject(&definition.interface)
-                })?;
+                let invoker = offer
+                    .build(&url)
+                    .map_err(|error| SetupError::invalid(error.to_string()).with_subject(&definition.interface))?;
                 tracing::warn!(
                     service = &*definition.interface,
                     %error,
@@ -270,9 +275,14 @@ impl ServiceSet {
                 invoker
             }
         };
-        let exported = exporter.export(definition.clone(), invoker)?;
+        let exported = exporter.export(definition.clone(), invoker).map_err(export_error)?;
         Ok(ExportedService::new(offer, exported, url))
     }
+}
+
+/// The port has a service with the same key.
+fn export_error(error: RpcError) -> SetupError {
+    SetupError::from_rpc_error(SetupErrorKind::Invalid, error)
 }
 
 /// The registries that can list rules.
@@ -283,7 +293,7 @@ fn registries_with_rules(registries: &[(ServiceUrl, Registry)]) -> Vec<Registry>
 }
 
 /// Fails if two methods have the same name and parameter types in Java.
-fn check_overloads(definition: &ServiceDefinition) -> Result<()> {
+fn check_overloads(definition: &ServiceDefinition) -> SetupResult<()> {
     let mut signatures = HashSet::new();
     for method in &definition.methods {
         if !signatures.insert((&method.name, &method.descriptor)) {
@@ -292,7 +302,7 @@ fn check_overloads(definition: &ServiceDefinition) -> Result<()> {
                 method.name,
                 method.parameters.join(", ")
             );
-            return Err(RpcError::new(RpcErrorCode::Validation, message).with_subject(&definition.interface));
+            return Err(SetupError::invalid(message).with_subject(&definition.interface));
         }
     }
     Ok(())

@@ -192,7 +192,7 @@ async fn a_malicious_document_is_reported_once_and_the_previous_rule_stays() {
 #[tokio::test]
 async fn a_problem_in_a_shared_document_is_reported_once() {
     let stage = Stage::set("many").await;
-    let shop = Application::new("shop").registry("memory://many:1").consumer();
+    let shop = Application::new("shop").registry("memory://many:1").unwrap().consumer();
     let mut references = Vec::new();
     for _ in 0..5 {
         references.push(shop.refer::<StockClient>().await.unwrap());

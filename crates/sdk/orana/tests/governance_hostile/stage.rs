@@ -6,9 +6,9 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana::registry::backend::{MemoryBackend, MemoryRegistry};
-use orana::registry::config_center::MemoryConfigCenter;
 use orana::{Application, Client, ErrorCode, Export, Provider, Reference, Value};
+use orana_discovery::backend::{MemoryBackend, MemoryRegistry};
+use orana_discovery::config_center::MemoryConfigCenter;
 use tokio::sync::{Mutex, MutexGuard};
 use tracing::subscriber::DefaultGuard;
 use tracing_subscriber::fmt::MakeWriter;
@@ -64,12 +64,12 @@ impl Stage {
         let rules = MemoryConfigCenter::named(name);
         let mut providers = Vec::new();
         for region in ["east", "west", "north"] {
-            let provider = Application::new("stock").registry(&url).provider();
+            let provider = Application::new("stock").registry(&url).unwrap().provider();
             let export = Export::from(StockService::new(Shelf(region))).parameter("region", region);
             let provider = provider.listen("127.0.0.1:0").parameter("warmup", 1).export(export);
             providers.push(provider.start().await.unwrap());
         }
-        let consumer = Application::new("shop").registry(&url).consumer();
+        let consumer = Application::new("shop").registry(&url).unwrap().consumer();
         let stock = consumer
             .refer::<StockClient>()
             .retries(0)

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use orana::registry::backend::RegistryBackend;
-use orana::{Client, ServiceUrl};
+use orana::Client;
+use orana_core::ServiceUrl;
+use orana_discovery::backend::RegistryBackend;
 use parking_lot::Mutex;
 
 use super::stage::{CONDITIONS, CONFIGURATORS, Stage, Stock as _, TAGS};

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use orana::ServiceUrl;
-use orana::registry::backend::{MemoryRegistry, RegistryBackend};
+use orana_core::ServiceUrl;
+use orana_discovery::backend::{MemoryRegistry, RegistryBackend};
 
 use super::stage::{STEP_TIMEOUT, Stage, Warnings, resident_mib};
 

@@ -4,8 +4,9 @@
 use std::time::{Duration, Instant};
 
 use orana::config::Layers;
-use orana::registry::config_center::MemoryConfigCenter;
-use orana::{Application, Error, ErrorCode, Explanation, Export, Provider, Reference, SourcedValue, Value};
+use orana::explain::{Explanation, SourcedValue};
+use orana::{Application, Error, ErrorCode, Export, Provider, Reference, Value};
+use orana_discovery::config_center::MemoryConfigCenter;
 
 use crate::WAIT_LIMIT;
 
@@ -32,7 +33,7 @@ async fn fleet(registry: &str, regions: &[&str]) -> Vec<Provider> {
         let export = Export::from(StockService::new(Shelf))
             .parameter("region", region)
             .parameter("warmup", 0);
-        let provider = Application::new("stock").registry(registry).provider();
+        let provider = Application::new("stock").registry(registry).unwrap().provider();
         providers.push(provider.listen("127.0.0.1:0").export(export).start().await.unwrap());
     }
     providers
@@ -61,7 +62,7 @@ async fn the_error_of_a_call_summarises_the_explanation() {
     let registry = "memory://short:1";
     let _providers = fleet(registry, &["east", "west", "west"]).await;
     let rules = MemoryConfigCenter::named("short");
-    let application = Application::new("shop").registry(registry);
+    let application = Application::new("shop").registry(registry).unwrap();
     let calls = application.consumer().refer_to("org.example.Stock").await.unwrap();
     let tags =
         "configVersion: v3.0\nforce: true\ntags:\n- name: gray\n  match: [ { key: region, value: { exact: west } } ]\n";
@@ -118,7 +119,7 @@ async fn an_invalid_document_is_explained_with_its_position_and_the_previous_rul
     let service = "org.example.Stock::.configurators";
     let overrides = "configVersion: v3.0\nkey: org.example.Stock\nscope: service\nconfigs:\n- side: consumer\n  parameters: { timeout: 77 }\n";
     rules.put("dubbo", service, overrides).unwrap();
-    let application = Application::new("shop").registry(registry);
+    let application = Application::new("shop").registry(registry).unwrap();
     let calls = application.consumer().refer_to("org.example.Stock").await.unwrap();
     once(&calls, |now| now.candidates.len() == 2 && now.timeout.value == 77).await;
     let documents = [
@@ -150,7 +151,11 @@ async fn each_value_has_its_origin() {
     let _providers = fleet(registry, &["east", "west"]).await;
     let file = "dubbo.reference.org.example.Stock.find.timeout=99\ndubbo.consumer.cluster=failfast\n";
     let layers = Layers::new().file("shop.properties", file).unwrap();
-    let application = Application::new("shop").registry(registry).configure(layers).unwrap();
+    let application = Application::new("shop")
+        .registry(registry)
+        .unwrap()
+        .configure(layers)
+        .unwrap();
     let refer = application.consumer().refer_to("org.example.Stock").retries(5);
     let calls = refer.await.unwrap();
     let explanation = once(&calls, |now| now.candidates.len() == 2).await;
@@ -184,7 +189,7 @@ async fn methods_beat_services_consumers_beat_providers_and_rules_beat_both() {
                 export = export.parameter(key, rank);
             }
         }
-        let provider = Application::new("stock").registry(&registry).provider();
+        let provider = Application::new("stock").registry(&registry).unwrap().provider();
         let _provider = provider.listen("127.0.0.1:0").export(export).start().await.unwrap();
         let parameters = spoken(1, "    find.timeout: ") + &spoken(4, "    timeout: ") + "    unheard: x\n";
         let rule = format!(
@@ -196,7 +201,11 @@ async fn methods_beat_services_consumers_beat_providers_and_rules_beat_both() {
             + &spoken(5, "dubbo.reference.org.example.Stock.timeout=")
             + &spoken(6, "dubbo.consumer.timeout=");
         let layers = Layers::new().file("shop.properties", &file).unwrap();
-        let application = Application::new("shop").registry(&registry).configure(layers).unwrap();
+        let application = Application::new("shop")
+            .registry(&registry)
+            .unwrap()
+            .configure(layers)
+            .unwrap();
         let calls = application.consumer().refer_to("org.example.Stock").await.unwrap();
         let explanation = once(&calls, |now| {
             now.candidates.len() == 1 && !rule_of(now, "configurator").is_empty()
@@ -215,7 +224,7 @@ async fn a_consumer_without_connections_gives_the_same_explanation() {
     rules
         .put("dubbo", "org.example.Stock::.condition-router", rule)
         .unwrap();
-    let application = Application::new("shop").registry(registry);
+    let application = Application::new("shop").registry(registry).unwrap();
     let consumer = application.consumer().host("10.1.2.3").explain_only();
     let calls = consumer.refer_to("org.example.Stock").await.unwrap();
     calls.settled().await;
@@ -233,7 +242,9 @@ async fn each_of_several_registries_has_its_stages_and_its_share() {
     let _far = fleet(far, &["west", "west"]).await;
     let application = Application::new("shop")
         .registry(&format!("{near}?weight=300"))
-        .registry(far);
+        .unwrap()
+        .registry(far)
+        .unwrap();
     let calls = application.consumer().refer_to("org.example.Stock").await.unwrap();
     let explanation = once(&calls, |now| now.candidates.len() == 3).await;
     assert_eq!(explanation.registered, 3);

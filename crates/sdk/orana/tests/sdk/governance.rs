@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use orana::registry::config_center::MemoryConfigCenter;
 use orana::{Application, Client, Error, ErrorCode, Export, Provider, Reference, Value};
+use orana_discovery::config_center::MemoryConfigCenter;
 
 use crate::WAIT_LIMIT;
 
@@ -37,6 +37,7 @@ async fn fleet(name: &str) -> (Application, MemoryConfigCenter, Vec<Provider>) {
     for (shelf, region) in [("east", "east"), ("west", "west"), ("none", "")] {
         let provider = Application::new("stock")
             .registry(&registry)
+            .unwrap()
             .provider()
             .listen("127.0.0.1:0");
         let export = Export::from(StockService::new(Shelf(shelf)));
@@ -47,7 +48,7 @@ async fn fleet(name: &str) -> (Application, MemoryConfigCenter, Vec<Provider>) {
         };
         providers.push(provider.export(export).start().await.unwrap());
     }
-    let consumer = Application::new("shop").registry(&registry);
+    let consumer = Application::new("shop").registry(&registry).unwrap();
     (consumer, MemoryConfigCenter::named(name), providers)
 }
 
@@ -212,12 +213,13 @@ async fn all_groups_are_called_and_their_lists_merged() {
     for (shelf, group) in [("one", "a"), ("two", "b")] {
         let provider = Application::new("stock")
             .registry(registry)
+            .unwrap()
             .provider()
             .listen("127.0.0.1:0");
         let export = Export::from(StockService::new(Shelf(shelf))).group(group);
         providers.push(provider.export(export).start().await.unwrap());
     }
-    let consumer = Application::new("shop").registry(registry).consumer();
+    let consumer = Application::new("shop").registry(registry).unwrap().consumer();
     let stock = consumer
         .refer::<StockClient>()
         .group("a,b")
@@ -235,13 +237,16 @@ async fn the_preferred_registry_is_used_until_it_has_no_provider() {
     for (shelf, registry) in [("near", "memory://near:1"), ("far", "memory://far:1")] {
         let provider = Application::new("stock")
             .registry(registry)
+            .unwrap()
             .provider()
             .listen("127.0.0.1:0");
         providers.push(provider.export(StockService::new(Shelf(shelf))).start().await.unwrap());
     }
     let application = Application::new("shop")
         .registry("memory://far:1")
-        .registry("memory://near:1?preferred=true");
+        .unwrap()
+        .registry("memory://near:1?preferred=true")
+        .unwrap();
     let stock = application.consumer().refer::<StockClient>().await.unwrap();
     let stock = stock.reference();
     becomes(stock, "x", Ok(set(&["near"]))).await;
@@ -335,8 +340,9 @@ async fn files_and_the_configuration_centre_apply_together_with_code() {
 
 #[tokio::test]
 async fn an_unreachable_registry_does_not_delay_the_start() {
-    let application =
-        Application::new("shop").registry("zookeeper://127.0.0.1:1?file-cache=false&check=false&timeout=3600000");
+    let application = Application::new("shop")
+        .registry("zookeeper://127.0.0.1:1?file-cache=false&check=false&timeout=3600000")
+        .unwrap();
     let referring = async { application.consumer().refer::<StockClient>().check(false).await };
     let referred = tokio::time::timeout(WAIT_LIMIT, referring).await;
     let stock = referred.expect("it does not wait for the time-out").unwrap();

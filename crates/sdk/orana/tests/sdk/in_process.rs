@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use orana::{Application, Client, Context, Error, ErrorCode, Export, MethodDefinition, Value};
+use orana::config::SetupErrorKind;
+use orana::provider::MethodDefinition;
+use orana::{Application, Client, Context, Error, ErrorCode, Export, Value};
 
 use crate::WAIT_LIMIT;
 
@@ -91,7 +93,7 @@ impl Shop for Corner {
 
 /// An application with its own registry.
 fn application(name: &str) -> Application {
-    Application::new(name).registry(&format!("memory://{name}:1"))
+    Application::new(name).registry(&format!("memory://{name}:1")).unwrap()
 }
 
 #[tokio::test]
@@ -212,7 +214,7 @@ async fn a_call_has_request_and_response_attachments_a_timeout_and_a_target() {
     let shop = app.consumer().refer::<ShopClient>().retries(0).await.unwrap();
 
     let tagged = shop.with(|calls| calls.attachment("tag", "blue"));
-    let (price, answered) = orana::with_response_context(tagged.price_of("fig".into())).await;
+    let (price, answered) = orana::call::with_response_context(tagged.price_of("fig".into())).await;
     assert_eq!(price.unwrap(), 3);
     assert_eq!(answered.attachments.get("tagged"), Some("blue"));
     assert_eq!(answered.attachments.get("caller"), Some("settled"));
@@ -293,7 +295,7 @@ async fn groups_and_versions_are_different_services_at_one_port() {
     for group in ["", "c"] {
         let refer = app.consumer().refer::<ShopClient>().group(group);
         let error = refer.check_wait(Duration::from_millis(100)).await.err().unwrap();
-        assert_eq!(error.code(), ErrorCode::Forbidden, "{group}: {error}");
+        assert_eq!(error.kind(), SetupErrorKind::NoProvider, "{group}: {error}");
     }
 }
 
@@ -355,13 +357,21 @@ async fn no_call_fails_when_a_provider_stops() {
 
 #[tokio::test]
 async fn a_lazy_reference_does_not_connect_before_its_first_use() {
-    let registries = Arc::new(orana::registry::RegistryFactory::default());
-    let app = application("lazy").with_registries(Arc::clone(&registries));
+    let is_connected = Arc::new(std::sync::atomic::AtomicBool::new(false));
+    let on_connect = Arc::clone(&is_connected);
+    let app = Application::new("lazy").registry_backend("watched", move |_| {
+        on_connect.store(true, std::sync::atomic::Ordering::Relaxed);
+        Ok(orana_discovery::backend::MemoryRegistry::named("lazy").connect())
+    });
+    let app = app.registry("watched://here:1?file-cache=false").unwrap();
     let refer = app.consumer().refer::<ShopClient>();
     let shop = refer.check_wait(Duration::from_millis(50)).lazy();
     tokio::task::yield_now().await;
-    assert!(registries.in_use().is_empty(), "a registry is already connected");
-    assert_eq!(shop.get().await.err().unwrap().code(), ErrorCode::Forbidden);
+    assert!(
+        !is_connected.load(std::sync::atomic::Ordering::Relaxed),
+        "a registry is already connected"
+    );
+    assert_eq!(shop.get().await.err().unwrap().kind(), SetupErrorKind::NoProvider);
     // A failed creation is retried; a created reference is reused.
     let _provider = app
         .provider()
@@ -404,7 +414,7 @@ async fn without_registry_and_address_the_error_explains_what_to_do() {
         .await
         .err()
         .unwrap();
-    assert_eq!(error.code(), ErrorCode::Registry);
+    assert_eq!(error.kind(), SetupErrorKind::Invalid);
     assert!(error.to_string().contains("direct"), "{error}");
 }
 
@@ -432,24 +442,27 @@ impl Twins for Adding {
 async fn methods_with_the_same_java_signature_are_not_exported() {
     let builder = Application::new("twins").provider().listen("127.0.0.1:0");
     let error = builder.export(TwinsService::new(Adding)).start().await.unwrap_err();
-    assert_eq!(error.code(), ErrorCode::Validation);
+    assert_eq!(error.kind(), SetupErrorKind::Invalid);
     assert!(error.to_string().contains("sum(java.util.List)"), "{error}");
 }
 
 #[tokio::test]
 async fn an_application_closes_only_its_own_registries() {
-    let shared = Arc::new(orana::registry::RegistryFactory::default());
-    let with = |name: &str| Application::new(name).with_registries(Arc::clone(&shared));
-    let b = with("b").registry("memory://leaving:1");
+    let b = Application::new("b").registry("memory://leaving:1").unwrap();
     let builder = b.provider().listen("127.0.0.1:0");
     let _provider = builder
         .export(ShopService::new(Corner::default()))
         .start()
         .await
         .unwrap();
-    with("a").close().await;
-    let shop = with("c")
+    Application::new("a")
         .registry("memory://leaving:1")
+        .unwrap()
+        .close()
+        .await;
+    let shop = Application::new("c")
+        .registry("memory://leaving:1")
+        .unwrap()
         .consumer()
         .refer::<ShopClient>()
         .await
@@ -459,23 +472,27 @@ async fn an_application_closes_only_its_own_registries() {
 
 #[tokio::test]
 async fn a_consumer_is_registered_unless_its_registry_disables_it() {
-    use orana::registry::{RegistryFactory, ServiceQuery};
-    let shared = Arc::new(RegistryFactory::default());
-    let with = |name: &str| Application::new(name).with_registries(Arc::clone(&shared));
-    let provider = with("p").registry("memory://quiet:1").provider().listen("127.0.0.1:0");
+    use orana_discovery::{Registry, ServiceQuery};
+    let provider = Application::new("p")
+        .registry("memory://quiet:1")
+        .unwrap()
+        .provider()
+        .listen("127.0.0.1:0");
     let _provider = provider
         .export(ShopService::new(Corner::default()))
         .start()
         .await
         .unwrap();
-    let url = orana::ServiceUrl::parse("memory://quiet:1").unwrap();
-    let registry = shared.get(&url).unwrap();
-    let asked = orana::ServiceUrl::parse("admin://h/org.example.Shop?category=consumers&version=*").unwrap();
+    let url = orana_core::ServiceUrl::parse("memory://quiet:1").unwrap();
+    let registry = Registry::builder(&url).build().unwrap();
+    let asked = orana_core::ServiceUrl::parse("admin://h/org.example.Shop?category=consumers&version=*").unwrap();
     let consumers = || async { registry.lookup(&ServiceQuery::from_url(&asked).unwrap()).await.unwrap() };
-    let quiet = with("q").registry("memory://quiet:1?register=false");
+    let quiet = Application::new("q")
+        .registry("memory://quiet:1?register=false")
+        .unwrap();
     let _quiet = quiet.consumer().refer::<ShopClient>().await.unwrap();
     assert!(consumers().await.is_empty());
-    let loud = with("l").registry("memory://quiet:1");
+    let loud = Application::new("l").registry("memory://quiet:1").unwrap();
     let shop = loud.consumer().refer::<ShopClient>().await.unwrap();
     let becomes = async |count: usize| {
         let there = async {

@@ -1,13 +1,13 @@
 //! Several in-memory registries that are disconnected, refuse clients or lose their data.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana::registry::backend::{MemoryRegistry, RegistryBackends};
-use orana::registry::{Registry, RegistryFactory};
-use orana::{Application, Client, ErrorCode, Provider, Reference};
+use orana::config::SetupErrorKind;
+use orana::{Application, Client, Provider, Reference};
 use orana_core::Category;
+use orana_discovery::Registry;
+use orana_discovery::backend::MemoryRegistry;
 
 use crate::WAIT_LIMIT;
 
@@ -51,12 +51,14 @@ impl Two {
     fn application(&self, name: &str, more: [&str; 2]) -> Application {
         Application::new(name)
             .registry(&self.url(0, more[0]))
+            .unwrap()
             .registry(&self.url(1, more[1]))
+            .unwrap()
     }
 
     /// A provider in one of the registries.
     async fn provider(&self, nth: usize, clerk: &'static str) -> Provider {
-        provide(&Application::new("office").registry(&self.url(nth, "")), clerk).await
+        provide(&Application::new("office").registry(&self.url(nth, "")).unwrap(), clerk).await
     }
 
     /// The number of providers in each registry.
@@ -139,7 +141,7 @@ async fn a_registry_with_subscribe_false_is_not_searched() {
     }
     let nowhere = two.application("shop", ["&subscribe=false", "&subscribe=false"]);
     let error = nowhere.consumer().refer::<DeskClient>().await.err().unwrap();
-    assert_eq!(error.code(), ErrorCode::Registry, "{error}");
+    assert_eq!(error.kind(), SetupErrorKind::Invalid, "{error}");
 }
 
 #[tokio::test]
@@ -191,7 +193,7 @@ async fn if_no_registry_answers_the_error_names_each() {
     two.centres[1].disconnect();
     // An unreachable registry is waited for until its timeout.
     let error = application.consumer().refer::<DeskClient>().await.err().unwrap();
-    assert_eq!(error.code(), ErrorCode::Registry);
+    assert_eq!(error.kind(), SetupErrorKind::Registry);
     assert!(error.to_string().contains("the connection is lost"), "{error}");
 
     // With `check` off, neither registry is needed.
@@ -315,7 +317,7 @@ async fn an_unknown_registry_mode_is_refused() {
     let application = two.application("shop", ["", ""]);
     let refer = application.consumer().refer::<DeskClient>();
     let error = refer.parameter("registry.cluster", "nonsense").await.err().unwrap();
-    assert_eq!(error.code(), ErrorCode::Validation);
+    assert_eq!(error.kind(), SetupErrorKind::Invalid);
     assert!(error.to_string().contains("`zone-aware`, `prefer`, `merge`"), "{error}");
 }
 
@@ -325,19 +327,21 @@ async fn registries_can_be_different_products() {
         MemoryRegistry::named("products-ours"),
         MemoryRegistry::named("products-theirs"),
     );
-    let other = theirs.clone();
-    let backends = RegistryBackends::built_in().with("other", move |_| Ok(Arc::new(other.connect())));
-    let registries = Arc::new(RegistryFactory::new(backends));
+    let with_other = |name: &str| {
+        let other = theirs.clone();
+        Application::new(name).registry_backend("other", move |_| Ok(other.connect()))
+    };
     let both = |name: &str| {
-        Application::new(name)
-            .with_registries(Arc::clone(&registries))
+        with_other(name)
             .registry(&format!("memory://products-ours?{PARAMETERS}"))
+            .unwrap()
             .registry(&format!("other://somewhere:1?{PARAMETERS}"))
+            .unwrap()
     };
     let _both = provide(&both("office"), "both").await;
     assert_eq!(theirs.list(INTERFACE, Category::Providers).len(), 1);
-    let only = Application::new("office").with_registries(Arc::clone(&registries));
-    let _only = provide(&only.registry("other://somewhere:1"), "theirs").await;
+    let only = with_other("office");
+    let _only = provide(&only.registry("other://somewhere:1").unwrap(), "theirs").await;
     for (cluster, expected) in [
         ("merge", &["both", "theirs"][..]),
         ("zone-aware", &["both", "theirs"]),
@@ -356,7 +360,7 @@ async fn a_multiple_address_merges_all_its_registries() {
     let application = |name: &str| {
         Application::new(name).registry(&format!(
             "multiple://0.0.0.0?{PARAMETERS}&service-registry=memory://{other}&reference-registry=memory://{one},memory://{other}"
-        ))
+        )).unwrap()
     };
     let _both = provide(&application("office"), "multiple").await;
     assert_eq!(two.listed(), [0, 1]);
@@ -364,8 +368,7 @@ async fn a_multiple_address_merges_all_its_registries() {
     let refer = application("shop").consumer().refer::<DeskClient>().await.unwrap();
     becomes(refer.reference(), &["multiple", "one"]).await;
     assert_eq!(refer.reference().addresses().len(), 2);
-    let nothing = Application::new("shop").registry("multiple://0.0.0.0");
-    let error = nothing.consumer().refer::<DeskClient>().await.err().unwrap();
+    let error = Application::new("shop").registry("multiple://0.0.0.0").unwrap_err();
     assert!(error.to_string().contains("reference-registry"), "{error}");
 }
 
@@ -384,11 +387,11 @@ async fn overrides_of_any_registry_apply_to_a_provider_and_are_registered_in_all
     };
     until("it is registered without overrides", || weights() == [[100], [100]]).await;
     let rule = format!("override://0.0.0.0/{INTERFACE}?category=configurators&dynamic=false&weight=7");
-    let operator = Registry::builder(&orana::ServiceUrl::parse(&two.url(1, "")).unwrap())
+    let operator = Registry::builder(&orana_core::ServiceUrl::parse(&two.url(1, "")).unwrap())
         .build()
         .unwrap();
     let written = operator
-        .register(&orana::ServiceUrl::parse(&rule).unwrap())
+        .register(&orana_core::ServiceUrl::parse(&rule).unwrap())
         .await
         .unwrap();
     until("both registries have the weight of the override", || {

@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use orana::{Application, Client, Context, Error, ErrorCode, ForwardedAttachments, Provider};
+use orana::call::ForwardedAttachments;
+use orana::{Application, Client, Context, Error, ErrorCode, Provider};
 use tokio::sync::mpsc;
 
 /// The provider at the end of the chain.
@@ -64,7 +65,7 @@ struct Chain {
 
 /// Creates a chain. The first provider calls the second with these parameters.
 async fn chain(name: &str, parameters: &[(&str, &str)]) -> Chain {
-    let app = Application::new(name).registry(&format!("memory://{name}:1"));
+    let app = Application::new(name).registry(&format!("memory://{name}:1")).unwrap();
     let listen = || app.provider().listen("127.0.0.1:0");
     let back = listen().export(BackService::new(Last)).start().await.unwrap();
     let mut refer = app.consumer().refer::<BackClient>();

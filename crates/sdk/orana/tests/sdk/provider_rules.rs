@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana::registry::backend::MemoryRegistry;
-use orana::registry::config_center::MemoryConfigCenter;
-use orana::registry::{Registration, Registry};
-use orana::{Application, Client, ErrorCode, Export, Provider, ServiceUrl};
-use orana_core::Category;
+use orana::{Application, Client, ErrorCode, Export, Provider};
+use orana_core::{Category, ServiceUrl};
+use orana_discovery::backend::MemoryRegistry;
+use orana_discovery::config_center::MemoryConfigCenter;
+use orana_discovery::{Registration, Registry};
 use tokio::sync::Notify;
 
 use crate::WAIT_LIMIT;
@@ -52,7 +52,9 @@ struct Shop {
 impl Shop {
     fn new(name: &str) -> Shop {
         Shop {
-            application: Application::new("shop").registry(&format!("memory://{name}:1")),
+            application: Application::new("shop")
+                .registry(&format!("memory://{name}:1"))
+                .unwrap(),
             registry: MemoryRegistry::named(name),
             rules: MemoryConfigCenter::named(name),
             drawer: Arc::default(),

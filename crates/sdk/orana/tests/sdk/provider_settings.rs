@@ -70,7 +70,7 @@ async fn a_service_is_registered_in_the_selected_registries() {
     let provider = provider.export(ScaleService::new(Desk)).export(ClockService::new(Desk));
     let _provider = provider.start().await.unwrap();
     for (registry, has_clock) in [("memory://named-near:1", false), ("memory://named-far:1", true)] {
-        let visitor = Application::new("visitor").registry(registry);
+        let visitor = Application::new("visitor").registry(registry).unwrap();
         let scale = visitor.consumer().refer::<ScaleClient>().await.unwrap();
         assert_eq!(scale.weigh("abc".into()).await.unwrap(), 3);
         let clock = visitor

@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use orana::registry::config_center::MemoryConfigCenter;
 use orana::{Application, Client, Provider, Reference, RegisterMode};
+use orana_discovery::config_center::MemoryConfigCenter;
 
 use crate::WAIT_LIMIT;
 
@@ -24,6 +24,7 @@ impl Greeter for Polite {
 fn application(registry: &str, mode: RegisterMode) -> Application {
     Application::new("modes")
         .registry(&format!("memory://{registry}"))
+        .unwrap()
         .register_mode(mode)
 }
 

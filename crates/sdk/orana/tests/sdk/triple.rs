@@ -5,10 +5,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
+use orana::provider::ProviderBuilder;
 use orana::tls::{
     CertificateRequest, ClientAuthentication, TlsClient, TlsClientFiles, TlsIdentity, TlsPolicy, create_certificates,
 };
-use orana::{Application, ErrorCode, ProviderBuilder, Result, Stream};
+use orana::{Application, ErrorCode, Result, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::WAIT_LIMIT;
@@ -51,7 +52,10 @@ impl Bank for SlowBank {
 }
 
 fn bank(registry: &str) -> (Application, ProviderBuilder, SlowBank) {
-    let (application, bank) = (Application::new("bank").registry(registry), SlowBank::default());
+    let (application, bank) = (
+        Application::new("bank").registry(registry).unwrap(),
+        SlowBank::default(),
+    );
     let provider = application
         .provider()
         .listen("tri://127.0.0.1:0")
@@ -93,7 +97,7 @@ async fn streams_cannot_be_registered_as_dubbo() {
         .start()
         .await
         .unwrap_err();
-    assert!(error.message().contains("listen on `tri://"), "{error}");
+    assert!(error.to_string().contains("listen on `tri://"), "{error}");
 }
 
 #[tokio::test]

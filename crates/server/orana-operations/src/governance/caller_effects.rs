@@ -1,6 +1,6 @@
 //! Collects the before-and-after table of a dry run.
 
-use orana::Explanation;
+use orana::explain::Explanation;
 use orana_api::rules::{CallSettings, CallerEffect, ShareEffect};
 
 const MAX_ROWS: usize = 50;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use orana::{Explanation, RegistrySnapshot};
+use orana::explain::{Explanation, RegistrySnapshot};
 use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnjudgedConsumers};
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use orana::Explanation;
+use orana::explain::Explanation;
 use orana_access::Caller;
 use orana_api::explain::{
     CallCandidate, CallExplanation, ExplainCall, NumberSetting, RoutingStage, SettingSource, TextSetting,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orana::RegistrySnapshot;
+use orana::explain::RegistrySnapshot;
 use orana_access::Frontend;
 use orana_catalog::{Service, Subscriber};
 use orana_core::{ServiceKey, ServiceUrl};

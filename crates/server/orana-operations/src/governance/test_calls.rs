@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana::{Application, json_text, json_value};
+use orana::{Application, json};
 use orana_access::Caller;
 use orana_api::services::ServiceMethod;
 use orana_api::test_calls::{CallMethod, CallOutcome};
@@ -110,7 +110,7 @@ impl Operations {
     pub async fn call_method(self: &Arc<Self>, caller: &Caller, request: CallMethod) -> OperationResult<CallOutcome> {
         let wanted = ServiceRef::new(&request.service, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
-        let arguments = json_value(&arguments_text(request.arguments.as_ref()), "java.lang.Object");
+        let arguments = json::to_value(&arguments_text(request.arguments.as_ref()), "java.lang.Object");
         let arguments = arguments.map_err(|error| {
             OperationError::invalid("arguments", message!("arguments-syntax", "{error}", error = error))
         })?;
@@ -169,7 +169,7 @@ impl Operations {
             .collect();
         let started = Instant::now();
         let call = reference.call_generic(&request.method, (!types.is_empty()).then_some(&types), &arguments);
-        let (returned, response) = orana::with_response_context(call).await;
+        let (returned, response) = orana::call::with_response_context(call).await;
         let attachments = response.attachments.iter().filter(|(name, _)| *name != "dubbo");
         let mut outcome = CallOutcome {
             result: Value::Null,
@@ -180,7 +180,7 @@ impl Operations {
                 .map(|(name, text)| (name.to_owned(), text.to_owned()))
                 .collect(),
         };
-        match returned.map(|value| json_text(&value, MAX_RESULT_BYTES)) {
+        match returned.map(|value| json::to_text(&value, MAX_RESULT_BYTES)) {
             Ok(Ok(text)) => outcome.result = serde_json::from_str(&text).unwrap_or(Value::String(text)),
             Ok(Err(error)) => outcome.error = Some(error.to_string()),
             Err(error) => outcome.error = Some(error.to_string()),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use orana::RegistrySnapshot;
+use orana::explain::RegistrySnapshot;
 use orana_core::percent;
 
 use super::routed_service::RoutedService;

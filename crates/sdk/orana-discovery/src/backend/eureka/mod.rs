@@ -70,6 +70,7 @@ use crate::snapshot::ServiceSnapshot;
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "eureka",
     connect,
+    check: |url| EurekaSettings::from_url(url).map(drop),
     description: BackendDescription {
         product: "Eureka servers of Spring Cloud and Netflix; the path of the URL is the part before `/apps`",
         port: Some(8761),

@@ -41,6 +41,7 @@ use crate::snapshot::ServiceSnapshot;
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "multicast",
     connect,
+    check: |url| MulticastSettings::from_url(url).map(drop),
     description: settings::DESCRIPTION,
 };
 

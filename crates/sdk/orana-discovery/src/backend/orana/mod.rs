@@ -36,9 +36,10 @@ use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
 /// The entry in the table of back-ends.
-pub(super) const ENTRY: BackendEntry = BackendEntry {
+pub(crate) const ENTRY: BackendEntry = BackendEntry {
     scheme: "orana",
     connect,
+    check: |url| settings::OranaSettings::from_url(url).map(drop),
     description: DESCRIPTION,
 };
 

@@ -64,6 +64,7 @@ use crate::snapshot::ServiceSnapshot;
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "redis",
     connect,
+    check: |url| RedisSettings::from_url(url).map(drop),
     description: DESCRIPTION,
 };
 

@@ -292,7 +292,7 @@ mod tests {
         read(&mut list, &keys[0], &[1, 3]);
         read(&mut list, &keys[1], &[2]);
         assert_eq!(list.next_expiry(), Some(100));
-        assert_eq!(list.expired_keys(100), []);
+        assert!(list.expired_keys(100).is_empty());
         assert_eq!(list.expired_keys(101), [Arc::clone(&keys[0])]);
         list.apply_reply(&keys[0], &hash(&[3]), 101, false).unwrap();
         assert_eq!(list.next_expiry(), Some(200));

@@ -40,6 +40,7 @@ use crate::snapshot::ServiceSnapshot;
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "dubbo",
     connect,
+    check: |url| SimpleSettings::from_url(url).map(drop),
     description: BackendDescription {
         product: "a registry that is a Dubbo service: `orana server --dubbo`, or any exporter of `RegistryService` for Dubbo 2.6 and 2.7",
         port: Some(9090),

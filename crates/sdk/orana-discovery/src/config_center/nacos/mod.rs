@@ -30,6 +30,7 @@ use crate::error::RegistryError;
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     scheme: "nacos",
     connect,
+    check: crate::backend::nacos::ENTRY.check,
     description: BackendDescription {
         parameters: &[
             parameter(

@@ -44,6 +44,7 @@ use crate::error::{RegistryError, RegistryErrorKind};
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     scheme: "zookeeper",
     connect,
+    check: crate::backend::zookeeper::ENTRY.check,
     description: BackendDescription {
         parameters: &[
             parameter("backup", "", "further servers of the ensemble: HOST:PORT,HOST:PORT"),

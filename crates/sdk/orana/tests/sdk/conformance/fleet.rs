@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use orana::registry::backend::{MemoryBackend, MemoryRegistry, RegistryBackend};
-use orana::registry::config_center::MemoryConfigCenter;
-use orana::{Application, Error, ErrorCode, Export, Provider, Reference, ServiceUrl, Value};
+use orana::{Application, Error, ErrorCode, Export, Provider, Reference, Value};
+use orana_core::ServiceUrl;
+use orana_discovery::backend::{MemoryBackend, MemoryRegistry, RegistryBackend};
+use orana_discovery::config_center::MemoryConfigCenter;
 
 /// Time limit for every step, long enough for a debug build on a busy machine.
 pub(crate) const STEP_TIMEOUT: Duration = crate::WAIT_LIMIT;
@@ -81,7 +82,10 @@ impl Fleet {
                 .fold(export.parameter("warmup", 1), |export, (key, value)| {
                     export.parameter(key, value)
                 });
-            let provider = Application::new("stock").registry(&fleet.registry_url).provider();
+            let provider = Application::new("stock")
+                .registry(&fleet.registry_url)
+                .unwrap()
+                .provider();
             let provider = provider.listen("127.0.0.1:0").export(export).start().await.unwrap();
             fleet.providers.push(provider);
         }
@@ -97,7 +101,7 @@ impl Fleet {
 
     /// The consuming application.
     pub(crate) fn shop(&self) -> Application {
-        Application::new("shop").registry(&self.registry_url)
+        Application::new("shop").registry(&self.registry_url).unwrap()
     }
 
     /// A reference with these parameters, by default without retries.

@@ -4,7 +4,8 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
-use orana::{Application, Client, Export, Reference, Value, with_response_context};
+use orana::call::with_response_context;
+use orana::{Application, Client, Export, Reference, Value};
 
 use super::fleet::{Fleet, STEP_TIMEOUT, becomes, find};
 
@@ -71,11 +72,11 @@ async fn consistent_hashing_of_an_object_ignores_the_other_arguments_and_is_expl
     let registry = "memory://hashed-objects";
     let mut providers = Vec::new();
     for _ in 0..4 {
-        let provider = Application::new("orders").registry(registry).provider();
+        let provider = Application::new("orders").registry(registry).unwrap().provider();
         let export = Export::from(OrdersService::new(Pages));
         providers.push(provider.listen("127.0.0.1:0").export(export).start().await.unwrap());
     }
-    let shop = Application::new("shop").registry(registry).consumer();
+    let shop = Application::new("shop").registry(registry).unwrap().consumer();
     let calls = shop
         .refer_to("org.example.Orders")
         .parameter("loadbalance", "consistenthash");

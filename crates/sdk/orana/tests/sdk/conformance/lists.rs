@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana::registry::backend::{ConnectionStatus, RegistryBackend, RegistryBackends, SnapshotReceiver, SnapshotSender};
-use orana::registry::{RegistryError, RegistryFactory, ServiceQuery, ServiceSnapshot};
-use orana::{Application, BoxFuture, Client, ErrorCode, Reference, ServiceUrl};
-use orana_core::Category;
+use orana::{Application, Client, ErrorCode, Reference};
+use orana_core::{BoxFuture, Category, ServiceUrl};
+use orana_discovery::backend::{ConnectionStatus, RegistryBackend, SnapshotReceiver, SnapshotSender};
+use orana_discovery::{RegistryError, ServiceQuery, ServiceSnapshot};
 use orana_routing::DirectoryState;
 use parking_lot::Mutex;
 
@@ -15,9 +15,10 @@ use super::fleet::{Fleet, STEP_TIMEOUT, StockClient, becomes, find};
 use super::network::{call, reference, urls};
 
 /// A registry that sends the snapshots of the test.
+#[derive(Clone)]
 struct Scripted {
     first: ServiceSnapshot,
-    feed: Mutex<Option<SnapshotSender>>,
+    feed: Arc<Mutex<Option<SnapshotSender>>>,
     link: tokio::sync::watch::Sender<ConnectionStatus>,
 }
 
@@ -84,23 +85,19 @@ async fn a_missing_list_keeps_the_providers_and_an_empty_list_removes_them() {
     let provided: Vec<ServiceUrl> = fleet.providers.iter().flat_map(urls_of).collect();
     let addresses: Vec<String> = provided.iter().map(|url| url.address()).collect();
     let (a, b) = (&*addresses[0], &*addresses[1]);
-    let scripted = Arc::new(Scripted {
+    let scripted = Scripted {
         first: snapshot()
             .with(Category::Providers, provided.clone())
             .with(Category::Configurators, Vec::new())
             .with(Category::Routers, Vec::new()),
-        feed: Mutex::default(),
+        feed: Arc::default(),
         link: tokio::sync::watch::Sender::new(ConnectionStatus::Connected { epoch: 1 }),
-    });
-    let backend = Arc::clone(&scripted);
-    let backends =
-        RegistryBackends::built_in().with(
-            "scripted",
-            move |_| Ok(Arc::clone(&backend) as Arc<dyn RegistryBackend>),
-        );
+    };
+    let backend = scripted.clone();
     let shop = Application::new("shop")
-        .with_registries(Arc::new(RegistryFactory::new(backends)))
-        .registry("scripted://here:1");
+        .registry_backend("scripted", move |_| Ok(backend.clone()))
+        .registry("scripted://here:1")
+        .unwrap();
     let stock = shop.consumer().refer::<StockClient>().retries(0).await.unwrap();
     let stock = stock.reference();
     callable(stock, &[a, b]).await;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana::{BoxFuture, Client, Error, ServiceUrl};
+use orana::{Client, Error};
+use orana_core::{BoxFuture, ServiceUrl};
 use orana_routing::filter::FilterContext;
 use orana_routing::telemetry::{Monitor, MonitorSink};
 use parking_lot::Mutex;

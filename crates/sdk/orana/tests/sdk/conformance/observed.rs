@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana::{BoxFuture, Client, Error, ErrorCode, Export, Filter};
+use orana::extension::Filter;
+use orana::{Client, Error, ErrorCode, Export};
 use orana_core::{Invocation, Invoker, RpcReply};
 use orana_routing::filter::FilterContext;
 use orana_routing::telemetry::{Metrics, TraceParent, TraceSettings};
@@ -87,15 +88,9 @@ async fn metrics_have_the_names_of_dubbo() {
 struct Passing(Arc<Mutex<Vec<TraceParent>>>);
 
 impl Filter for Passing {
-    fn invoke<'a>(
-        &'a self,
-        next: &'a dyn Invoker,
-        invocation: &'a Invocation,
-    ) -> BoxFuture<'a, Result<RpcReply, Error>> {
-        Box::pin(async move {
-            self.0.lock().extend(TraceParent::current());
-            next.invoke(invocation).await
-        })
+    async fn invoke(&self, next: &dyn Invoker, invocation: &Invocation) -> Result<RpcReply, Error> {
+        self.0.lock().extend(TraceParent::current());
+        next.invoke(invocation).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! Rules that a program sets, together with rules of operators.
 
-use orana::{Client, ErrorCode};
+use orana::Client;
+use orana::config::SetupErrorKind;
 
 use super::fleet::{Fleet, StockClient, becomes};
 
@@ -85,7 +86,7 @@ async fn an_invalid_rule_of_a_program_fails_its_reference() {
         (refer().tags("tags: [{ addresses: [a] }]\n"), "a tag needs a `name`"),
     ] {
         let Err(error) = refer.await else { panic!("{expected}") };
-        assert_eq!(error.code(), ErrorCode::Validation);
+        assert_eq!(error.kind(), SetupErrorKind::Invalid);
         assert!(error.to_string().contains(expected), "{error}");
     }
 }

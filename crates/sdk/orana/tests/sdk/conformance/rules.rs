@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use orana::registry::backend::MemoryRegistry;
-use orana::{Application, Client, ErrorCode, Export, Reference, ServiceUrl};
-use orana_core::Category;
+use orana::{Application, Client, ErrorCode, Export, Reference};
+use orana_core::{Category, ServiceUrl};
+use orana_discovery::backend::MemoryRegistry;
 
 use super::fleet::{Fleet, STEP_TIMEOUT, StockClient, StockService, becomes, find};
 
@@ -68,7 +68,10 @@ async fn documents_of_a_service_are_found_under_the_key_with_colons_only() {
     for region in ["east", "west"] {
         let export = Export::from(serve(region)).group("g").version("1.0.0");
         let export = export.parameter("region", region).parameter("warmup", 1);
-        let provider = Application::new("stock").registry(&fleet.registry_url).provider();
+        let provider = Application::new("stock")
+            .registry(&fleet.registry_url)
+            .unwrap()
+            .provider();
         providers.push(provider.listen("127.0.0.1:0").export(export).start().await.unwrap());
     }
     let refer = fleet.shop().consumer().refer::<StockClient>().retries(0);

@@ -1,0 +1,66 @@
+//! Checks the addresses of registries, configuration centres and metadata reports where they are given. No
+//! connection is opened.
+
+use orana_core::ServiceUrl;
+use orana_discovery::backend::RegistryBackends;
+use orana_discovery::config_center::{ConfigBackends, ConfigSettings};
+use orana_discovery::{RegistrySettings, discovery, multiple};
+use orana_routing::configurator::ServiceSide;
+
+use super::registry_error;
+use crate::config::{Configuration, NOT_AVAILABLE};
+use crate::register_mode;
+use crate::setup_error::{SetupError, SetupResult};
+
+/// Checks the text that a program gives as its registry. It can hold several addresses, or `N/A`.
+pub(super) fn check_registry_text(text: &str, backends: &RegistryBackends) -> SetupResult<()> {
+    for address in text.split([';', '|']).map(str::trim) {
+        if !address.eq_ignore_ascii_case(NOT_AVAILABLE) {
+            check_scheme(address, "registry")?;
+        }
+    }
+    for endpoint in Configuration::default().registries(&[text.to_owned()])? {
+        check_registry(&endpoint.url, backends)?;
+    }
+    Ok(())
+}
+
+pub(super) fn check_registry(address: &ServiceUrl, backends: &RegistryBackends) -> SetupResult<()> {
+    let check = || {
+        for url in multiple::expand(address)? {
+            backends.check(&url)?;
+            RegistrySettings::from_url(&url, None)?;
+            register_mode::addresses(&url, ServiceSide::Consumer)?;
+        }
+        Ok(())
+    };
+    check().map_err(|error| registry_error("registry", error))
+}
+
+pub(super) fn check_config_center(url: &ServiceUrl) -> SetupResult<()> {
+    let check = || {
+        ConfigBackends::built_in().check(url)?;
+        ConfigSettings::from_url(url).map(drop)
+    };
+    check().map_err(|error| registry_error("configuration centre", error))
+}
+
+pub(super) fn check_metadata_report(url: &ServiceUrl) -> SetupResult<()> {
+    discovery::check_metadata_report(url).map_err(|error| registry_error("metadata report", error))
+}
+
+/// Parses the address of `subject`. No error repeats the text, which can contain a password.
+pub(super) fn parse_address(text: &str, subject: &str) -> SetupResult<ServiceUrl> {
+    check_scheme(text, subject)?;
+    ServiceUrl::parse(text)
+        .map_err(|error| SetupError::invalid(format!("invalid address: {error}")).with_subject(subject))
+}
+
+/// Without a scheme, Dubbo would assume its own registry, which hardly anyone means.
+fn check_scheme(address: &str, subject: &str) -> SetupResult<()> {
+    if address.contains("://") {
+        return Ok(());
+    }
+    let message = "the address has no scheme; write it like `zookeeper://HOST:2181` or `nacos://HOST:8848`";
+    Err(SetupError::invalid(message).with_subject(subject))
+}
