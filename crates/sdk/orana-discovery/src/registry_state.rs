@@ -230,13 +230,11 @@ impl RegistryState {
 /// The category of a URL in a cache file. Rules of old releases have no parameter `category`, only a
 /// protocol.
 fn category_of(url: &ServiceUrl) -> Option<orana_core::Category> {
-    use orana_core::Category;
-    match url.protocol() {
-        _ if url.parameter("category").is_some() => url.category(),
-        Some("override" | "absent") => Some(Category::Configurators),
-        Some("route") => Some(Category::Routers),
-        _ => url.category(),
+    if url.parameter("category").is_some() {
+        return url.category();
     }
+    let of_rule = url.protocol().and_then(orana_core::Category::of_rule_protocol);
+    of_rule.or_else(|| url.category())
 }
 
 /// Applies `first` and all waiting snapshots. Returns `true` if subscribers must be notified.

@@ -37,11 +37,7 @@ impl DirectoryEntry<'_> {
     pub(crate) fn is_of_consumer(&self) -> bool {
         // Dubbo takes the category from the URL itself, whichever directory has it.
         let is_consumer = |url: ServiceUrl| {
-            url.category() == Some(Category::Consumers)
-                && !matches!(
-                    url.protocol(),
-                    None | Some("override" | "absent" | "route" | "condition" | "script")
-                )
+            url.category() == Some(Category::Consumers) && url.protocol().is_some() && !url.has_rule_protocol()
         };
         self.is_ephemeral
             && self.name.len() + self.data_bytes <= MAX_CONSUMER_ENTRY_BYTES

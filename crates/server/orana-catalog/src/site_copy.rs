@@ -18,16 +18,6 @@ use crate::{DEFAULT_CLUSTER, EntryRole, Health, Instance, Listing, Registration,
 const ZONE_KEY: &str = "zone";
 const MAX_NAMESPACE_BYTES: usize = 256;
 const MAX_HOST_BYTES: usize = 255;
-/// With these protocols, a URL changes or empties the list of a Dubbo consumer.
-const RULE_PROTOCOLS: [&str; 7] = [
-    "override",
-    "absent",
-    "route",
-    "condition",
-    "script",
-    "consumer",
-    "empty",
-];
 /// Below a root of Dubbo, these directories contain configurations.
 const CONFIG_DIRECTORIES: [&str; 3] = ["config", "mapping", "metadata"];
 
@@ -198,10 +188,10 @@ pub fn site_copy_name(site: &str, directory: &ServiceDirectory, name: &str) -> R
     Ok(copied)
 }
 
+/// With such a protocol, a URL changes or empties the list of a Dubbo consumer.
 fn is_rule_protocol(protocol: &str) -> bool {
-    RULE_PROTOCOLS
-        .iter()
-        .any(|rule| rule.eq_ignore_ascii_case(protocol.trim()))
+    let protocol = protocol.trim().to_ascii_lowercase();
+    orana_core::Category::of_rule_protocol(&protocol).is_some() || matches!(&*protocol, "consumer" | "empty")
 }
 
 /// The copy of an instance that `site` offers. `name` comes from [`site_copy_name`], and the directory has passed

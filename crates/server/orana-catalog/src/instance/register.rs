@@ -201,9 +201,7 @@ fn check_rights(
 
 /// Dubbo takes the category from the URL itself, whichever directory has it (`UrlUtils.isConfigurator`).
 fn is_rule(directory: &str, name: &str) -> bool {
-    let is_provider = |url: ServiceUrl| {
-        !matches!(url.protocol(), Some("override" | "route")) && url.category() == Some(Category::Providers)
-    };
+    let is_provider = |url: ServiceUrl| !url.has_rule_protocol() && url.category() == Some(Category::Providers);
     match tree::category_of_directory(directory) {
         Some(Category::Providers) => !ServiceUrl::from_node_name(name).is_ok_and(is_provider),
         Some(Category::Consumers) | None => false,

@@ -257,8 +257,7 @@ impl ProcessFacts {
     fn of_url(directory: Category, interface: &str, url: &ServiceUrl) -> ProcessFacts {
         let scheme = url.protocol().unwrap_or_default();
         // Dubbo takes the category from the URL itself, whichever directory has it (`UrlUtils.isConfigurator`).
-        let is_rule = matches!(scheme, "override" | "absent" | "route" | "condition" | "script")
-            || matches!(url.category(), Some(Category::Configurators | Category::Routers));
+        let is_rule = url.is_configurator() || url.is_router();
         let (role, misfiled) = match directory {
             Category::Providers | Category::Consumers if is_rule => (
                 EntryRole::Rule,

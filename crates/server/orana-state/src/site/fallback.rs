@@ -240,10 +240,7 @@ fn is_enabled_provider(name: &str) -> bool {
     let Ok(url) = ServiceUrl::from_node_name(name) else {
         return false;
     };
-    let is_rule = matches!(
-        url.protocol(),
-        Some("override" | "absent" | "route" | "condition" | "script" | "consumer")
-    );
+    let is_rule = url.has_rule_protocol() || url.protocol() == Some("consumer");
     let has_no_weight = url.number::<f64>("weight").is_some_and(|weight| weight <= 0.0);
     let is_disabled = match url.parameter("disabled") {
         Some(_) => url.flag_or("disabled", false),

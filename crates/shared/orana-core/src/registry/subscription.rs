@@ -62,15 +62,24 @@ impl ServiceUrl {
         self.parameter(key) == Some(ANY)
     }
 
-    /// Whether the URL is a configurator, which overrides parameters of other URLs
-    /// (`UrlUtils.isConfigurator`).
-    pub fn is_configurator(&self) -> bool {
-        self.protocol() == Some("override") || self.category() == Some(Category::Configurators)
+    /// Whether the protocol is one of a rule, whatever the category says.
+    pub fn has_rule_protocol(&self) -> bool {
+        self.protocol().and_then(Category::of_rule_protocol).is_some()
     }
 
-    /// Whether the URL is a routing rule (`UrlUtils.isRoute`).
+    /// Whether the URL is a configurator, which overrides parameters of other URLs.
+    pub fn is_configurator(&self) -> bool {
+        self.is_rule_of(Category::Configurators)
+    }
+
+    /// Whether the URL is a routing rule.
     pub fn is_router(&self) -> bool {
-        self.protocol() == Some("route") || self.category() == Some(Category::Routers)
+        self.is_rule_of(Category::Routers)
+    }
+
+    /// As in Dubbo, the protocol or the category is enough (`UrlUtils.isConfigurator`, `isRoute`).
+    fn is_rule_of(&self, category: Category) -> bool {
+        self.protocol().and_then(Category::of_rule_protocol) == Some(category) || self.category() == Some(category)
     }
 }
 
@@ -147,7 +156,11 @@ mod tests {
         assert_eq!(kinds("dubbo://h/i"), (false, false));
         assert_eq!(kinds("override://h/i"), (true, false));
         assert_eq!(kinds("absent://h/i?category=configurators"), (true, false));
-        assert_eq!(kinds("route://h/i"), (false, true));
+        assert_eq!(kinds("absent://h/i"), (true, false));
+        for protocol in ["route://h/i", "condition://h/i", "script://h/i"] {
+            assert_eq!(kinds(protocol), (false, true), "{protocol}");
+        }
+        assert_eq!(kinds("empty://h/i"), (false, false));
         assert_eq!(kinds("condition://h/i?category=routers"), (false, true));
         assert_eq!(kinds("consumer://h/i?category=consumers"), (false, false));
     }

@@ -44,7 +44,7 @@ pub fn parse_url_rule(url: &ServiceUrl) -> Result<UrlRule, RuleError> {
     if url.is_router() {
         return parse_router(url, location);
     }
-    if !url.is_configurator() && url.protocol() != Some("absent") {
+    if !url.is_configurator() {
         return Err(RuleError::new(location, "the url is not a rule"));
     }
     if !has_parameters(url) {

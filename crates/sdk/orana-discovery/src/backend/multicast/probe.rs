@@ -25,10 +25,7 @@ pub(super) struct ProbeTarget {
 impl ProbeTarget {
     /// The address to probe for `url`. `None` if the URL serves nothing or has `dynamic=false`.
     pub(super) fn from_url(url: &ServiceUrl) -> Option<ProbeTarget> {
-        let serves_nothing = matches!(
-            url.protocol(),
-            Some("consumer" | "route" | "condition" | "script" | "override" | "absent")
-        );
+        let serves_nothing = url.has_rule_protocol() || url.protocol() == Some("consumer");
         if serves_nothing || !url.flag_or("dynamic", true) {
             return None;
         }

@@ -100,12 +100,10 @@ fn node_label(request: &PageRequest, name: &str) -> Html {
         Some(port) => format!("{host}:{port}"),
         None => host.to_owned(),
     };
-    match url.protocol().unwrap_or_default() {
-        "override" | "absent" | "route" | "condition" | "script" => {
-            request.say("tree-rule-for").with("address", address).html()
-        }
-        protocol => Html::text(format_args!("{protocol}://{address}")),
+    if url.has_rule_protocol() {
+        return request.say("tree-rule-for").with("address", address).html();
     }
+    Html::text(format_args!("{}://{address}", url.protocol().unwrap_or_default()))
 }
 
 impl NodeTemplate<'_> {
