@@ -15,17 +15,18 @@ use crate::invocation::Invocation;
 pub enum RpcErrorCode {
     /// 0: any other error.
     Unknown,
-    /// 1: the provider was not reachable, or the connection broke before the response.
+    /// 1: the provider, or every registered provider, was not reachable, or the connection broke before the
+    /// response.
     Network,
     /// 2: there was no response in time.
     Timeout,
     /// 3: the service threw an exception, see [`RpcError::exception`].
     Business,
-    /// 4: the registry lists no provider.
+    /// 4: the registry lists no provider, or none whose registration can be read.
     Forbidden,
     /// 5: a value could not be encoded or decoded.
     Serialization,
-    /// 6: routing rules exclude all registered providers.
+    /// 6: rules or the settings of the consumer exclude all registered providers.
     NoInvokerAfterFilter,
     /// 7: a call limit is reached.
     LimitExceeded,

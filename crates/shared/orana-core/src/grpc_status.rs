@@ -55,13 +55,16 @@ impl GrpcStatus {
     /// The caller must authenticate.
     pub const UNAUTHENTICATED: GrpcStatus = GrpcStatus(16);
 
-    /// The status for the error of a provider (`TriRpcStatus.getStatus` in Java).
+    /// The status for the error of a provider (`TriRpcStatus.getStatus` in Java). Java has no status for
+    /// providers that are all excluded.
     pub(crate) fn of_error_code(code: RpcErrorCode) -> GrpcStatus {
         match code {
             RpcErrorCode::Timeout | RpcErrorCode::TimeoutTerminate => GrpcStatus::DEADLINE_EXCEEDED,
             RpcErrorCode::Forbidden => GrpcStatus::PERMISSION_DENIED,
             RpcErrorCode::Authorization => GrpcStatus::UNAUTHENTICATED,
-            RpcErrorCode::LimitExceeded | RpcErrorCode::Network => GrpcStatus::UNAVAILABLE,
+            RpcErrorCode::LimitExceeded | RpcErrorCode::Network | RpcErrorCode::NoInvokerAfterFilter => {
+                GrpcStatus::UNAVAILABLE
+            }
             RpcErrorCode::MethodNotFound => GrpcStatus::NOT_FOUND,
             RpcErrorCode::Serialization => GrpcStatus::INTERNAL,
             RpcErrorCode::Validation => GrpcStatus::INVALID_ARGUMENT,
