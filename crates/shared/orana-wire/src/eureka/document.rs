@@ -5,6 +5,8 @@
 
 use std::fmt::Write;
 
+use quick_xml::escape::partial_escape;
+
 use super::instance::{ActionType, DataCenter, InstanceInfo, InstancePort, InstanceStatus, LeaseInfo, MetadataEntries};
 
 /// The class of a private data centre. Java decoders load the class by name, so it must be this one.
@@ -369,18 +371,14 @@ fn push_json_text(out: &mut String, value: &str) {
 }
 
 fn push_xml_text(out: &mut String, value: &str) {
-    for c in value.chars() {
-        match c {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '\r' => out.push_str("&#xd;"),
-            // XML cannot contain them. One such value would hide all instances from its readers.
-            c if (c < ' ' && !matches!(c, '\t' | '\n')) || matches!(c, '\u{fffe}' | '\u{ffff}') => {
-                out.push(char::REPLACEMENT_CHARACTER);
-            }
-            c => out.push(c),
-        }
+    // XML cannot contain them. One such value would hide all instances from its readers.
+    let is_forbidden = |c: char| (c < ' ' && !matches!(c, '\t' | '\n')) || matches!(c, '\u{fffe}' | '\u{ffff}');
+    let escaped = partial_escape(value);
+    if value.contains(is_forbidden) {
+        // A carriage return is escaped, and has the spelling of Java's codec.
+        out.push_str(&escaped.replace("&#13;", "&#xd;").replace(is_forbidden, "\u{fffd}"));
+    } else {
+        out.push_str(&escaped);
     }
 }
 
@@ -446,6 +444,13 @@ mod tests {
             prop_assert!(!name.contains(['<', '>', '&', ' ', '/', '"', '=']), "{name}");
             prop_assert_eq!(decode_element_name(&name), key.replace('\0', ""));
         }
+    }
+
+    #[test]
+    fn a_text_is_escaped_and_loses_what_xml_cannot_contain() {
+        let mut text = String::new();
+        push_xml_text(&mut text, "<a> \"&#13;'\t\r\n\0\u{ffff}");
+        assert_eq!(text, "&lt;a&gt; \"&amp;#13;'\t&#xd;\n\u{fffd}\u{fffd}");
     }
 
     #[test]

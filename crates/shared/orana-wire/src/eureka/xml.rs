@@ -3,6 +3,9 @@
 //!
 //! Document types and entities of their own are refused.
 
+use quick_xml::escape::resolve_xml_entity;
+use quick_xml::events::{BytesRef, BytesStart, Event};
+use quick_xml::{Reader, XmlVersion};
 use serde_json::{Map, Value};
 
 use super::document::decode_element_name;
@@ -10,7 +13,7 @@ use super::document::decode_element_name;
 /// The documents of Eureka have five levels.
 const MAX_DEPTH: usize = 16;
 
-/// Why a document is not valid XML.
+/// Why a document is not valid XML. The error does not quote the document, whose names can have any length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum XmlError {
     #[error("the document ends too early")]
@@ -23,159 +26,95 @@ pub(super) enum XmlError {
     DocumentType,
 }
 
+/// An element whose end has not been read yet.
+struct OpenElement {
+    name: String,
+    /// Its attributes and children.
+    fields: Map<String, Value>,
+    text: String,
+    has_children: bool,
+}
+
+impl From<quick_xml::Error> for XmlError {
+    fn from(_: quick_xml::Error) -> XmlError {
+        XmlError::Syntax
+    }
+}
+
 /// Reads a document. Returns the name of its root and the value of the root.
 pub(super) fn read_document(text: &str) -> Result<(String, Value), XmlError> {
-    let mut reader = XmlReader {
-        rest: text.trim_start_matches('\u{feff}'),
-    };
-    reader.skip_prolog()?;
-    reader.read_element(0)
-}
-
-struct XmlReader<'a> {
-    rest: &'a str,
-}
-
-impl<'a> XmlReader<'a> {
-    fn accept(&mut self, start: &str) -> bool {
-        let rest = self.rest.strip_prefix(start);
-        self.rest = rest.unwrap_or(self.rest);
-        rest.is_some()
-    }
-
-    fn skip_space(&mut self) {
-        self.rest = self.rest.trim_ascii_start();
-    }
-
-    /// Returns the text before `end`, and continues after it.
-    fn read_until(&mut self, end: &str) -> Result<&'a str, XmlError> {
-        let (text, rest) = self.rest.split_once(end).ok_or(XmlError::Incomplete)?;
-        self.rest = rest;
-        Ok(text)
-    }
-
-    fn read_name(&mut self) -> Result<&'a str, XmlError> {
-        let ends_name = |c: char| c.is_ascii_whitespace() || matches!(c, '/' | '>' | '=' | '<' | '"' | '\'' | '&');
-        let end = self.rest.find(ends_name).ok_or(XmlError::Incomplete)?;
-        let (name, rest) = self.rest.split_at(end);
-        self.rest = rest;
-        match name {
-            "" => Err(XmlError::Syntax),
-            name => Ok(name),
-        }
-    }
-
-    /// Skips a comment or a processing instruction.
-    fn skip_markup(&mut self) -> Result<bool, XmlError> {
-        if self.accept("<!--") {
-            return self.read_until("-->").map(|_| true);
-        }
-        if self.accept("<?") {
-            return self.read_until("?>").map(|_| true);
-        }
-        Ok(false)
-    }
-
-    fn skip_prolog(&mut self) -> Result<(), XmlError> {
-        self.skip_space();
-        while self.skip_markup()? {
-            self.skip_space();
-        }
-        match self.rest.starts_with("<!") {
-            true => Err(XmlError::DocumentType),
-            false => Ok(()),
-        }
-    }
-
-    fn read_element(&mut self, depth: usize) -> Result<(String, Value), XmlError> {
-        if depth > MAX_DEPTH {
-            return Err(XmlError::Depth);
-        }
-        if !self.accept("<") {
-            return Err(if self.rest.is_empty() {
-                XmlError::Incomplete
-            } else {
-                XmlError::Syntax
-            });
-        }
-        let name = self.read_name()?;
-        let mut fields = Map::new();
-        loop {
-            self.skip_space();
-            if self.accept("/>") {
-                return Ok((decode_element_name(name), element_value(fields, String::new(), false)));
-            }
-            if self.accept(">") {
-                break;
-            }
-            let attribute = self.read_name()?;
-            self.skip_space();
-            if !self.accept("=") {
-                return Err(XmlError::Syntax);
-            }
-            self.skip_space();
-            let quote = ["\"", "'"].into_iter().find(|quote| self.accept(quote));
-            let mut value = String::new();
-            unescape(self.read_until(quote.ok_or(XmlError::Syntax)?)?, &mut value)?;
-            fields.insert(format!("@{attribute}"), value.into());
-        }
-        let (mut text, mut has_children) = (String::new(), false);
-        loop {
-            let start = self.rest.find('<').ok_or(XmlError::Incomplete)?;
-            let (plain, rest) = self.rest.split_at(start);
-            self.rest = rest;
-            unescape(plain, &mut text)?;
-            if self.accept("</") {
-                let end = self.read_until(">")?;
-                return match end.trim_ascii_end() == name {
-                    true => Ok((decode_element_name(name), element_value(fields, text, has_children))),
-                    false => Err(XmlError::Syntax),
+    let mut reader = Reader::from_str(text.trim_start_matches('\u{feff}'));
+    reader.config_mut().expand_empty_elements = true;
+    let mut open: Vec<OpenElement> = Vec::new();
+    loop {
+        match reader.read_event()? {
+            Event::Start(_) if open.len() > MAX_DEPTH => return Err(XmlError::Depth),
+            Event::Start(start) => open.push(OpenElement::new(&start)?),
+            Event::End(_) => {
+                let (name, value) = open.pop().ok_or(XmlError::Syntax)?.close();
+                let Some(parent) = open.last_mut() else {
+                    return Ok((name, value));
                 };
+                parent.fields.insert(name, value);
+                parent.has_children = true;
             }
-            if self.accept("<![CDATA[") {
-                text.push_str(self.read_until("]]>")?);
-            } else if !self.skip_markup()? {
-                let (child, value) = self.read_element(depth + 1)?;
-                fields.insert(child, value);
-                has_children = true;
-            }
+            Event::Text(text) if open.is_empty() && text.trim_ascii().is_empty() => {}
+            Event::Text(text) => current_text(&mut open)?.push_str(&text.xml10_content()),
+            Event::CData(text) => current_text(&mut open)?.push_str(&text.xml10_content()),
+            Event::GeneralRef(reference) => push_reference(current_text(&mut open)?, &reference)?,
+            Event::DocType(_) => return Err(XmlError::DocumentType),
+            Event::Eof => return Err(XmlError::Incomplete),
+            // The reader reports an empty element as a start and an end.
+            Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {}
         }
     }
 }
 
-fn element_value(mut fields: Map<String, Value>, text: String, has_children: bool) -> Value {
-    if fields.is_empty() {
-        return text.into();
-    }
-    // Between children, there is only indentation.
-    if !has_children && !text.trim_ascii().is_empty() {
-        fields.insert("$".to_owned(), text.into());
-    }
-    fields.into()
+/// The text of the innermost element. A document has no text before its root.
+fn current_text(open: &mut [OpenElement]) -> Result<&mut String, XmlError> {
+    open.last_mut().map(|element| &mut element.text).ok_or(XmlError::Syntax)
 }
 
-fn unescape(text: &str, out: &mut String) -> Result<(), XmlError> {
-    let mut rest = text;
-    while let Some((plain, escaped)) = rest.split_once('&') {
-        out.push_str(plain);
-        let (entity, after) = escaped.split_once(';').ok_or(XmlError::Syntax)?;
-        let number = |digits: &str| match digits.strip_prefix('x') {
-            Some(digits) => u32::from_str_radix(digits, 16).ok(),
-            None => digits.parse().ok(),
-        };
-        let character = match entity {
-            "lt" => Some('<'),
-            "gt" => Some('>'),
-            "amp" => Some('&'),
-            "quot" => Some('"'),
-            "apos" => Some('\''),
-            entity => entity.strip_prefix('#').and_then(number).and_then(char::from_u32),
-        };
-        out.push(character.ok_or(XmlError::Syntax)?);
-        rest = after;
+/// Accepts the number of a character, and the five entities of XML itself.
+fn push_reference(text: &mut String, reference: &BytesRef<'_>) -> Result<(), XmlError> {
+    match reference.resolve_char_ref()? {
+        Some(character) => text.push(character),
+        None => text.push_str(resolve_xml_entity(reference).ok_or(XmlError::Syntax)?),
     }
-    out.push_str(rest);
     Ok(())
+}
+
+impl OpenElement {
+    fn new(start: &BytesStart<'_>) -> Result<OpenElement, XmlError> {
+        let name = start.name().into_inner();
+        if name.is_empty() {
+            return Err(XmlError::Syntax);
+        }
+        let mut fields = Map::new();
+        for attribute in start.attributes().with_checks(false) {
+            let attribute = attribute.map_err(|_| XmlError::Syntax)?;
+            let value = attribute.normalized_value(XmlVersion::Implicit1_0)?;
+            fields.insert(format!("@{}", attribute.key.into_inner()), value.into());
+        }
+        Ok(OpenElement {
+            name: decode_element_name(name),
+            fields,
+            text: String::new(),
+            has_children: false,
+        })
+    }
+
+    /// Returns its name and its value.
+    fn close(mut self) -> (String, Value) {
+        if self.fields.is_empty() {
+            return (self.name, self.text.into());
+        }
+        // Between children, there is only indentation.
+        if !self.has_children && !self.text.trim_ascii().is_empty() {
+            self.fields.insert("$".to_owned(), self.text.into());
+        }
+        (self.name, self.fields.into())
+    }
 }
 
 #[cfg(test)]
@@ -204,6 +143,9 @@ mod tests {
             ("<a></b>", XmlError::Syntax),
             ("<a b></a>", XmlError::Syntax),
             ("<a>&x;</a>", XmlError::Syntax),
+            ("<a b='&x;'/>", XmlError::Syntax),
+            ("<></>", XmlError::Syntax),
+            ("<a><!DOCTYPE a></a>", XmlError::DocumentType),
             ("<!DOCTYPE a [<!ENTITY x \"y\">]><a>&x;</a>", XmlError::DocumentType),
         ] {
             assert_eq!(read_document(text), Err(error), "{text}");
