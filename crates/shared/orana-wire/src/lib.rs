@@ -11,6 +11,8 @@ pub mod dubbo;
 #[cfg(feature = "eureka")]
 pub mod eureka;
 pub mod hessian;
+// Some readers serve only Eureka, others only Nacos.
+#[cfg_attr(not(all(feature = "eureka", feature = "nacos")), allow(dead_code))]
 mod lenient_json;
 pub mod multicast;
 #[cfg(feature = "nacos")]

@@ -25,8 +25,10 @@ pub(crate) mod server_address;
 mod simple;
 mod snapshot_channel;
 mod table;
-#[cfg(any(feature = "orana", feature = "zookeeper"))]
+#[cfg(any(feature = "eureka", feature = "nacos", feature = "orana", feature = "zookeeper"))]
 pub(crate) mod tls;
+#[cfg(any(feature = "eureka", feature = "nacos"))]
+mod tls_advice;
 #[cfg(any(feature = "nacos", feature = "orana", feature = "redis", feature = "zookeeper"))]
 mod watch_list;
 #[cfg(feature = "zookeeper")]

@@ -152,7 +152,7 @@ pub fn excerpt(body: &[u8]) -> String {
 }
 
 /// The innermost source of an error. The outer ones only name layers of the library.
-pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
+pub fn root_cause(error: &(dyn Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |&error| error.source());
     causes.last().unwrap_or(error).to_string()
 }

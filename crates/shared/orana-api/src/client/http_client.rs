@@ -6,8 +6,10 @@
 use std::error::Error;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use http::{Request, Response};
+use http::{HeaderValue, Request, Response};
 use orana_tls::TlsClient;
 
 use super::body::ResponseBody;
@@ -80,7 +82,16 @@ impl HttpClient {
     /// Creates a client. The first request opens a connection.
     pub fn new(settings: HttpSettings) -> HttpClient {
         HttpClient {
-            client: build(&settings),
+            client: build(reqwest::Client::builder().no_gzip(), &settings),
+            settings,
+        }
+    }
+
+    /// Creates a client that asks for responses in gzip. The limit of size applies after decompression.
+    #[cfg(feature = "gzip")]
+    pub fn with_gzip(settings: HttpSettings) -> HttpClient {
+        HttpClient {
+            client: build(reqwest::Client::builder().gzip(true), &settings),
             settings,
         }
     }
@@ -127,22 +138,30 @@ impl HttpClient {
     }
 }
 
+/// The value of the header `Authorization` for a user and a password. `Debug` does not show it.
+#[allow(clippy::expect_used, reason = "no input can cause the failure")]
+pub fn basic_authorization(user: &str, password: &str) -> HeaderValue {
+    let text = format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}")));
+    let mut value = HeaderValue::try_from(text).expect("a header accepts all characters of Base64");
+    value.set_sensitive(true);
+    value
+}
+
 fn was_never_sent(error: &reqwest::Error) -> bool {
     let mut causes = std::iter::successors(error.source(), |&error| error.source());
     causes.any(|cause| cause.downcast_ref().is_some_and(hyper::Error::is_canceled))
 }
 
-fn build(settings: &HttpSettings) -> Result<reqwest::Client, HttpError> {
+fn build(builder: reqwest::ClientBuilder, settings: &HttpSettings) -> Result<reqwest::Client, HttpError> {
     let tls = match &settings.tls {
         Some(tls) => tls.clone(),
         None => TlsClient::without_authorities().map_err(|error| HttpError::Invalid(error.to_string()))?,
     };
-    let builder = reqwest::Client::builder()
+    let builder = builder
         .tls_backend_preconfigured(tls.to_config())
         .user_agent(USER_AGENT)
         .redirect(reqwest::redirect::Policy::none())
         .no_proxy()
-        .no_gzip()
         .connect_timeout(settings.connect_timeout);
     let builder = match settings.connections {
         ConnectionMode::OnePerRequest => builder.http1_only().pool_max_idle_per_host(0),

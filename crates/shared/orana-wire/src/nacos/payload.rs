@@ -75,6 +75,11 @@ impl Payload {
         prost::Message::encode_to_vec(self)
     }
 
+    /// The size of the encoded message in bytes.
+    pub fn encoded_size(&self) -> usize {
+        prost::Message::encoded_len(self)
+    }
+
     /// The type name; empty if it is missing.
     pub fn kind(&self) -> &str {
         self.metadata

@@ -31,7 +31,7 @@ pub(super) struct EurekaApi {
 impl EurekaApi {
     pub(super) fn new(settings: Arc<EurekaSettings>) -> EurekaApi {
         EurekaApi {
-            http: EurekaHttpClient::new(&settings),
+            http: EurekaHttpClient::new(Arc::clone(&settings)),
             selector: Mutex::new(ServerSelector::new(settings.servers.len())),
             settings,
         }

@@ -1,23 +1,26 @@
-//! The HTTP requests to one Eureka server: headers, compression, and why a request failed.
+//! The HTTP requests to one Eureka server: headers, TLS, and why a request failed.
 
-use std::io::Read;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use flate2::read::GzDecoder;
-use http::header::{ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use http::{Method, Request, Response, StatusCode};
 use orana_api::client::{HttpClient, HttpError, HttpSettings, excerpt};
+use orana_tls::TlsClient;
+use parking_lot::Mutex;
 
 use super::settings::EurekaSettings;
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls_advice::{demands_tls, with_tls_advice};
 use crate::error::RegistryErrorKind;
 
 /// Sends requests with the headers of Eureka.
 pub(super) struct EurekaHttpClient {
-    client: HttpClient,
-    authorization: Option<String>,
-    max_response_bytes: usize,
+    settings: Arc<EurekaSettings>,
+    /// `None` before the first request, and after a failed connection with TLS: the next request reads the
+    /// certificates again, which may have been renewed.
+    client: Mutex<Option<HttpClient>>,
 }
 
 /// Why there is no usable response.
@@ -83,11 +86,10 @@ impl From<HttpError> for EurekaFailure {
 }
 
 impl EurekaHttpClient {
-    pub(super) fn new(settings: &EurekaSettings) -> EurekaHttpClient {
+    pub(super) fn new(settings: Arc<EurekaSettings>) -> EurekaHttpClient {
         EurekaHttpClient {
-            client: HttpClient::new(HttpSettings::new(settings.server_timeout, settings.max_response_bytes)),
-            authorization: settings.authorization.clone(),
-            max_response_bytes: settings.max_response_bytes,
+            settings,
+            client: Mutex::default(),
         }
     }
 
@@ -99,14 +101,14 @@ impl EurekaHttpClient {
         path: &str,
         body: Option<Bytes>,
     ) -> Result<Response<Bytes>, EurekaFailure> {
+        let scheme = if self.settings.tls.is_some() { "https" } else { "http" };
         let mut builder = Request::builder()
             .method(method)
-            .uri(format!("http://{server}{path}"))
+            .uri(format!("{scheme}://{server}{path}"))
             .header(ACCEPT, "application/json")
-            .header(ACCEPT_ENCODING, "gzip")
             // Eureka's rate limiter exempts clients with this name.
             .header("DiscoveryIdentity-Name", "DefaultClient");
-        if let Some(authorization) = &self.authorization {
+        if let Some(authorization) = &self.settings.authorization {
             builder = builder.header(AUTHORIZATION, authorization);
         }
         if body.is_some() {
@@ -117,35 +119,44 @@ impl EurekaHttpClient {
             let reason = format!("cannot build the request: {error}");
             EurekaFailure::new(RegistryErrorKind::Invalid, reason)
         })?;
-        let (head, body) = self.client.send(request).await?.into_parts();
-        let encoding = head
-            .headers
-            .get(CONTENT_ENCODING)
-            .map_or(&b""[..], |value| value.as_bytes());
-        let body = match encoding {
-            b"" | b"identity" => body,
-            b"gzip" | b"x-gzip" => self.decompress(&body)?,
-            other => {
-                let reason = format!("unexpected content encoding `{}`", String::from_utf8_lossy(other));
-                return Err(EurekaFailure::new(RegistryErrorKind::Failed, reason));
+        let client = self.client()?;
+        let response = client.send(request).await.map_err(|error| self.failure(error))?;
+        if let Some(reason) = demands_tls(&response) {
+            return Err(EurekaFailure::new(RegistryErrorKind::Unreachable, reason));
+        }
+        // The client removes this header from a response that it has decompressed.
+        match response.headers().get(CONTENT_ENCODING) {
+            Some(encoding) if encoding != "identity" => {
+                let reason = format!("unexpected content encoding `{}`", excerpt(encoding.as_bytes()));
+                Err(EurekaFailure::new(RegistryErrorKind::Failed, reason))
             }
-        };
-        Ok(Response::from_parts(head, body))
+            _ => Ok(response),
+        }
     }
 
-    fn decompress(&self, compressed: &[u8]) -> Result<Bytes, EurekaFailure> {
-        let mut body = Vec::new();
-        let bound = u64::try_from(self.max_response_bytes).unwrap_or(u64::MAX);
-        let read = GzDecoder::new(compressed)
-            .take(bound.saturating_add(1))
-            .read_to_end(&mut body);
-        read.map_err(|error| {
-            let reason = format!("cannot decompress the response: {error}");
-            EurekaFailure::new(RegistryErrorKind::Failed, reason)
-        })?;
-        if body.len() > self.max_response_bytes {
-            return Err(HttpError::TooLong(self.max_response_bytes).into());
+    fn client(&self) -> Result<HttpClient, EurekaFailure> {
+        let mut current = self.client.lock();
+        if let Some(client) = &*current {
+            return Ok(client.clone());
         }
-        Ok(body.into())
+        let tls = self.settings.tls.as_ref().map(TlsClient::load).transpose();
+        let tls = tls.map_err(|error| EurekaFailure::new(RegistryErrorKind::Unreachable, error.to_string()))?;
+        let client = HttpClient::with_gzip(HttpSettings {
+            tls,
+            ..HttpSettings::new(self.settings.server_timeout, self.settings.max_response_bytes)
+        });
+        Ok(current.insert(client).clone())
+    }
+
+    /// Describes a failed request, and drops a client whose certificates may be the cause.
+    fn failure(&self, error: HttpError) -> EurekaFailure {
+        let mut failure = EurekaFailure::from(error);
+        if failure.kind == RegistryErrorKind::Unreachable {
+            failure.reason = with_tls_advice(&failure.reason, self.settings.tls.as_ref());
+            if self.settings.tls.is_some() {
+                *self.client.lock() = None;
+            }
+        }
+        failure
     }
 }

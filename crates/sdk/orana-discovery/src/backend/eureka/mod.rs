@@ -61,6 +61,7 @@ pub(crate) use self::plain_instances::EurekaInstances;
 use self::registrar::EurekaChange;
 use self::settings::EurekaSettings;
 use super::reconnect_loop::SessionHandle;
+use super::tls::TLS_PARAMETERS;
 use super::{BackendDescription, BackendEntry, ConnectionStatus, RegistryBackend, SnapshotReceiver, parameter};
 use crate::error::RegistryError;
 use crate::query::ServiceQuery;
@@ -100,7 +101,10 @@ pub(super) const ENTRY: BackendEntry = BackendEntry {
                 "30000 ms",
                 "interval between two reads of the registry",
             ),
-            parameter("ssl", "false", "TLS; not supported yet, `true` is rejected"),
+            TLS_PARAMETERS[0],
+            TLS_PARAMETERS[1],
+            TLS_PARAMETERS[2],
+            TLS_PARAMETERS[3],
             parameter("username", "", "for HTTP basic authentication"),
             parameter(
                 "zone",

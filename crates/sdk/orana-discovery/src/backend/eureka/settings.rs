@@ -4,12 +4,14 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use http::HeaderValue;
+use orana_api::client::basic_authorization;
 use orana_core::ServiceUrl;
+use orana_tls::TlsClientFiles;
 
 use crate::backend::parameter_reader::ParameterReader;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls::parse_tls;
 use crate::error::{RegistryError, RegistryErrorKind};
 use crate::settings::credentials;
 
@@ -29,7 +31,9 @@ pub(super) struct EurekaSettings {
     /// The path before `/apps`: empty, or with a leading and without a trailing slash.
     pub(super) context_path: String,
     /// The value of the `Authorization` header.
-    pub(super) authorization: Option<String>,
+    pub(super) authorization: Option<HeaderValue>,
+    /// The files for TLS; `None` for plain text.
+    pub(super) tls: Option<TlsClientFiles>,
     /// The application name for all services. `None`: each service has its own.
     application: Option<String>,
     /// The zone of the registered instances.
@@ -50,24 +54,24 @@ impl EurekaSettings {
     /// Parses the URL of a registry.
     ///
     /// # Errors
-    /// [`RegistryErrorKind::Invalid`] with the name of the invalid parameter,
-    /// [`RegistryErrorKind::Unsupported`] for TLS.
+    /// [`RegistryErrorKind::Invalid`] with the name of the invalid parameter.
     pub(super) fn from_url(url: &ServiceUrl) -> Result<EurekaSettings, RegistryError> {
         let backup = url.parameter("backup").unwrap_or_default();
-        if backup.contains("https://") || url.flag_or("ssl", false) {
-            let what = "TLS is not supported for Eureka yet; use an address with plain HTTP";
-            return Err(RegistryError::new(RegistryErrorKind::Unsupported, url.address(), what));
-        }
         let parameters = ParameterReader::new(url, super::ENTRY.description, backup)?;
         let invalid = |message: String| parameters.invalid(message);
+        // An ignored `ssl=true` would send the password in plain text.
+        if url.flag_or("ssl", false) {
+            return Err(parameters.invalid("unknown parameter `ssl`; use `ssl-enabled=true`"));
+        }
         let (own_zone, zones) = (parameters.get("zone"), parameters.get("availability-zones"));
         let servers = order_by_zone(parameters.servers.clone(), own_zone, zones).map_err(invalid)?;
         let (user, password) = credentials(url);
-        let credentials = (!user.is_empty() || !password.is_empty()).then(|| format!("{user}:{password}"));
+        let has_credentials = !user.is_empty() || !password.is_empty();
         Ok(EurekaSettings {
             servers,
             context_path: parse_context_path(url).map_err(invalid)?,
-            authorization: credentials.map(|text| format!("Basic {}", STANDARD.encode(text))),
+            authorization: has_credentials.then(|| basic_authorization(&user, &password)),
+            tls: parse_tls(&parameters)?,
             application: parameters.get("application").map(str::to_owned),
             zone: own_zone.map(str::to_owned),
             renewal_interval: parameters.duration("lease-renewal-interval")?,
@@ -208,7 +212,7 @@ mod tests {
     fn debug_output_hides_the_credentials() {
         for text in ["eureka://ann:secret@a", "eureka://a?username=ann&password=secret"] {
             let with = read(text).unwrap();
-            assert_eq!(with.authorization.as_deref(), Some("Basic YW5uOnNlY3JldA=="));
+            assert_eq!(with.authorization.as_ref().unwrap(), "Basic YW5uOnNlY3JldA==");
             let shown = format!("{with:?}");
             assert!(!shown.contains("secret") && !shown.contains("YW5u"), "{shown}");
         }
@@ -228,7 +232,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_invalid_parameter() {
-        use RegistryErrorKind::{Invalid, Unsupported};
+        use RegistryErrorKind::Invalid;
         for (text, kind, part) in [
             (
                 "eureka://a?registry-fetch-interval=soon",
@@ -247,8 +251,9 @@ mod tests {
                 "1 zones for 2 servers",
             ),
             ("eureka://a?context-path=a?b", Invalid, "a?b"),
-            ("eureka://a?ssl=true", Unsupported, "TLS"),
-            ("eureka://a?backup=https://b", Unsupported, "TLS"),
+            ("eureka://a?ssl=true", Invalid, "`ssl-enabled=true`"),
+            ("eureka://a?ssl-ca=ca.pem", Invalid, "`ssl-enabled=true`"),
+            ("eureka://a?backup=https://b", Invalid, "https://b"),
             ("eureka://a?backup=b:none", Invalid, "b:none"),
         ] {
             let error = read(text).unwrap_err();

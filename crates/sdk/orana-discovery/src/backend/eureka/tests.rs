@@ -150,9 +150,9 @@ async fn invalid_responses_fail_with_server_and_reason() {
         ),
         (
             "packed wrongly",
-            reply("200 OK", "Content-Encoding: gzip\r\n", b"no"),
+            reply("200 OK", "Content-Encoding: gzip\r\n", b"this is plain text"),
             RegistryErrorKind::Unreachable,
-            "decompress",
+            "gzip",
         ),
         (
             "another encoding",

@@ -54,7 +54,7 @@ impl AccessToken {
         let fields = [("username", &**user), ("password", &**password)];
         let mut unknown = String::new();
         for path in LOGIN_PATHS {
-            let answer = form_request::send(server, Method::POST, &settings.http_path(path), &fields)
+            let answer = form_request::send(settings, server, Method::POST, path, &fields)
                 .await
                 .map_err(|why| SessionError::Unreachable(format!("login over HTTP failed at {server}: {why}")))?;
             match answer.status().as_u16() {

@@ -15,11 +15,12 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::access_token::{self, AccessToken};
 use super::error::NacosRequestError;
 use super::form_request;
-use super::grpc_call::GrpcCall;
 use super::grpc_client::NacosGrpcClient;
+use super::grpc_stream::GrpcStream;
 use super::settings::NacosSettings;
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls_advice::with_advice_after_close;
 
 /// Interval and timeout of the health checks.
 const HEALTH_CHECK: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(3));
@@ -42,7 +43,7 @@ const REDIRECT_DELAY: Duration = Duration::from_millis(100);
 pub(crate) struct NacosConnection {
     /// Sends requests on this connection.
     pub(crate) client: NacosGrpcClient,
-    stream: GrpcCall,
+    stream: GrpcStream,
     /// Health checks and logins. Returns when the connection is lost.
     upkeep: BoxFuture<'static, NacosSessionEnd>,
     /// If set, `upkeep` only waits for [`REDIRECT_DELAY`].
@@ -84,13 +85,16 @@ impl NacosConnection {
         {
             Ok(check) => check,
             Err(failure) => {
-                let why = format!("{server} does not respond over gRPC: {}", failure);
+                let cause = match failure {
+                    NacosRequestError::Lost(cause) => with_advice_after_close(&cause, settings.tls.as_ref()),
+                    other => other.to_string(),
+                };
+                let why = format!("{server} does not respond over gRPC: {cause}");
                 return Err(diagnose(settings, server, why).await);
             }
         };
         tracing::debug!(%server, connection = check.connection_id, "connected");
-        let stream = client.open_stream().await;
-        let stream = stream.map_err(|failure| SessionError::Unreachable(failure.to_string()))?;
+        let stream = client.open_stream();
         let mut connection = NacosConnection {
             upkeep: Box::pin(maintain(client.clone(), renewal)),
             client,
@@ -113,7 +117,7 @@ impl NacosConnection {
         let body = serde_json::to_vec(&setup).map_err(|error| unreachable(error.to_string()))?;
         let payload = Payload::new(ConnectionSetupRequest::KIND, body, self.client.token.headers());
         self.stream
-            .send(&payload)
+            .send(payload)
             .map_err(|error| unreachable(error.to_string()))?;
         let client = self.client.clone();
         let mut known = std::pin::pin!(wait_registered(client));
@@ -188,7 +192,7 @@ impl NacosConnection {
         };
         // If the server does not read the acknowledgements, the connection is unusable.
         if let Some(answer) = acknowledge(payload.kind(), &pushed.request_id) {
-            self.stream.send(&answer).map_err(lost)?;
+            self.stream.send(answer).map_err(lost)?;
         }
         match pushed.push {
             ServerPush::Reset { server } => {
@@ -266,8 +270,7 @@ async fn wait_registered(client: NacosGrpcClient) -> Result<(), NacosRequestErro
 
 /// Asks the server over HTTP why gRPC does not work.
 async fn diagnose(settings: &NacosSettings, server: &ServerAddress, why: String) -> SessionError {
-    let path = settings.http_path("v1/console/server/state");
-    let Ok(answer) = form_request::send(server, Method::GET, &path, &[]).await else {
+    let Ok(answer) = form_request::send(settings, server, Method::GET, "v1/console/server/state", &[]).await else {
         return SessionError::Unreachable(why);
     };
     match server_version(answer.body()) {

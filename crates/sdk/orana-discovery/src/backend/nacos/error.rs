@@ -1,9 +1,12 @@
 //! The errors of Nacos requests, and their mapping to [`RegistryErrorKind`]. The only place for this
 //! mapping.
 
+use std::error::Error;
 use std::sync::Arc;
 
+use orana_api::client::{excerpt, root_cause};
 use orana_wire::nacos::{ResponseError, ResultStatus};
+use tonic::{Code, Status};
 
 use super::connection::NacosSessionEnd;
 use super::settings::NacosSettings;
@@ -31,6 +34,28 @@ impl From<ResponseError> for NacosRequestError {
                 message,
             } => NacosRequestError::Lost(format!("the server no longer knows this connection: {message}")),
             fault => NacosRequestError::Fault(fault),
+        }
+    }
+}
+
+/// Nacos itself reports errors in its responses. A status comes from the transport, or from a proxy.
+impl From<Status> for NacosRequestError {
+    fn from(status: Status) -> NacosRequestError {
+        // The code of a transport error depends on the features with which the program has built tonic.
+        if let Some(transport_error) = status.source() {
+            return NacosRequestError::Lost(root_cause(transport_error));
+        }
+        let message = match status.message() {
+            "" => format!("gRPC status {:?}", status.code()),
+            text => excerpt(text.as_bytes()),
+        };
+        match status.code() {
+            Code::Unavailable | Code::Cancelled | Code::Unknown | Code::Aborted => NacosRequestError::Lost(message),
+            Code::DeadlineExceeded => NacosRequestError::TimedOut,
+            Code::PermissionDenied | Code::Unauthenticated => {
+                NacosRequestError::Fault(ResponseError::Refused { code: 403, message })
+            }
+            _ => NacosRequestError::Fault(ResponseError::Malformed(message)),
         }
     }
 }
@@ -121,6 +146,27 @@ mod tests {
     use orana_core::ServiceUrl;
 
     use super::*;
+
+    #[test]
+    fn a_grpc_status_maps_to_an_error_kind() {
+        let mut broken = Status::internal("h2 protocol error");
+        broken.set_source(Arc::new(std::io::Error::other("reset by peer")));
+        for (status, kind, part) in [
+            (broken, RegistryErrorKind::Unreachable, "reset by peer"),
+            (Status::unavailable(""), RegistryErrorKind::Unreachable, "Unavailable"),
+            (Status::deadline_exceeded(""), RegistryErrorKind::TimedOut, "timeout"),
+            (Status::unauthenticated("who"), RegistryErrorKind::Refused, "who"),
+            (
+                Status::out_of_range("too large"),
+                RegistryErrorKind::Failed,
+                "too large",
+            ),
+        ] {
+            let failure = NacosRequestError::from(status);
+            assert_eq!(failure.error_kind(), kind, "{failure}");
+            assert!(failure.to_string().contains(part), "{failure}");
+        }
+    }
 
     #[test]
     fn nacos_codes_map_to_error_kinds() {

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{Method, Request, Response};
 use orana_api::client::{HttpClient, HttpSettings};
-use orana_core::percent;
 
+use super::settings::NacosSettings;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls_advice::{demands_tls, with_tls_advice};
 
 /// The maximum size of a response.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
@@ -16,44 +17,39 @@ const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 /// Timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Sends a request. The fields are sent as a form.
+/// Sends a request to a path below the context path. The fields are sent as a form.
 ///
 /// # Errors
-/// A description of the problem: no connection, or no HTTP response.
+/// A description of the problem: no connection, no HTTP response, or a port that requires TLS.
 pub(super) async fn send(
+    settings: &NacosSettings,
     server: &ServerAddress,
     method: Method,
     path: &str,
     fields: &[(&str, &str)],
 ) -> Result<Response<Bytes>, String> {
-    let form = encode_form(fields);
+    let path = settings.http_path(path);
+    let form = serde_urlencoded::to_string(fields).map_err(|error| error.to_string())?;
     // DELETE and GET have their parameters in the query string. All servers accept that.
     let (target, body) = match method {
         Method::DELETE | Method::GET if !form.is_empty() => (format!("{path}?{form}"), String::new()),
-        _ => (path.to_owned(), form),
+        _ => (path, form),
     };
     let request = Request::builder()
         .method(method)
-        .uri(format!("http://{server}{target}"))
+        .uri(format!("{}{target}", settings.origin(server)))
         .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
         .body(Bytes::from(body))
         .map_err(|error| error.to_string())?;
     // Requests are rare, so no connection is kept.
-    let client = HttpClient::new(HttpSettings::new(REQUEST_TIMEOUT, MAX_RESPONSE_BYTES));
-    client.send(request).await.map_err(|error| error.to_string())
-}
-
-fn encode_form(fields: &[(&str, &str)]) -> String {
-    let pair = |(key, value): &(&str, &str)| format!("{key}={}", percent::encode(value));
-    fields.iter().map(pair).collect::<Vec<_>>().join("&")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn form_values_are_escaped() {
-        assert_eq!(encode_form(&[("a", "1&2=3"), ("b", "x y%")]), "a=1%262%3D3&b=x+y%25");
+    let client = HttpClient::new(HttpSettings {
+        tls: settings.load_tls().map_err(|error| error.to_string())?,
+        ..HttpSettings::new(REQUEST_TIMEOUT, MAX_RESPONSE_BYTES)
+    });
+    let response = client.send(request).await;
+    let response = response.map_err(|error| with_tls_advice(&error.to_string(), settings.tls.as_ref()))?;
+    match demands_tls(&response) {
+        Some(reason) => Err(reason),
+        None => Ok(response),
     }
 }

@@ -1,47 +1,41 @@
-//! The gRPC transport to one server: requests and a bidirectional stream on a single HTTP/2 connection.
-//! Nacos identifies a client by its connection. Knows only the message envelope.
+//! The gRPC calls to one server: requests and a bidirectional stream. Knows only the message envelope.
 
-use std::io;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use h2::client::SendRequest;
-use http::header::{CONTENT_TYPE, HeaderValue, TE};
-use http::{Request, Uri};
-use orana_wire::nacos::{NacosRequest, ResponseError, decode_response, encode_request};
-use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use http::Uri;
+use http::uri::PathAndQuery;
+use orana_wire::nacos::{MAX_MESSAGE_BYTES, NacosRequest, Payload, ResponseError, decode_response, encode_request};
 use tokio::sync::Semaphore;
-use tokio::task::JoinSet;
 use tokio::time::timeout;
+use tonic::Request;
+use tonic::client::Grpc;
+use tonic_prost::ProstCodec;
 
 use super::access_token::AccessToken;
 use super::error::NacosRequestError;
-use super::grpc_call::GrpcCall;
+use super::grpc_stream::GrpcStream;
+use super::http2_connection::Http2Connection;
 use super::settings::NacosSettings;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls_advice::with_tls_advice;
 
-/// Timeout for the connection.
+/// Timeout for the connection, with the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The maximum number of concurrent requests. Further ones wait.
 const MAX_CONCURRENT_REQUESTS: usize = 64;
 
-/// The maximum size of the headers of a response.
-const MAX_HEADER_BYTES: u32 = 16 << 10;
-
-/// The HTTP/2 windows for unread data: per stream and for the connection.
-const FLOW_CONTROL_WINDOWS: (u32, u32) = (2 * 1024 * 1024, 8 * 1024 * 1024);
-
 /// The methods of the two gRPC services, which have no package name.
 const UNARY: &str = "/Request/request";
 const STREAM: &str = "/BiRequestStream/requestBiStream";
 
-/// Sends requests on a connection. Cheap to clone.
+/// Sends requests on a connection. Cheap to clone. The connection closes with its last client.
 #[derive(Clone)]
 pub(crate) struct NacosGrpcClient {
-    connection: Arc<Http2Connection>,
+    /// Shared, because its size would add to that of each future with a client.
+    grpc: Arc<Grpc<Http2Connection>>,
+    permits: Arc<Semaphore>,
     pub(super) settings: Arc<NacosSettings>,
     /// The server.
     pub(super) server: ServerAddress,
@@ -49,70 +43,6 @@ pub(crate) struct NacosGrpcClient {
     pub(super) token: AccessToken,
     /// Whether the server supports persistent instances over gRPC.
     pub(super) grpc_persistence: bool,
-}
-
-/// The connection closes with its last client.
-struct Http2Connection {
-    requests: SendRequest<Bytes>,
-    unary: Uri,
-    stream: Uri,
-    permits: Semaphore,
-    /// Reads and writes the socket. The calls report its error.
-    _task: JoinSet<Result<(), h2::Error>>,
-}
-
-impl Http2Connection {
-    async fn open(
-        address: &ServerAddress,
-        from: Option<IpAddr>,
-    ) -> Result<Http2Connection, Box<dyn std::error::Error + Send + Sync>> {
-        let uri = |method| Uri::try_from(format!("http://{address}{method}"));
-        let (unary, stream) = (uri(UNARY)?, uri(STREAM)?);
-        let socket = match from {
-            Some(from) => connect_from(from, address).await?,
-            None => TcpStream::connect((&*address.host, address.port)).await?,
-        };
-        socket.set_nodelay(true)?;
-        // No HTTP/2 pings: servers close the connection after too many, and Nacos has its own health
-        // check.
-        let handshake = h2::client::Builder::new()
-            .initial_window_size(FLOW_CONTROL_WINDOWS.0)
-            .initial_connection_window_size(FLOW_CONTROL_WINDOWS.1)
-            .max_header_list_size(MAX_HEADER_BYTES)
-            .enable_push(false)
-            .handshake(socket);
-        let (requests, connection) = handshake.await?;
-        Ok(Http2Connection {
-            requests,
-            unary,
-            stream,
-            permits: Semaphore::new(MAX_CONCURRENT_REQUESTS),
-            _task: [connection].into_iter().collect(),
-        })
-    }
-
-    async fn start_call(&self, method: &Uri) -> Result<GrpcCall, NacosRequestError> {
-        let mut request = Request::new(());
-        (*request.method_mut(), *request.uri_mut()) = (http::Method::POST, method.clone());
-        let headers = [(CONTENT_TYPE, "application/grpc"), (TE, "trailers")];
-        request
-            .headers_mut()
-            .extend(headers.map(|(name, value)| (name, HeaderValue::from_static(value))));
-        let (response, body) = self.requests.clone().ready().await?.send_request(request, false)?;
-        Ok(GrpcCall::new(body, response))
-    }
-}
-
-async fn connect_from(from: IpAddr, server: &ServerAddress) -> io::Result<TcpStream> {
-    let mut addresses = lookup_host((&*server.host, server.port)).await?;
-    let address = addresses.find(|address| address.is_ipv4() == from.is_ipv4());
-    let address = address.ok_or_else(|| io::Error::other(format!("it has no address that {from} can reach")))?;
-    let socket = match from {
-        IpAddr::V4(_) => TcpSocket::new_v4()?,
-        IpAddr::V6(_) => TcpSocket::new_v6()?,
-    };
-    socket.bind((from, 0).into())?;
-    socket.connect(address).await
 }
 
 impl NacosGrpcClient {
@@ -129,13 +59,20 @@ impl NacosGrpcClient {
             host: server.host.clone(),
             port: settings.grpc_port(server),
         };
-        let connection = match timeout(CONNECT_TIMEOUT, Http2Connection::open(&at, settings.local_address)).await {
+        let cannot_connect = |cause: &str| {
+            let cause = with_tls_advice(cause, settings.tls.as_ref());
+            format!("cannot connect to {at} (gRPC): {cause}")
+        };
+        let origin = Uri::try_from(settings.origin(&at)).map_err(|error| cannot_connect(&error.to_string()))?;
+        let opening = Box::pin(Http2Connection::open(settings, &at));
+        let connection = match timeout(CONNECT_TIMEOUT, opening).await {
             Ok(Ok(connection)) => connection,
-            Ok(Err(error)) => return Err(format!("cannot connect to {at} (gRPC): {error}")),
-            Err(_) => return Err(format!("cannot connect to {at} (gRPC): timeout")),
+            Ok(Err(error)) => return Err(cannot_connect(&error.to_string())),
+            Err(_) => return Err(cannot_connect("timeout")),
         };
         Ok(NacosGrpcClient {
-            connection: Arc::new(connection),
+            grpc: Arc::new(Grpc::with_origin(connection, origin).max_decoding_message_size(MAX_MESSAGE_BYTES)),
+            permits: Arc::new(Semaphore::new(MAX_CONCURRENT_REQUESTS)),
             settings: Arc::clone(settings),
             server: server.clone(),
             token: token.clone(),
@@ -156,20 +93,45 @@ impl NacosGrpcClient {
     ) -> Result<R::Response, NacosRequestError> {
         let payload = encode_request(message, self.token.headers())
             .map_err(|what| NacosRequestError::Fault(ResponseError::Malformed(what)))?;
-        let calling = async {
-            // The semaphore is never closed.
-            let _permit = self.connection.permits.acquire().await;
-            let call = self.connection.start_call(&self.connection.unary).await?;
-            call.exchange(&payload).await
-        };
-        match timeout(limit, calling).await {
+        // tonic's own limit would reset the call, which looks like the loss of the connection.
+        let size = payload.encoded_size();
+        if size > MAX_MESSAGE_BYTES {
+            let reason = format!("the request has {size} bytes, the limit is {MAX_MESSAGE_BYTES}");
+            return Err(NacosRequestError::Fault(ResponseError::Malformed(reason)));
+        }
+        match timeout(limit, Box::pin(self.exchange(payload))).await {
             Ok(response) => Ok(decode_response(&response?)?),
             Err(_) => Err(NacosRequestError::TimedOut),
         }
     }
 
-    /// Opens the stream. The server can be silent for a long time and does not confirm it.
-    pub(super) async fn open_stream(&self) -> Result<GrpcCall, NacosRequestError> {
-        self.connection.start_call(&self.connection.stream).await
+    async fn exchange(&self, request: Payload) -> Result<Payload, NacosRequestError> {
+        // The semaphore is never closed.
+        let _permit = self.permits.acquire().await;
+        let mut grpc = self.ready().await?;
+        let codec = ProstCodec::<Payload, Payload>::default();
+        let response = grpc.unary(Request::new(request), PathAndQuery::from_static(UNARY), codec);
+        Ok(response.await?.into_inner())
+    }
+
+    /// The stream. It opens with the first attempt to receive.
+    pub(super) fn open_stream(&self) -> GrpcStream {
+        let client = self.clone();
+        GrpcStream::new(|messages| {
+            Box::pin(async move {
+                let mut grpc = client.ready().await?;
+                let codec = ProstCodec::<Payload, Payload>::default();
+                let response = grpc.streaming(Request::new(messages), PathAndQuery::from_static(STREAM), codec);
+                Ok(response.await?.into_inner())
+            })
+        })
+    }
+
+    async fn ready(&self) -> Result<Grpc<Http2Connection>, NacosRequestError> {
+        let mut grpc = Grpc::clone(&self.grpc);
+        match grpc.ready().await {
+            Ok(()) => Ok(grpc),
+            Err(error) => Err(NacosRequestError::Lost(error.to_string())),
+        }
     }
 }

@@ -23,8 +23,9 @@ pub(crate) mod connection;
 pub(crate) mod connection_loop;
 pub(crate) mod error;
 mod form_request;
-mod grpc_call;
 pub(crate) mod grpc_client;
+mod grpc_stream;
+mod http2_connection;
 mod instance_list;
 pub(crate) mod naming_client;
 mod registrations;
@@ -45,6 +46,7 @@ use self::registrations::RegistrationChange;
 use self::session::{NacosNamingHandler, NacosSessionRequest};
 use self::settings::NacosSettings;
 use super::reconnect_loop::SessionHandle;
+use super::tls::TLS_PARAMETERS;
 use super::{BackendDescription, BackendEntry, ConnectionStatus, RegistryBackend, SnapshotReceiver, parameter};
 use crate::error::RegistryError;
 use crate::query::ServiceQuery;
@@ -98,6 +100,10 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
             "true",
             "register consumers; the default of Dubbo is false",
         ),
+        TLS_PARAMETERS[0],
+        TLS_PARAMETERS[1],
+        TLS_PARAMETERS[2],
+        TLS_PARAMETERS[3],
         parameter("username", "", "user for the login; without it there is no login"),
     ],
 };

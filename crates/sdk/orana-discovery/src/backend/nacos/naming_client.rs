@@ -234,7 +234,7 @@ pub(super) async fn change_persistent(
     if !token.is_empty() {
         fields.push(("accessToken", &token));
     }
-    let answer = form_request::send(&client.server, method, &settings.http_path("v1/ns/instance"), &fields)
+    let answer = form_request::send(settings, &client.server, method, "v1/ns/instance", &fields)
         .await
         .map_err(|why| NacosRequestError::Fault(ResponseError::Malformed(format!("over HTTP: {why}"))))?;
     let code = match answer.status().as_u16() {

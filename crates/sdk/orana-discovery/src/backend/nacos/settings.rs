@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::ServiceUrl;
+use orana_tls::{TlsClient, TlsClientFiles, TlsError};
 
 use crate::backend::parameter_reader::ParameterReader;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls::parse_tls;
 use crate::error::RegistryError;
 use crate::settings::credentials;
 
@@ -36,6 +38,8 @@ pub(crate) struct NacosSettings {
     pub(super) labels: Vec<(String, String)>,
     /// The source address of connections; the system chooses if it is absent.
     pub(super) local_address: Option<IpAddr>,
+    /// The files for TLS, which gRPC and HTTP share; `None` for plain text.
+    pub(super) tls: Option<TlsClientFiles>,
     context_path: Box<str>,
     grpc_offset: i32,
 }
@@ -73,6 +77,7 @@ impl NacosSettings {
             context_path: parameters.text("contextPath").trim_matches('/').into(),
             labels,
             local_address,
+            tls: parse_tls(&parameters)?,
             grpc_offset,
             address: parameters.address,
             servers: parameters.servers,
@@ -82,6 +87,17 @@ impl NacosSettings {
     /// The gRPC port of a server; 0 for an unknown server.
     pub(super) fn grpc_port(&self, server: &ServerAddress) -> u16 {
         grpc_port(server, self.grpc_offset).unwrap_or_default()
+    }
+
+    /// Reads the files for TLS, so that each new connection uses renewed certificates.
+    pub(super) fn load_tls(&self) -> Result<Option<TlsClient>, TlsError> {
+        self.tls.as_ref().map(TlsClient::load).transpose()
+    }
+
+    /// `SCHEME://HOST:PORT` of a port for HTTP or gRPC.
+    pub(super) fn origin(&self, address: &ServerAddress) -> String {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        format!("{scheme}://{address}")
     }
 
     /// A path of the HTTP API: `/nacos/v1/…`.
@@ -174,6 +190,7 @@ mod tests {
             ("nacos://a?grpc-port-offset=-8848", "gRPC"),
             ("nacos://a?labels=zone=a,canary", "`canary`"),
             ("nacos://a?local-address=eth0", "`local-address`"),
+            ("nacos://a?ssl-ca=ca.pem", "`ssl-enabled=true`"),
             ("nacos:///x", "``"),
         ] {
             let error = NacosSettings::from_url(&ServiceUrl::parse(text).unwrap()).unwrap_err();

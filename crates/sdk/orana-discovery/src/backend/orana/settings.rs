@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use http::header::HeaderValue;
+use orana_api::client::basic_authorization;
 use orana_core::ServiceUrl;
 use orana_core::registry::tree;
 use orana_tls::TlsClientFiles;
@@ -47,12 +46,13 @@ impl OranaSettings {
             return Err(parameters.invalid(format!("invalid `group={group}`: expected the name of a node")));
         }
         let (user, password) = crate::settings::credentials(url);
-        let credentials = if user.is_empty() {
-            format!("Bearer {password}")
+        let mut authorization = if password.is_empty() {
+            None
+        } else if user.is_empty() {
+            HeaderValue::try_from(format!("Bearer {password}")).ok()
         } else {
-            format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
+            Some(basic_authorization(&user, &password))
         };
-        let mut authorization = HeaderValue::try_from(credentials).ok().filter(|_| !password.is_empty());
         authorization.iter_mut().for_each(|value| value.set_sensitive(true));
         Ok(OranaSettings {
             authorization,

@@ -23,6 +23,7 @@ use crate::backend::nacos::error::NacosRequestError;
 use crate::backend::nacos::grpc_client::NacosGrpcClient;
 use crate::backend::nacos::settings::NacosSettings;
 use crate::backend::reconnect_loop::SessionHandle;
+use crate::backend::tls::TLS_PARAMETERS;
 use crate::backend::{BackendDescription, BackendEntry, ConnectionStatus, nacos, parameter};
 use crate::error::RegistryError;
 
@@ -61,6 +62,10 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
                 "id of the Nacos namespace; `dubbo` means `public`, as in Dubbo",
             ),
             parameter("password", "", "password of the user"),
+            TLS_PARAMETERS[0],
+            TLS_PARAMETERS[1],
+            TLS_PARAMETERS[2],
+            TLS_PARAMETERS[3],
             parameter("username", "", "user for the login; without it there is no login"),
         ],
         ..nacos::DESCRIPTION
