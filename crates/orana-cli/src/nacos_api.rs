@@ -21,12 +21,22 @@ pub(crate) use self::inventory::{ConfigurationPages, ListedConfiguration};
 use crate::client_failure::foreign_failure;
 use crate::failure::{CommandError, FailureKind};
 use crate::registry::credentials;
-use crate::server_args::{CHANGE_TIMEOUT, ServerArgs, foreign_client};
+use crate::server_args::{CHANGE_TIMEOUT, ServerArgs, registry_client};
 
 /// Documents that are read or written at the same time.
 pub(crate) const CONCURRENCY: usize = 16;
 
 const DEFAULT_PORT: u16 = 8848;
+/// The parameters that an address may have.
+const ADDRESS_PARAMETERS: [&str; 7] = [
+    "backup",
+    "password",
+    "ssl-ca",
+    "ssl-certificate",
+    "ssl-enabled",
+    "ssl-key",
+    "username",
+];
 const FORM: HeaderValue = HeaderValue::from_static("application/x-www-form-urlencoded");
 const LOGIN_V1: &str = "/nacos/v1/auth/login";
 const LOGIN_V3: &str = "/nacos/v3/auth/user/login";
@@ -62,7 +72,7 @@ pub(crate) fn server_address(url: &ServiceUrl) -> String {
 pub(crate) fn check_address(url: &ServiceUrl, selection: &str) -> Result<(), CommandError> {
     let usage = |message: String| Err(CommandError::new(FailureKind::Usage, message));
     let mut keys = url.parameters().map(|(key, _)| key);
-    if let Some(key) = keys.find(|key| !["username", "password", "backup"].contains(key)) {
+    if let Some(key) = keys.find(|key| !ADDRESS_PARAMETERS.contains(key)) {
         return usage(format!(
             "the address of Nacos must not have the parameter `{key}`; `{selection}` selects a namespace"
         ));
@@ -110,7 +120,7 @@ impl NacosApi {
     pub(crate) async fn connect(url: &ServiceUrl) -> Result<NacosApi, CommandError> {
         let address = server_address(url);
         let mut api = NacosApi {
-            client: foreign_client(&address).with_header(header::CONTENT_TYPE, FORM),
+            client: registry_client(url, &address)?.with_header(header::CONTENT_TYPE, FORM),
             version: ApiVersion::V1,
             token: None,
             to_error: foreign_failure,

@@ -5,15 +5,14 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use http::{HeaderValue, Method, header};
 use orana_api::Endpoint;
-use orana_api::client::{ApiClient, ClientFailure, ConnectionMode, HttpError, HttpSettings};
+use orana_api::client::{ApiClient, ClientFailure, ConnectionMode, HttpError, HttpSettings, basic_authorization};
 use orana_api::status::GetStatus;
+use orana_core::ServiceUrl;
 use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::time::{sleep, timeout};
 
@@ -23,7 +22,7 @@ use crate::local_member::LocalPort;
 use crate::password;
 use crate::registry::{block_on, without_credentials};
 use crate::server_target::{Credentials, ServerAddress, ServerTarget};
-use crate::tls_args::{TlsArgs, load_client};
+use crate::tls_args::{TlsArgs, client_of_url, load_client};
 
 /// After this time without a sign of life, each command gives up on a server or a registry.
 pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -314,12 +313,13 @@ pub(crate) fn check_privacy(target: &ServerTarget) -> Result<(), CommandError> {
 pub(crate) fn connect(target: &ServerTarget) -> Result<ApiClient, CommandError> {
     let tls = target.tls.as_ref().map(load_client).transpose()?;
     let client = ApiClient::new(target.origin(), HttpSettings { tls, ..http_settings() });
-    let authorization = match &target.credentials {
+    let mut value = match &target.credentials {
         Credentials::Anonymous => return Ok(client),
-        Credentials::Password { user, password } => basic_credentials(user, password),
-        Credentials::Token(token) => format!("Bearer {token}"),
+        Credentials::Password { user, password } => basic_authorization(user, password),
+        Credentials::Token(token) => {
+            HeaderValue::try_from(format!("Bearer {token}")).map_err(|error| usage_error(&target.origin(), error))?
+        }
     };
-    let mut value = HeaderValue::try_from(authorization).map_err(|error| usage_error(&target.origin(), error))?;
     value.set_sensitive(true);
     Ok(client.with_header(header::AUTHORIZATION, value))
 }
@@ -353,14 +353,17 @@ fn usage_error(server: &str, reason: impl Display) -> CommandError {
     CommandError::new(FailureKind::Usage, message)
 }
 
-/// A client without TLS and account for the HTTP port at `HOST:PORT`, such as that of another product.
+/// A client without TLS and account for the HTTP port at `HOST:PORT`.
 pub(crate) fn foreign_client(address: &str) -> ApiClient {
     ApiClient::new(format!("http://{address}"), http_settings())
 }
 
-/// The value of the header `Authorization`.
-pub(crate) fn basic_credentials(user: &str, password: &str) -> String {
-    format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
+/// A client without account for the registry at `HOST:PORT`, with TLS if its `url` asks for that.
+pub(crate) fn registry_client(url: &ServiceUrl, address: &str) -> Result<ApiClient, CommandError> {
+    let tls = client_of_url(url)?;
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let settings = HttpSettings { tls, ..http_settings() };
+    Ok(ApiClient::new(format!("{scheme}://{address}"), settings))
 }
 
 /// Commands send changes that must not be repeated, so they keep no connection that could be closed meanwhile.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use orana_core::ServiceUrl;
 use orana_tls::{TlsClient, TlsClientFiles};
 
 use crate::failure::{CommandError, FailureKind};
@@ -65,4 +66,22 @@ impl TlsArgs {
 /// Reads the files.
 pub(crate) fn load_client(files: &TlsClientFiles) -> Result<TlsClient, CommandError> {
     TlsClient::load(files).map_err(|error| CommandError::new(FailureKind::Usage, error))
+}
+
+/// The client for the `ssl-…` parameters in the URL of a registry; `None` for plain text. An invalid value is an
+/// error, so that no password is sent without TLS by mistake.
+pub(crate) fn client_of_url(url: &ServiceUrl) -> Result<Option<TlsClient>, CommandError> {
+    let parameter = |name| url.parameter(name).filter(|value| !value.is_empty());
+    let files = TlsClientFiles {
+        authority: parameter("ssl-ca").map(PathBuf::from),
+        certificate: parameter("ssl-certificate").map(PathBuf::from),
+        key: parameter("ssl-key").map(PathBuf::from),
+    };
+    let message = match parameter("ssl-enabled") {
+        Some("true") => return load_client(&files).map(Some),
+        None | Some("false") if files == TlsClientFiles::default() => return Ok(None),
+        None | Some("false") => "`ssl-ca`, `ssl-certificate` and `ssl-key` need `ssl-enabled=true`".to_owned(),
+        Some(other) => format!("invalid value `{other}` of parameter `ssl-enabled`: must be `true` or `false`"),
+    };
+    Err(CommandError::new(FailureKind::Usage, message))
 }

@@ -87,7 +87,7 @@ impl ImportCommand {
                 check_address(&url, "--only /NAMESPACE")?;
                 block_on(self.run_polled(nacos::NacosRegistry::new(&url)))
             }
-            Some("eureka") => block_on(self.run_polled(eureka::EurekaRegistry::new(&url))),
+            Some("eureka") => block_on(self.run_polled(eureka::EurekaRegistry::new(&url)?)),
             other => {
                 let scheme = other.unwrap_or_default();
                 let message = format!(

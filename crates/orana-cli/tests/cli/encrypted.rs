@@ -75,6 +75,17 @@ fn the_commands_use_tls_and_client_certificates() {
         "{text}"
     );
 
+    for scheme in ["nacos", "eureka"] {
+        let import = |parameters: &str| {
+            let source = format!("{scheme}://{http}?{parameters}");
+            orana(&["import", "--from", &source, "--server", http, "--dry-run"])
+        };
+        let (code, _, error) = import(&format!("ssl-enabled=true&{files}"));
+        assert_eq!(code, 0, "{scheme}: {error}");
+        let (code, _, error) = import(&files);
+        assert!(code != 0 && error.contains("need `ssl-enabled=true`"), "{error}");
+    }
+
     // On the machine of the member, no argument is needed.
     for command in [
         &["status"][..],

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::{HeaderValue, Method, header};
-use orana_api::client::ApiClient;
+use orana_api::client::{ApiClient, basic_authorization};
 use orana_api::imports::RegistrationCopy;
 use orana_core::ServiceUrl;
 use orana_wire::eureka::decode_applications;
@@ -11,7 +11,7 @@ use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
 use crate::client_failure::foreign_failure;
 use crate::failure::{CommandError, FailureKind};
 use crate::registry::credentials;
-use crate::server_args::{basic_credentials, foreign_client};
+use crate::server_args::registry_client;
 
 const DEFAULT_PORT: u16 = 8761;
 /// The path of Spring's server.
@@ -25,24 +25,22 @@ pub(super) struct EurekaRegistry {
 }
 
 impl EurekaRegistry {
-    pub(super) fn new(url: &ServiceUrl) -> EurekaRegistry {
+    pub(super) fn new(url: &ServiceUrl) -> Result<EurekaRegistry, CommandError> {
         let address = format!(
             "{}:{}",
             url.host().unwrap_or_default(),
             url.port().unwrap_or(DEFAULT_PORT)
         );
         let json = HeaderValue::from_static("application/json");
-        let mut client = foreign_client(&address).with_header(header::ACCEPT, json);
-        if let Some((user, password)) = credentials(url)
-            && let Ok(authorization) = HeaderValue::try_from(basic_credentials(&user, &password))
-        {
-            client = client.with_header(header::AUTHORIZATION, authorization);
+        let mut client = registry_client(url, &address)?.with_header(header::ACCEPT, json);
+        if let Some((user, password)) = credentials(url) {
+            client = client.with_header(header::AUTHORIZATION, basic_authorization(&user, &password));
         }
-        EurekaRegistry {
+        Ok(EurekaRegistry {
             name: format!("eureka://{address}"),
             client,
             path: format!("/{}/apps", url.path().unwrap_or(DEFAULT_PATH).trim_end_matches('/')),
-        }
+        })
     }
 }
 
