@@ -144,6 +144,12 @@ impl ProviderCache {
             .map(|(reason, since)| (reason, since + self.policy.grace))
             .filter(|(_, until)| *until > now);
         cached.epoch = epoch;
+        // A registry with a new entry that cannot be read is not empty: the providers were replaced.
+        let on_empty = if snapshot.skipped.count > cached.service.skipped.count {
+            OnEmpty::Trust
+        } else {
+            self.policy.on_empty
+        };
         let mut lists = cached.service.lists.clone();
         for (category, urls) in snapshot.categories {
             if !self.query.categories().contains(&category) {
@@ -157,7 +163,7 @@ impl ProviderCache {
             let mut status = ListStatus::Listed;
             if category == Category::Providers {
                 let before = before.map_or(&[][..], |list| list);
-                cached.retained = retain(cached.retained.take(), before, &urls, grace, self.policy.on_empty, now);
+                cached.retained = retain(cached.retained.take(), before, &urls, grace, on_empty, now);
                 if let Some(retained) = &cached.retained {
                     status = retained.status();
                     urls = retained.merged_urls();

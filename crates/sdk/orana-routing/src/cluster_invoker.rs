@@ -46,6 +46,30 @@ impl ClusterInvoker {
         explain::builder::explain(&self.context, request)
     }
 
+    fn execute<'a>(&'a self, invocation: &'a Invocation) -> ReplyFuture<'a> {
+        let picker = Picker::new(&self.context);
+        match invocation.options.once {
+            true => crate::cluster::FailfastCluster.execute(invocation, picker),
+            false => self.cluster.execute(invocation, picker),
+        }
+    }
+
+    /// Waits for the first connections to a new list, at most as long as an attempt may take.
+    async fn wait_for_connections(&self, invocation: &Invocation) {
+        let directory = &self.context.directory;
+        let configured = || {
+            directory
+                .configured_consumer()
+                .method_timeout(&invocation.effective_method_name())
+        };
+        let mut limit = invocation.options.timeout.unwrap_or_else(configured);
+        if let Some(deadline) = invocation.options.deadline {
+            limit = limit.min(deadline.saturating_duration_since(Instant::now()));
+        }
+        // After the limit, the strategy reports that no provider can be reached.
+        let _ = tokio::time::timeout(limit, directory.settled()).await;
+    }
+
     /// The error that a call returns now if no provider can be called.
     pub fn unavailable_error(&self) -> RpcError {
         match self.context.directory.list() {
@@ -61,11 +85,13 @@ impl Invoker for ClusterInvoker {
     }
 
     fn invoke<'a>(&'a self, invocation: &'a Invocation) -> ReplyFuture<'a> {
-        let picker = Picker::new(&self.context);
-        match invocation.options.once {
-            true => crate::cluster::FailfastCluster.execute(invocation, picker),
-            false => self.cluster.execute(invocation, picker),
+        if !self.context.directory.is_connecting() {
+            return self.execute(invocation);
         }
+        Box::pin(async move {
+            self.wait_for_connections(invocation).await;
+            self.execute(invocation).await
+        })
     }
 
     fn is_available(&self) -> bool {

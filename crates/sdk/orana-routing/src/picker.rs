@@ -72,12 +72,12 @@ impl<'a> Picker<'a> {
     ///
     /// # Errors
     /// [`RpcErrorCode::Forbidden`] if the registry lists no provider;
-    /// [`RpcErrorCode::NoInvokerAfterFilter`] if no listed provider can be called or routing leaves
-    /// none.
+    /// [`RpcErrorCode::Network`] if no connection to any of them could be opened;
+    /// [`RpcErrorCode::NoInvokerAfterFilter`] if rules or settings leave none.
     pub fn pick(&self, invocation: &Invocation, tried: &[Arc<Endpoint>]) -> Result<PickedEndpoint, RpcError> {
         let list = self.list(invocation)?;
         if let Some(target) = &invocation.options.target {
-            return pick_target(&list, invocation, target);
+            return self.pick_target(&list, invocation, target);
         }
         let call = RoutingCall::new(invocation, list.consumer(), EpochMillis::now(), fastrand::u64(..));
         let route = list.route(&call);
@@ -108,7 +108,9 @@ impl<'a> Picker<'a> {
     pub fn pick_all(&self, invocation: &Invocation) -> Result<Vec<Arc<Endpoint>>, RpcError> {
         let list = self.list(invocation)?;
         if let Some(target) = &invocation.options.target {
-            return pick_target(&list, invocation, target).map(|pick| vec![pick.endpoint]);
+            return self
+                .pick_target(&list, invocation, target)
+                .map(|pick| vec![pick.endpoint]);
         }
         let call = RoutingCall::new(invocation, list.consumer(), EpochMillis::now(), fastrand::u64(..));
         let route = list.route(&call);
@@ -174,10 +176,37 @@ impl<'a> Picker<'a> {
     }
 
     fn list(&self, invocation: &Invocation) -> Result<EndpointListGuard, RpcError> {
-        self.context
-            .directory
-            .list()
-            .map_err(|error| error.with_invocation(invocation))
+        let directory = &self.context.directory;
+        let list = directory.list().map_err(|error| error.with_invocation(invocation))?;
+        if list.is_unconnected() {
+            return Err(directory.unreachable_error().with_invocation(invocation));
+        }
+        Ok(list)
+    }
+
+    /// Returns the provider that the call names in its options.
+    fn pick_target(
+        &self,
+        list: &EndpointListGuard,
+        invocation: &Invocation,
+        target: &str,
+    ) -> Result<PickedEndpoint, RpcError> {
+        if let Some(endpoint) = list.endpoints().iter().find(|endpoint| **endpoint.address() == *target) {
+            return Ok(PickedEndpoint {
+                endpoint: Arc::clone(endpoint),
+                candidate_count: 1,
+            });
+        }
+        let others = list.endpoints().len();
+        let registered = self.context.directory.snapshot().providers.unwrap_or_default();
+        let is_unreachable = others < list.listed() && registered.iter().any(|url| url.address() == target);
+        let code = if is_unreachable {
+            RpcErrorCode::Network
+        } else {
+            RpcErrorCode::NoInvokerAfterFilter
+        };
+        let message = format!("provider `{target}` is not connected; {others} other providers can be called");
+        Err(RpcError::new(code, message).with_invocation(invocation))
     }
 
     /// Keeps one group: the requested one, else the group of the first endpoint that is up.
@@ -246,9 +275,7 @@ impl<'a> Picker<'a> {
         });
         let origin = self.context.directory.origin();
         let message = format!("no provider available: {reason} (registry {origin})");
-        RpcError::new(RpcErrorCode::NoInvokerAfterFilter, message)
-            .with_status(orana_core::GrpcStatus::UNAVAILABLE)
-            .with_invocation(call.invocation)
+        RpcError::new(RpcErrorCode::NoInvokerAfterFilter, message).with_invocation(call.invocation)
     }
 }
 
@@ -263,25 +290,6 @@ impl PickerGuard {
     /// The picker for the strategy.
     pub fn picker(&self) -> Picker<'_> {
         Picker::new(&self.0)
-    }
-}
-
-/// Returns the provider that the call names in its options.
-fn pick_target(list: &EndpointListGuard, invocation: &Invocation, target: &str) -> Result<PickedEndpoint, RpcError> {
-    let endpoint = list.endpoints().iter().find(|endpoint| **endpoint.address() == *target);
-    match endpoint {
-        Some(endpoint) => Ok(PickedEndpoint {
-            endpoint: Arc::clone(endpoint),
-            candidate_count: 1,
-        }),
-        None => Err(RpcError::new(
-            RpcErrorCode::NoInvokerAfterFilter,
-            format!(
-                "provider `{target}` is not connected; {} other providers can be called",
-                list.endpoints().len()
-            ),
-        )
-        .with_invocation(invocation)),
     }
 }
 

@@ -67,6 +67,10 @@ pub(crate) fn combine(
                 registry: registry_invoker.registry_url.as_ref().unwrap_or(consumer).clone(),
                 invoker: Arc::clone(&registry_invoker.invoker) as _,
                 is_reachable: Box::new(registry_invoker.reachability()),
+                has_providers: {
+                    let directory = Arc::clone(registry_invoker.directory());
+                    Box::new(move || directory.has_providers())
+                },
             });
             let select: RegistrySelector = match mode {
                 RegistryMode::Prefer => select_by_preference,

@@ -2,7 +2,7 @@
 //! services are in use while a document is missing.
 //!
 //! - An instance whose new revision cannot be read keeps the services of its last readable revision.
-//! - If all instances were replaced and none of the new ones is readable, the previous ones stay in use.
+//! - An instance that the registry no longer lists is never in use. Its address may belong to another process.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -231,13 +231,21 @@ impl ApplicationState {
     }
 
     /// Adds the instances whose services are unknown.
-    pub(super) fn add_waiting(&self, application: &str, skipped: &mut SkippedEntries) {
+    pub(super) fn add_waiting(&mut self, application: &str, skipped: &mut SkippedEntries) {
+        self.update_served();
         let unread = self.documents.iter().filter(|(_, state)| state.reason.is_some());
         for (revision, state) in unread {
             let waiting = state.instances.len();
             let reason = state.reason.as_deref().unwrap_or_default();
-            let describe =
-                || format!("{waiting} instances of `{application}` wait for revision `{revision}`: {reason}");
+            let Some(first) = state.instances.first() else {
+                continue;
+            };
+            let describe = || {
+                let first = first.id();
+                format!(
+                    "{waiting} instances of `{application}` wait for revision `{revision}` (first {first}): {reason}"
+                )
+            };
             skipped.first.get_or_insert_with(|| describe().into());
             skipped.count += waiting;
         }
@@ -251,14 +259,13 @@ impl ApplicationState {
         self.is_outdated = false;
         let served = std::mem::take(&mut self.served).into_iter();
         let mut previous: BTreeMap<String, ServedInstance> = served.map(|one| (one.instance.id(), one)).collect();
-        let mut waits = false;
+        let was_serving = !previous.is_empty();
         for instance in &list.instances {
             let before = previous.remove(&instance.id());
             let Some(revision) = instance.revision() else {
                 continue;
             };
             let known = self.documents.get(revision).and_then(|state| state.document.clone());
-            waits |= known.is_none();
             let Some(document) = known.or_else(|| Some(Arc::clone(&before.as_ref()?.document))) else {
                 continue;
             };
@@ -270,8 +277,9 @@ impl ApplicationState {
                 urls: HashMap::new(),
             }));
         }
-        if self.served.is_empty() && waits {
-            self.served = previous.into_values().collect();
+        if was_serving && self.served.is_empty() {
+            // Calls fail from now on, and their error must name what is awaited.
+            self.mark_overdue();
         }
     }
 }
@@ -373,11 +381,11 @@ mod tests {
         assert_eq!(providers(&mut state), old(&[1, 2]));
         let mut skipped = SkippedEntries::default();
         state.add_waiting("shop", &mut skipped);
-        let reason = "2 instances of `shop` wait for revision `b`: it hangs";
+        let reason = "2 instances of `shop` wait for revision `b` (first 10.0.0.1:2): it hangs";
         assert_eq!((skipped.count, skipped.first.as_deref()), (2, Some(reason)));
         // All known instances are replaced.
         state.set_instances(list(&[(3, "b"), (4, "b")]), now);
-        assert_eq!(providers(&mut state), old(&[1, 2]));
+        assert_eq!(providers(&mut state), []);
         // The next attempt asks another instance.
         let next = state.next_attempt().unwrap();
         assert_eq!(reads(&mut state, next), [("b".to_owned(), 4)]);
@@ -389,6 +397,19 @@ mod tests {
         state.set_instances(list(&[(5, "b")]), now);
         assert_eq!(reads(&mut state, now), []);
         assert_eq!(providers(&mut state), [(5, "2".to_owned())]);
+    }
+
+    #[test]
+    fn a_removed_instance_is_not_in_use_while_its_successor_is_read() {
+        let (mut state, now) = (ApplicationState::default(), Instant::now());
+        state.set_instances(list(&[(1, "a")]), now);
+        state.document_read("a", Ok(document("timeout=1")), now, 0.0);
+        state.set_instances(list(&[(2, "b")]), now);
+        let mut skipped = SkippedEntries::default();
+        state.add_waiting("shop", &mut skipped);
+        let reason = "1 instances of `shop` wait for revision `b` (first 10.0.0.1:2): no response yet";
+        assert_eq!(skipped.first.as_deref(), Some(reason));
+        assert_eq!(providers(&mut state), []);
     }
 
     #[test]

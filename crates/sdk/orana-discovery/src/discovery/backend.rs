@@ -180,7 +180,23 @@ impl RegistryBackend for ApplicationBackend {
     }
 
     fn lookup<'a>(&'a self, query: &'a ServiceQuery) -> BoxFuture<'a, Result<Vec<ServiceSnapshot>, RegistryError>> {
-        Box::pin(async { Ok(self.watch(query).await?.into_pending()) })
+        Box::pin(async {
+            let snapshots = self.watch(query).await?.into_pending();
+            let is_unknown = |snapshot: &&ServiceSnapshot| {
+                let providers = snapshot.get(Category::Providers);
+                snapshot.skipped.count > 0 && providers.is_some_and(|urls| urls.is_empty())
+            };
+            // An empty list would mean that there are no providers.
+            if let Some(unknown) = snapshots.iter().find(is_unknown)
+                && !query.any_interface()
+            {
+                let reason = unknown.skipped.first.as_deref().unwrap_or_default();
+                let message = format!("no readable provider: {reason}");
+                let error = RegistryError::new(RegistryErrorKind::Failed, Arc::clone(&self.address), message);
+                return Err(error.with_path(Arc::clone(query.interface())));
+            }
+            Ok(snapshots)
+        })
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

@@ -50,7 +50,7 @@ pub(super) struct DiscoveryLoop {
 impl DiscoveryLoop {
     pub(super) fn new(address: Arc<str>, instances: Arc<dyn InstanceStore>, reader: DocumentReader) -> DiscoveryLoop {
         DiscoveryLoop {
-            index: ProviderIndex::new(Arc::clone(&address)),
+            index: ProviderIndex::new(),
             address,
             instances,
             reader: Arc::new(reader),
@@ -179,7 +179,7 @@ impl DiscoveryLoop {
                 revision,
                 instances,
                 reason,
-                "cannot read the services of these instances, retrying; the last known revision stays in use"
+                "cannot read the services of these instances, retrying; an instance is called only if an earlier revision of it is known"
             ),
             Some((instances, failures)) => tracing::debug!(
                 registry,

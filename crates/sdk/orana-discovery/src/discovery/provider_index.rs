@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::application_state::{ApplicationState, DocumentRequest};
 use super::instance_store::InstanceList;
 use crate::backend::{ReadySender, SnapshotSender};
-use crate::error::{RegistryError, RegistryErrorKind};
+use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::{ServiceSnapshot, SkippedEntries};
 
@@ -44,8 +44,6 @@ pub(super) struct SourceDelta {
 
 /// All subscribers and their sources.
 pub(super) struct ProviderIndex {
-    /// The address of the registry, for errors.
-    address: Arc<str>,
     pool: UrlPool,
     subscribers: Vec<Subscriber>,
     /// The watched sources. The time is the end of the last subscriber.
@@ -69,9 +67,8 @@ struct Subscriber {
 }
 
 impl ProviderIndex {
-    pub(super) fn new(address: Arc<str>) -> ProviderIndex {
+    pub(super) fn new() -> ProviderIndex {
         ProviderIndex {
-            address,
             pool: UrlPool::new(),
             subscribers: Vec::new(),
             sources: HashMap::new(),
@@ -139,10 +136,12 @@ impl ProviderIndex {
         });
     }
 
-    /// The session has ended, and with it all subscriptions. Instances and documents stay known.
+    /// The session has ended, and with it all subscriptions. Instances and documents stay known. So do
+    /// mappings, which only grow: the next lists must not wait for a metadata report that is down.
     pub(super) fn session_ended(&mut self) {
         self.subscribers.clear();
-        self.names.clear();
+        self.names
+            .retain(|source, _| matches!(source, DiscoverySource::Mapping(_)));
         self.applications.values_mut().for_each(ApplicationState::session_ended);
     }
 
@@ -225,30 +224,29 @@ impl ProviderIndex {
     pub(super) fn notify(&mut self, now: Instant) {
         let changed = std::mem::take(&mut self.changed);
         let ProviderIndex {
-            address,
             pool,
             subscribers,
             names,
             applications,
             ..
         } = self;
-        subscribers.retain_mut(|subscriber| {
+        for subscriber in subscribers {
             let grace_end = subscriber.grace_end.take();
             let Some(providers) = subscriber.applications(names) else {
-                return true;
+                continue;
             };
             if subscriber.ready.is_none() && !subscriber.sources(names).any(|source| changed.contains(&source)) {
-                return true;
+                continue;
             }
             let is_settled = |name: &Arc<str>| applications.get(name).is_some_and(ApplicationState::is_settled);
             if subscriber.ready.is_some() && !providers.iter().all(is_settled) {
                 if !has_provider(&subscriber.query, providers, applications, pool) {
-                    return true;
+                    continue;
                 }
                 let grace_end = grace_end.unwrap_or(now + GRACE_PERIOD);
                 if now < grace_end {
                     subscriber.grace_end = Some(grace_end);
-                    return true;
+                    continue;
                 }
                 for name in providers {
                     if let Some(state) = applications.get_mut(name) {
@@ -257,8 +255,8 @@ impl ProviderIndex {
                 }
             }
             let snapshots = snapshots(&subscriber.query, providers, applications, pool);
-            subscriber.send(snapshots, address)
-        });
+            subscriber.send(snapshots);
+        }
     }
 }
 
@@ -296,23 +294,9 @@ impl Subscriber {
         self.names_source().into_iter().chain(instances)
     }
 
-    /// Sends the snapshots that have changed. Returns `false` if the subscription has ended.
-    fn send(&mut self, snapshots: Vec<ServiceSnapshot>, address: &Arc<str>) -> bool {
-        let is_unknown = |snapshot: &ServiceSnapshot| {
-            let providers = snapshot.get(Category::Providers);
-            snapshot.skipped.count > 0 && providers.is_some_and(|urls| urls.is_empty())
-        };
-        // An empty list would mean that there are no providers.
-        if let Some(ready) = self
-            .ready
-            .take_if(|_| snapshots.iter().any(is_unknown) && !self.query.any_interface())
-        {
-            let skipped = snapshots.into_iter().find_map(|snapshot| snapshot.skipped.first);
-            let message = format!("no readable provider: {}", skipped.as_deref().unwrap_or_default());
-            let error = RegistryError::new(RegistryErrorKind::Failed, Arc::clone(address), message);
-            let _ = ready.send(Err(error.with_path(Arc::clone(self.query.interface()))));
-            return false;
-        }
+    /// Sends the snapshots that have changed. A list without a readable provider is sent too, since it replaces
+    /// the addresses that the subscriber knows from an earlier session or from its cache file.
+    fn send(&mut self, snapshots: Vec<ServiceSnapshot>) {
         let listed: HashSet<_> = snapshots
             .iter()
             .map(|snapshot| Arc::clone(&snapshot.interface))
@@ -328,7 +312,6 @@ impl Subscriber {
         if let Some(ready) = self.ready.take() {
             let _ = ready.send(Ok(()));
         }
-        true
     }
 }
 
@@ -364,7 +347,7 @@ fn snapshots(
     }
     // Only the first reason is kept, and instances that wait matter more than broken entries.
     for name in providers {
-        if let Some(state) = applications.get(name) {
+        if let Some(state) = applications.get_mut(name) {
             state.add_waiting(name, &mut skipped);
         }
     }
@@ -418,7 +401,7 @@ mod tests {
         let query = ServiceQuery::from_url(&ServiceUrl::parse("consumer://c/a.B").unwrap()).unwrap();
         let snapshots = snapshots(&query, &["a".into(), "b".into()], &mut applications, &UrlPool::new());
         let skipped = &snapshots[0].skipped;
-        let reason = "1 instances of `b` wait for revision `r`: no response yet";
+        let reason = "1 instances of `b` wait for revision `r` (first h:1): no response yet";
         assert_eq!((skipped.count, skipped.first.as_deref()), (2, Some(reason)));
     }
 }

@@ -185,11 +185,11 @@ async fn a_hanging_metadata_service_delays_only_new_services() {
         assert!(snapshot.skipped.first.unwrap().starts_with(reason));
     }
     // A new consumer learns why it has no providers.
-    let error = process(&server, &connector)
-        .watch(&query("consumer://c/a.Greeter"))
-        .await
-        .err()
-        .unwrap();
+    let newcomer = process(&server, &connector);
+    let mut watched = newcomer.watch(&query("consumer://c/a.Greeter")).await.unwrap();
+    let first = watched.recv().await.unwrap();
+    assert!(providers(&first).is_empty() && first.skipped.count == 1, "{first:?}");
+    let error = newcomer.lookup(&query("consumer://c/a.Greeter")).await.unwrap_err();
     assert!(
         error.retryable() && error.to_string().contains("no readable provider"),
         "{error}"
@@ -199,6 +199,32 @@ async fn a_hanging_metadata_service_delays_only_new_services() {
     let start = Instant::now();
     wait_for(&mut greeters, &["1 5"]).await;
     assert!(start.elapsed() < Duration::from_secs(15), "{:?}", start.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_only_instance_is_dropped_although_its_successor_cannot_be_read() {
+    let server = MemoryDiscovery::named("discovery successor");
+    let connector = Arc::new(TestConnector::default());
+    let [old, new, consumer] = [(); 3].map(|()| process(&server, &connector));
+    let of = |port: u16| url(&format!("dubbo://h:{port}/a.Greeter?application=successor"));
+    old.register(&of(1)).await.unwrap();
+    let mut greeters = consumer.watch(&query("consumer://c/a.Greeter")).await.unwrap();
+    wait_for(&mut greeters, &["1"]).await;
+
+    connector.hanging.lock().insert(2);
+    new.register(&of(2)).await.unwrap();
+    old.close().await;
+    sleep(Duration::from_secs(60)).await;
+    let last = std::iter::from_fn(|| greeters.try_recv()).last().unwrap();
+    assert_eq!(providers(&last), Vec::<String>::new());
+    let awaited = last.skipped.first.unwrap();
+    assert!(
+        awaited.contains("wait for revision") && awaited.contains("h:2"),
+        "{awaited}"
+    );
+
+    connector.hanging.lock().clear();
+    wait_for(&mut greeters, &["2"]).await;
 }
 
 #[tokio::test(start_paused = true)]

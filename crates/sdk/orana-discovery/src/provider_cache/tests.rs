@@ -96,6 +96,21 @@ fn on_empty_keep_accepts_an_empty_list_after_the_period() {
 }
 
 #[test]
+fn an_unreadable_successor_ends_the_protection_of_an_empty_list_but_not_that_after_an_outage() {
+    let now = Instant::now();
+    let mut unreadable = snapshot(&[]);
+    unreadable.skipped.add(|| "no protocol".to_owned());
+    for (epoch, expected) in [(1, vec![]), (2, vec![1])] {
+        let mut cache = cache(OnEmpty::Keep(None), 15 * SECOND);
+        cache.apply(snapshot(&[1]), Some(1), now);
+        cache.apply(unreadable.clone(), Some(epoch), now);
+        assert_eq!(ports(&cache), expected, "session {epoch}");
+        cache.expire(now + 15 * SECOND);
+        assert_eq!(ports(&cache), [0; 0]);
+    }
+}
+
+#[test]
 fn a_list_that_is_not_empty_is_accepted() {
     let now = Instant::now();
     let mut cache = cache(OnEmpty::Keep(None), Duration::ZERO);

@@ -15,7 +15,7 @@ impl Cluster for AvailableCluster {
             let endpoints = picker.pick_all(invocation)?;
             let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.is_available()) else {
                 let message = format!("none of the {} providers is connected", endpoints.len());
-                return Err(RpcError::new(RpcErrorCode::Unknown, message).with_invocation(invocation));
+                return Err(RpcError::new(RpcErrorCode::Network, message).with_invocation(invocation));
             };
             picker.attempt(endpoint, invocation).await
         })

@@ -12,6 +12,18 @@ pub struct RegistryReference {
     pub invoker: Arc<dyn Invoker>,
     /// Whether the registry is reachable. Otherwise its provider list may be outdated.
     pub is_reachable: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Whether the registry lists providers, even if none of them can be called.
+    pub has_providers: Box<dyn Fn() -> bool + Send + Sync>,
+}
+
+/// Returns `selected`, unless that registry lists no provider and another one does. A call must not fail with "none
+/// is registered" then.
+pub(super) fn with_providers(registries: &[RegistryReference], selected: usize) -> usize {
+    let has_providers = |reference: &RegistryReference| (reference.has_providers)();
+    if registries.get(selected).is_some_and(has_providers) {
+        return selected;
+    }
+    registries.iter().position(has_providers).unwrap_or(selected)
 }
 
 /// Selects the registry for a call of the consumer, by its index.

@@ -4,6 +4,7 @@
 use orana_core::{Invocation, RpcError, ServiceUrl};
 
 use super::RegistryReference;
+use super::multi_registry::with_providers;
 
 /// Selects the registry with [`preferred_registry`].
 pub fn select_by_preference(
@@ -13,7 +14,7 @@ pub fn select_by_preference(
 ) -> Result<usize, RpcError> {
     let states = registries.iter();
     let states = states.map(|reference| ((reference.is_reachable)(), reference.invoker.is_available()));
-    Ok(preferred_registry(states))
+    Ok(with_providers(registries, preferred_registry(states)))
 }
 
 /// Returns the index of the registry to use. Each item of `registries` tells whether the registry is

@@ -457,6 +457,7 @@ async fn through(registries: &[(&str, bool)], attachments: &[(&str, &str)]) -> R
             invoker: Arc::new(FixedInvoker(url.clone(), *up)),
             registry: url,
             is_reachable: Box::new(|| true),
+            has_providers: if *up { Box::new(|| true) } else { Box::new(|| false) },
         }
     };
     let consumer = ServiceUrl::parse("consumer://me/i").unwrap();

@@ -4,6 +4,7 @@
 use orana_core::{Invocation, RpcError, RpcErrorCode, ServiceUrl};
 
 use super::RegistryReference;
+use super::multi_registry::with_providers;
 use crate::call::{call_setting, scale_random};
 
 /// Attachments with the zone of a call, and whether other zones are forbidden.
@@ -18,10 +19,11 @@ pub fn select_by_zone(
     registries: &[RegistryReference],
     invocation: &Invocation,
 ) -> Result<usize, RpcError> {
-    let registries = registries.iter();
-    let states = registries.map(|reference| (&reference.registry, reference.invoker.is_available()));
+    let states = registries
+        .iter()
+        .map(|reference| (&reference.registry, reference.invoker.is_available()));
     match eligible_registries(consumer, states.clone(), invocation) {
-        EligibleRegistries::One(index) => Ok(index),
+        EligibleRegistries::One(index) => Ok(with_providers(registries, index)),
         EligibleRegistries::ByWeight(total) => {
             let mut point = scale_random(fastrand::u64(..), total);
             let covers = |weight: u64| {
@@ -35,6 +37,13 @@ pub fn select_by_zone(
             Ok(by_weight.or_else(any).unwrap_or(0))
         }
         EligibleRegistries::NoneInZone(zone) => {
+            let has_providers_in_zone = |reference: &RegistryReference| {
+                reference.registry.parameter("zone") == Some(zone) && (reference.has_providers)()
+            };
+            // The error of that registry says why its providers cannot be called.
+            if let Some(index) = registries.iter().position(has_providers_in_zone) {
+                return Ok(index);
+            }
             let message = format!(
                 "no registry in zone `{zone}` has an available provider, and `registry_zone_force` forbids other zones"
             );

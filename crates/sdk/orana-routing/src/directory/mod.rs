@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 pub(crate) use self::version::EndpointListGuard;
-use self::version::VersionCell;
+use self::version::{DirectoryVersion, VersionCell};
 use crate::filter;
 use crate::governance::GovernanceRules;
 
@@ -47,6 +47,8 @@ pub enum DirectoryState {
     Waiting,
     /// A list has arrived.
     Listed,
+    /// The registry lists providers, but all are disabled or have a protocol that the consumer does not use.
+    Unusable,
     /// The registry lists no provider.
     Forbidden,
     /// The directory was closed.
@@ -72,6 +74,8 @@ pub struct Directory {
 struct DirectoryUpdate {
     /// The newest list of the registry, if there is one.
     providers: Option<Arc<[ServiceUrl]>>,
+    /// Why the list may lack providers.
+    awaited: Option<Arc<str>>,
     /// The rules that apply to the list.
     governance: GovernanceRules,
 }
@@ -152,11 +156,19 @@ impl Directory {
         self.published.load().consumer.clone()
     }
 
-    /// Sets the complete list of providers. An empty list means that the service has no provider. A list
-    /// without any usable entry is ignored. If several lists arrive quickly, only the newest one is
-    /// applied.
+    /// Sets the complete list of providers. An empty list means that the service has no provider. If
+    /// several lists arrive quickly, only the newest one is applied.
     pub fn notify(&self, providers: Arc<[ServiceUrl]>) {
-        self.updates.send_modify(|update| update.providers = Some(providers));
+        self.notify_partly(providers, None);
+    }
+
+    /// Like [`Directory::notify`], for a list that may lack providers. `awaited` says why, such as an instance
+    /// whose metadata cannot be read. It is a part of the error while no provider can be called.
+    pub fn notify_partly(&self, providers: Arc<[ServiceUrl]>, awaited: Option<Arc<str>>) {
+        self.updates.send_modify(|update| {
+            update.providers = Some(providers);
+            update.awaited = awaited;
+        });
     }
 
     /// Replaces the rules. Providers whose URL does not change keep their connection. Where connections
@@ -168,21 +180,24 @@ impl Directory {
     /// Returns the current endpoints.
     ///
     /// # Errors
-    /// [`RpcErrorCode::Forbidden`] if no list has arrived or the registry lists no provider; also an
-    /// error if rules disable all providers or the directory is destroyed.
+    /// [`RpcErrorCode::Forbidden`] if no list has arrived or the registry lists no provider;
+    /// [`RpcErrorCode::NoInvokerAfterFilter`] if no provider is usable; also an error if the directory is destroyed.
     pub fn list(&self) -> Result<EndpointListGuard, RpcError> {
         let version = self.published.load();
         match version.state {
             DirectoryState::Listed => Ok(EndpointListGuard(version)),
-            DirectoryState::Waiting | DirectoryState::Forbidden | DirectoryState::Destroyed => {
-                Err(self.unavailable_error(version.state))
-            }
+            _ => Err(self.unavailable_error(&version)),
         }
     }
 
     /// The current state.
     pub fn state(&self) -> DirectoryState {
         self.published.load().state
+    }
+
+    /// Whether the registry lists providers, even if none of them can be called.
+    pub fn has_providers(&self) -> bool {
+        matches!(self.state(), DirectoryState::Listed | DirectoryState::Unusable)
     }
 
     /// Waits until all providers of the list have been tried, but at most half a second after the first one
@@ -210,19 +225,24 @@ impl Directory {
         self.has_several_groups
     }
 
+    /// Whether a call should wait for [`Directory::settled`]: all providers are new, and their first connections
+    /// are being opened.
+    pub(crate) fn is_connecting(&self) -> bool {
+        EndpointListGuard(self.published.load()).is_unconnected() && !*self.is_settled.borrow()
+    }
+
     /// The error for a call that finds a list without any connected provider.
     pub(crate) fn unreachable_error(&self) -> RpcError {
         let version = self.published.load();
-        let listed = version.list.listed();
-        RpcError::new(
-            RpcErrorCode::NoInvokerAfterFilter,
-            format!(
-                "no provider available: {listed} registered at {}, none can be reached; retrying in the background; check that the \
-                 providers run and that their addresses are correct",
-                self.origin
-            ),
-        )
-        .with_status(orana_core::GrpcStatus::UNAVAILABLE)
+        let failure = version.obstacle.as_ref().map(|failure| format!(" ({failure})"));
+        let message = format!(
+            "no provider available: {} registered at {}, none can be reached{}; retrying in the background; check that the \
+             providers run and that their addresses are correct",
+            version.list.listed(),
+            self.origin,
+            failure.unwrap_or_default()
+        );
+        RpcError::new(RpcErrorCode::Network, message)
     }
 
     /// Returns the current state, even if calls find no list.
@@ -241,30 +261,34 @@ impl Directory {
         &*self.connector
     }
 
-    fn unavailable_error(&self, state: DirectoryState) -> RpcError {
-        let listed = self.updates.borrow().providers.as_ref().map_or(0, |list| list.len());
-        let (code, message) = match state {
-            DirectoryState::Destroyed => (RpcErrorCode::Unknown, "the reference is closed".to_owned()),
-            DirectoryState::Waiting if listed > 0 => (
+    fn unavailable_error(&self, version: &DirectoryVersion) -> RpcError {
+        let update = self.updates.borrow();
+        let origin = &self.origin;
+        let (code, message) = match (version.state, &update.awaited) {
+            (DirectoryState::Destroyed, _) => (RpcErrorCode::Unknown, "the reference is closed".to_owned()),
+            (DirectoryState::Unusable, _) => (
                 RpcErrorCode::NoInvokerAfterFilter,
                 format!(
-                    "no provider available: {listed} registered, 0 usable: all are disabled or use another protocol (registry {})",
-                    self.origin
+                    "no provider available: {} registered, 0 usable (registry {origin}); {}",
+                    update.providers.as_ref().map_or(0, |list| list.len()),
+                    version.obstacle.as_deref().unwrap_or_default()
                 ),
             ),
-            DirectoryState::Waiting => (
+            (DirectoryState::Waiting, _) => (
                 RpcErrorCode::Forbidden,
                 format!(
-                    "no provider known: no provider list received from {} yet; check that the registry can be reached",
-                    self.origin
+                    "no provider known: no provider list received from {origin} yet; check that the registry can be reached"
                 ),
             ),
-            DirectoryState::Listed | DirectoryState::Forbidden => (
+            (DirectoryState::Listed | DirectoryState::Forbidden, Some(awaited)) => (
+                RpcErrorCode::Forbidden,
+                format!("no provider available: none is known at {origin}; {awaited}"),
+            ),
+            (DirectoryState::Listed | DirectoryState::Forbidden, None) => (
                 RpcErrorCode::Forbidden,
                 format!(
-                    "no provider available: none is registered at {}; check that a provider runs with the same interface, group and \
-                     version",
-                    self.origin
+                    "no provider available: none is registered at {origin}; check that a provider runs with the same interface, \
+                     group and version"
                 ),
             ),
         };

@@ -87,6 +87,24 @@ impl PreviousList {
         })
     }
 
+    /// Removes the entries that `keeps` rejects. Returns the table indices of their providers.
+    pub(super) fn retain(&mut self, keeps: impl Fn(&ServiceUrl) -> bool) -> Vec<u32> {
+        let mut entries = Vec::new();
+        let mut removed = Vec::new();
+        for (entry, outcome) in self.entries.iter().zip(std::mem::take(&mut self.outcomes)) {
+            if keeps(entry) {
+                entries.push(entry.clone());
+                self.outcomes.push(outcome);
+            } else if let EntryOutcome::Listed(index) = outcome {
+                removed.push(index);
+            }
+        }
+        self.entries = entries.into();
+        // A duplicate may have lost the provider that it refers to.
+        self.stale = true;
+        removed
+    }
+
     /// Returns what each of `entries` is. Entries of the previous list keep their outcome; `check`
     /// decides the others.
     pub(super) fn check_entries(

@@ -1,12 +1,14 @@
 //! The providers of a directory with their connection states. Decides which providers to connect to,
 //! which endpoints to keep and when to retry a failed connection.
 //!
+//! An address that the newest list does not have is never called: it may belong to another process by now.
+//!
 //! It opens no connections and reads no clock: events and the current time are arguments.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use ahash::HashMap;
+use ahash::{HashMap, HashSet};
 use orana_core::{Backoff, Connector, Invoker, RpcError, ServiceUrl, UrlPool, build_filter_chain, jitter};
 use tokio::time::Instant;
 
@@ -20,7 +22,7 @@ use crate::filter;
 use crate::governance::GovernanceRules;
 use crate::provider_url::{is_disabled, merge_for_consumer, unusable_reason};
 
-/// All providers of the newest list, and endpoints of earlier lists that are still in use.
+/// All providers of the newest list.
 pub(super) struct ProviderSet {
     consumer: ServiceUrl,
     connector: Arc<dyn Connector>,
@@ -32,9 +34,12 @@ pub(super) struct ProviderSet {
     /// The newest list with the outcome of each entry. Stale after a change of overrides.
     previous: PreviousList,
     table: ProviderTable,
-    /// Endpoints that are no longer listed. They are called until a listed provider is connected or all
-    /// listed providers have been tried.
+    /// Endpoints whose address is listed with another URL now. They are called until that URL has been tried.
     replaced: Vec<Arc<Endpoint>>,
+    /// Why the first entry of the newest list that was skipped cannot be used.
+    first_skipped: Option<Arc<str>>,
+    /// The provider whose connection has failed last, and the reason.
+    last_failure: Option<(ServiceUrl, Arc<str>)>,
     cache: EndpointCache,
 }
 
@@ -50,6 +55,8 @@ impl ProviderSet {
             previous: PreviousList::default(),
             table: ProviderTable::default(),
             replaced: Vec::new(),
+            first_skipped: None,
+            last_failure: None,
             cache: EndpointCache::default(),
         }
     }
@@ -77,6 +84,7 @@ impl ProviderSet {
     pub(super) fn apply_list(&mut self, providers: &Arc<[ServiceUrl]>) -> (Vec<ServiceUrl>, UnusableEntries) {
         let mut skipped = UnusableEntries::default();
         self.providers = Some(Arc::clone(providers));
+        self.first_skipped = None;
         if providers.iter().all(|url| url.protocol() == Some("empty")) {
             self.state = DirectoryState::Forbidden;
             self.previous = PreviousList::default();
@@ -90,13 +98,15 @@ impl ProviderSet {
         for (provider, verdict) in providers.iter().zip(&verdicts) {
             if let EntryVerdict::Skipped(reason) = verdict {
                 skipped.add(provider, reason);
+                self.first_skipped
+                    .get_or_insert_with(|| format!("{}: {reason}", provider.address()).into());
             }
         }
         if verdicts
             .iter()
             .all(|verdict| matches!(verdict, EntryVerdict::Skipped(_)))
         {
-            // An unusable list does not replace a usable one.
+            self.keep_registered(providers);
             return (Vec::new(), skipped);
         }
         self.state = DirectoryState::Listed;
@@ -110,6 +120,28 @@ impl ProviderSet {
             self.replaced.extend(entry);
         }
         (open, skipped)
+    }
+
+    /// Applies a list without a usable entry. As in Dubbo, a rule that disables all providers does not stop the
+    /// calls. Unlike there, only providers that are still registered stay in use.
+    fn keep_registered(&mut self, providers: &[ServiceUrl]) {
+        let registered: HashSet<_> = providers.iter().map(ServiceUrl::provider_id).collect();
+        for index in self.previous.retain(|entry| registered.contains(&entry.provider_id())) {
+            self.table.remove(index);
+        }
+        if self.table.len() == 0 {
+            self.state = DirectoryState::Unusable;
+        }
+    }
+
+    /// What keeps calls from the providers, for errors: an entry that cannot be used if all are like that, and
+    /// otherwise the last failure of a connection.
+    pub(super) fn obstacle(&self) -> Option<Arc<str>> {
+        if self.state == DirectoryState::Unusable {
+            return self.first_skipped.clone();
+        }
+        let (url, reason) = self.last_failure.as_ref()?;
+        self.table.find(url).map(|_| Arc::clone(reason))
     }
 
     /// Returns true if a connection to `url` is wanted or being opened.
@@ -153,7 +185,9 @@ impl ProviderSet {
                     retry_at: now + delay,
                 };
                 self.table.set_state(index, scheduled);
-                !self.replaced.is_empty()
+                self.last_failure = Some((url.clone(), format!("{}: {}", url.address(), error.message()).into()));
+                let was_last_hope = failures == 0 && self.table.all_tried() && !self.table.any_connected();
+                was_last_hope || !self.replaced.is_empty()
             }
         }
     }
@@ -171,10 +205,9 @@ impl ProviderSet {
     /// Returns true once a list has arrived and a provider is connected or all have been tried.
     pub(super) fn is_settled(&self) -> bool {
         match self.state {
-            // The list has no usable entry, so no connection will follow.
-            DirectoryState::Waiting => self.providers.is_some(),
+            DirectoryState::Waiting => false,
             DirectoryState::Listed => self.table.any_connected() || self.table.all_tried(),
-            DirectoryState::Forbidden | DirectoryState::Destroyed => true,
+            DirectoryState::Unusable | DirectoryState::Forbidden | DirectoryState::Destroyed => true,
         }
     }
 
@@ -190,7 +223,8 @@ impl ProviderSet {
     /// Builds the endpoint list: connected providers in the order of the registry, then replaced
     /// endpoints that are still in use.
     pub(super) fn build_list(&mut self) -> EndpointList {
-        self.drop_replaced();
+        self.replaced
+            .retain(|endpoint| self.table.has_untried_at(endpoint.address()));
         let mut endpoints = Vec::with_capacity(self.table.len() + self.replaced.len());
         endpoints.extend(
             self.previous
@@ -263,15 +297,6 @@ impl ProviderSet {
         let invoker = build_filter_chain(&filters, invoker);
         let endpoint = Endpoint::with_statistics(original.clone(), url.clone(), invoker, statistics);
         Arc::new(endpoint.intern_methods(|methods| self.cache.intern_methods(methods)))
-    }
-
-    /// Drops endpoints of previous lists as soon as a provider is connected or all have been tried. An
-    /// endpoint whose address is being connected for the first time stays until that attempt ends.
-    fn drop_replaced(&mut self) {
-        if self.table.any_connected() || self.table.all_tried() {
-            self.replaced
-                .retain(|endpoint| self.table.has_untried_at(endpoint.address()));
-        }
     }
 }
 

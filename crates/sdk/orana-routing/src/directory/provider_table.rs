@@ -161,7 +161,8 @@ impl ProviderTable {
         removed.into_iter().map(|index| self.remove(index)).collect()
     }
 
-    fn remove(&mut self, index: u32) -> Option<Arc<Endpoint>> {
+    /// Removes a provider. Returns its endpoint if it is connected.
+    pub(super) fn remove(&mut self, index: u32) -> Option<Arc<Endpoint>> {
         let entry = self.slots.get_mut(index as usize)?.take()?;
         self.remove_from_counts(index, &entry);
         self.by_url.remove(&entry.url);

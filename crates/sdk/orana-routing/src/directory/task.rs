@@ -74,11 +74,16 @@ pub(super) async fn run(
             list = Arc::new(provider_set.build_list());
             debounce.mark_published(list.endpoints().len(), now);
         }
+        if !provider_set.is_settled() {
+            // A call that finds the new list without a connection must see that it can wait.
+            is_settled.send_if_modified(|known| std::mem::replace(known, false));
+        }
         if changed || routers_changed {
             published.publish(DirectoryVersion {
                 state: provider_set.state(),
                 consumer: provider_set.consumer(),
                 list: Arc::clone(&list),
+                obstacle: provider_set.obstacle(),
                 routes: RouteCache::new(Arc::clone(&provider_set.governance().routers)),
             });
         }

@@ -7,7 +7,9 @@ use orana_core::{BoxFuture, EncodedArguments, Invocation, Invoker, ReplyFuture, 
 use parking_lot::Mutex;
 
 use super::*;
-use crate::cluster::FailoverCluster;
+use crate::cluster::{
+    self, ClusterContext, FailoverCluster, MultiRegistryInvoker, NoMergers, RegistryReference, RegistrySelector,
+};
 use crate::cluster_invoker::ClusterInvoker;
 use crate::endpoint::Endpoint;
 use crate::endpoint::tests::StubInvoker;
@@ -156,14 +158,15 @@ async fn one_bad_url_does_not_spoil_the_list() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_list_without_usable_entries_does_not_replace_the_previous_one() {
+async fn a_list_without_usable_entries_keeps_only_the_providers_that_are_still_registered() {
     let net = Arc::new(TestNetwork::default());
     let directory = directory(&net, "consumer://me/i?protocol=dubbo");
-    directory.notify(urls(&["dubbo://h:1/i"]));
+    directory.notify(urls(&["dubbo://h:1/i", "dubbo://h:2/i"]));
     settle().await;
-    directory.notify(urls(&["tri://h:2/i"]));
+    directory.notify(urls(&["dubbo://h:1/i?disabled=true", "tri://h:2/i"]));
     settle().await;
     assert_eq!(ports(&directory), [1]);
+    assert!(net.of("h:2").is_none());
 }
 
 #[tokio::test(start_paused = true)]
@@ -203,37 +206,115 @@ async fn an_unreachable_provider_is_retried_forever() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn previous_endpoints_serve_until_a_new_one_is_connected() {
+async fn a_call_waits_for_the_successor_of_the_only_provider() {
     let net = Arc::new(TestNetwork::default());
-    let directory = directory(&net, "consumer://me/i");
+    let directory = Arc::new(directory(&net, "consumer://me/i"));
     directory.notify(urls(&["dubbo://h:1/i"]));
     settle().await;
-    directory.notify(urls(&["dubbo://h:2/i"]));
-    tokio::task::yield_now().await;
-    tokio::task::yield_now().await;
-    assert_eq!(ports(&directory), [1]);
+    directory.notify(urls(&["dubbo://h:2/i?latency=500"]));
     settle().await;
-    assert_eq!(ports(&directory), [2]);
+    assert!(net.of("h:1").is_none());
+    let reply = invoker_of(&directory, "failfast").invoke(&call()).await.unwrap();
+    assert_eq!(reply.bytes(), "h:2");
+}
+
+fn invoker_of(directory: &Arc<Directory>, strategy: &str) -> ClusterInvoker {
+    let context = ClusterContext {
+        consumer: directory.consumer(),
+        mergers: Arc::new(NoMergers),
+    };
+    let strategy = cluster::create(strategy, &context).unwrap();
+    ClusterInvoker::new(Arc::clone(directory), LoadBalancers::new(), strategy)
+}
+
+/// Successors of the provider `h:1` that cannot be called, each with the code and a part of the error. `h:9` refuses
+/// connections.
+const SUCCESSORS: [(&[&str], RpcErrorCode, &str); 7] = [
+    (&[], RpcErrorCode::Forbidden, "none is registered"),
+    (&["dubbo://h:9/i"], RpcErrorCode::Network, "h:9: connection refused"),
+    (
+        &["dubbo://h:2/i?latency=600000"],
+        RpcErrorCode::Network,
+        "none can be reached",
+    ),
+    (
+        &["what://h:2/i"],
+        RpcErrorCode::NoInvokerAfterFilter,
+        "h:2: its protocol is not supported",
+    ),
+    (&["dubbo://h/i"], RpcErrorCode::NoInvokerAfterFilter, "no port"),
+    (
+        &["dubbo://h:2/i?disabled=true"],
+        RpcErrorCode::NoInvokerAfterFilter,
+        "h:2: it is disabled",
+    ),
+    (
+        &["mock://h:2/i", "dubbo://h:9/i"],
+        RpcErrorCode::Network,
+        "none can be reached",
+    ),
+];
+
+/// A directory in which `successors` have replaced the provider `h:1`.
+async fn replaced_by(successors: &[&str]) -> Arc<Directory> {
+    let net = Arc::new(TestNetwork::default());
+    net.unreachable.lock().insert("h:9".to_owned());
+    let directory = Arc::new(directory(&net, "consumer://me/i"));
+    directory.notify(urls(&["dubbo://h:1/i"]));
+    settle().await;
+    directory.notify(urls(successors));
+    settle().await;
+    assert!(net.of("h:1").is_none(), "{successors:?}: the connection is closed");
+    directory
 }
 
 #[tokio::test(start_paused = true)]
-async fn unreachable_providers_are_another_error_than_no_provider() {
-    let net = Arc::new(TestNetwork::default());
-    net.unreachable.lock().insert("h:1".to_owned());
-    let directory = Arc::new(directory(&net, "consumer://me/i"));
-    directory.notify(urls(&["dubbo://h:1/i"]));
-    directory.settled().await;
-    let invoker = ClusterInvoker::new(
-        Arc::clone(&directory),
-        LoadBalancers::new(),
-        Box::new(FailoverCluster::new(directory.consumer())),
-    );
-    let error = invoker.invoke(&call()).await.unwrap_err();
-    assert_eq!(error.code(), RpcErrorCode::NoInvokerAfterFilter);
-    assert!(error.message().contains("1 registered"), "{error}");
-    assert_eq!(error.status(), orana_core::GrpcStatus::UNAVAILABLE);
-    assert_eq!(error.subject(), Some("i.say"));
-    assert!(!invoker.is_available());
+async fn no_strategy_calls_a_removed_address_and_each_cause_has_its_code() {
+    for (successors, code, reason) in SUCCESSORS {
+        for (strategy, _) in cluster::CLUSTERS {
+            let invoker = invoker_of(&replaced_by(successors).await, strategy);
+            let error = invoker.invoke(&call()).await.unwrap_err();
+            assert_eq!(error.code(), code, "{strategy}: {error}");
+            assert!(error.message().contains(reason), "{strategy}: {error}");
+            let is_unavailable = error.status() == orana_core::GrpcStatus::UNAVAILABLE;
+            assert_eq!(is_unavailable, code != RpcErrorCode::Forbidden, "{error}");
+            assert_eq!(invoker.unavailable_error().code(), code, "the error of `check`");
+            assert!(!invoker.is_available());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_empty_registry_does_not_hide_the_cause_in_another_one() {
+    let selectors: [RegistrySelector; 2] = [cluster::select_by_zone, cluster::select_by_preference];
+    let reference = |directory: Arc<Directory>| RegistryReference {
+        registry: ServiceUrl::parse("zookeeper://r:1").unwrap(),
+        invoker: Arc::new(invoker_of(&directory, "failover")),
+        is_reachable: Box::new(|| true),
+        has_providers: Box::new(move || directory.has_providers()),
+    };
+    for (successors, code, _) in SUCCESSORS {
+        for select in selectors {
+            let registries = vec![
+                reference(replaced_by(&[]).await),
+                reference(replaced_by(successors).await),
+            ];
+            let invoker = MultiRegistryInvoker::new(ServiceUrl::parse("consumer://me/i").unwrap(), registries, select);
+            assert_eq!(
+                invoker.invoke(&call()).await.unwrap_err().code(),
+                code,
+                "{successors:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_error_of_an_incomplete_list_says_what_is_awaited() {
+    let directory = replaced_by(&[]).await;
+    directory.notify_partly(urls(&[]), Some("h:2 waits".into()));
+    let error = directory.list().err().unwrap();
+    assert!(error.message().ends_with("h:2 waits"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -25,6 +25,8 @@ pub(super) struct DirectoryVersion {
     /// The consumer URL with overrides applied.
     pub(super) consumer: ServiceUrl,
     pub(super) list: Arc<EndpointList>,
+    /// What keeps calls from the providers, for errors.
+    pub(super) obstacle: Option<Arc<str>>,
     /// Cached routing results for `list`.
     pub(super) routes: RouteCache,
 }
@@ -85,6 +87,7 @@ impl DirectoryVersion {
             state,
             consumer: consumer.clone(),
             list: Arc::default(),
+            obstacle: None,
             routes: RouteCache::default(),
         }
     }
@@ -94,6 +97,11 @@ impl EndpointListGuard {
     /// The consumer URL with overrides applied.
     pub fn consumer(&self) -> &ServiceUrl {
         &self.0.consumer
+    }
+
+    /// Whether there are providers to call, but none of them has had a connection yet.
+    pub(crate) fn is_unconnected(&self) -> bool {
+        self.0.list.endpoints().is_empty() && self.0.list.listed() > 0
     }
 
     /// Returns where `call` may go.

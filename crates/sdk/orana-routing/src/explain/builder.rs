@@ -50,7 +50,7 @@ pub(crate) fn explain(context: &PickContext, request: &ExplainRequest<'_>) -> Ex
     } else if first_stages.registered > 0 {
         // `RegistryDirectory.refreshInvoker` keeps the old invokers if no new one is usable.
         notes.push(
-            "running consumers keep calling the providers that they already had; only consumers that start now find none"
+            "running consumers keep calling the providers that they already had, while these stay registered; only consumers that start now find none"
                 .to_owned(),
         );
     }
@@ -71,6 +71,7 @@ pub(crate) fn explain(context: &PickContext, request: &ExplainRequest<'_>) -> Ex
     let candidates = explain_candidates(context, &call, list, &sets);
     let no_provider_reason = first.is_none().then(|| match directory.list() {
         Err(error) => error.message().to_owned(),
+        Ok(_) if list.is_unconnected() => directory.unreachable_error().message().to_owned(),
         Ok(_) => {
             let reason = list.no_provider_reason(&call, snapshot.governance.configurator.is_some());
             format!("no provider available: {reason} (registry {})", directory.origin())

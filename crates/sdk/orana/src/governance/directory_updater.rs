@@ -5,10 +5,11 @@
 //! the documents of the providing application are read, with a timeout, before its first list is
 //! published.
 
+use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 
 use futures_util::stream::{self, BoxStream, SelectAll, StreamExt};
-use orana_core::{Category, ServiceKey};
+use orana_core::{Category, ServiceKey, ServiceUrl};
 use orana_discovery::config_center::ConfigCenter;
 use orana_discovery::{Notification, Subscription};
 use orana_routing::Directory;
@@ -33,6 +34,8 @@ pub(crate) struct DirectoryUpdater {
     /// Changes of the documents for `provider_application`.
     provider_changes: RuleChangeStream,
     provider_application: Option<Box<str>>,
+    /// The list that the directory has got last.
+    published: Option<Arc<[ServiceUrl]>>,
 }
 
 /// Notifications of several registries, each with the index of its registry.
@@ -60,6 +63,7 @@ impl DirectoryUpdater {
             consumer_changes: RuleChangeStream::new(),
             provider_changes: RuleChangeStream::new(),
             provider_application: None,
+            published: None,
         };
         let migration = updater
             .registries
@@ -105,26 +109,30 @@ impl DirectoryUpdater {
     /// Publishes the merged provider list. Returns `false` if the directory no longer exists.
     async fn update_directory(&mut self) -> bool {
         let providers = self.registries.providers(self.rules.migration(), &self.service);
-        if let Some(first) = providers.as_ref().and_then(|providers| providers.first()) {
-            self.watch_provider_documents(first.parameter("application")).await;
+        // A registry that has never answered does not keep the providers that the others have removed.
+        let providers = providers.or_else(|| self.published.as_ref().map(|_| Arc::default()));
+        if let Some(providers) = &providers {
+            self.watch_provider_documents(providers).await;
         }
         let Some(directory) = self.directory.upgrade() else {
             return false;
         };
         self.apply_registry_rules();
-        // Without a notification about providers, the directory keeps its list.
+        // The directory waits for the first notification about providers.
         if let Some(providers) = providers {
             if let Some(metrics) = self.observer.metrics() {
                 metrics.record_notification(&self.service, providers.len());
                 metrics.record_skipped(&self.service, self.registries.skipped());
             }
-            directory.notify(providers);
+            self.published = Some(Arc::clone(&providers));
+            directory.notify_partly(providers, self.registries.awaited());
         }
         true
     }
 
     /// Subscribes to the documents of the providing application if it has changed.
-    async fn watch_provider_documents(&mut self, application: Option<&str>) {
+    async fn watch_provider_documents(&mut self, providers: &[ServiceUrl]) {
+        let application = providers.first().and_then(|first| first.parameter("application"));
         let Some(application) = application.filter(|application| !application.is_empty()) else {
             return;
         };
@@ -132,8 +140,20 @@ impl DirectoryUpdater {
             return;
         }
         self.provider_application = Some(application.into());
+        self.withdraw_removed(providers, application);
         self.provider_changes = self.subscribe(&RuleDocumentKind::PROVIDER_KINDS, application).await;
         self.publish_rules();
+    }
+
+    /// Takes the providers that `providers` lacks out of use. New ones must wait for the rules of `application`.
+    fn withdraw_removed(&self, providers: &[ServiceUrl], application: &str) {
+        let (Some(published), Some(directory)) = (&self.published, self.directory.upgrade()) else {
+            return;
+        };
+        let registered: HashSet<_> = providers.iter().map(ServiceUrl::provider_id).collect();
+        let remaining = published.iter().filter(|url| registered.contains(&url.provider_id()));
+        let awaited = format!("new providers wait until the rules of their application `{application}` are read");
+        directory.notify_partly(remaining.cloned().collect(), Some(awaited.into()));
     }
 
     /// Applies the rules that registries list as URLs.

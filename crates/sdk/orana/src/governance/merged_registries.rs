@@ -52,6 +52,19 @@ impl MergedRegistries {
             .sum()
     }
 
+    /// Why the merged list may lack providers: the first entry that cannot be read, or a registry without an answer.
+    pub(crate) fn awaited(&self) -> Option<Arc<str>> {
+        let notifications = || self.registries.iter().map(|(_, notification)| notification);
+        let mut services = notifications()
+            .flatten()
+            .flat_map(|notification| &notification.services);
+        if let Some(skipped) = services.find_map(|lists| lists.skipped.first.clone()) {
+            return Some(skipped);
+        }
+        let is_unknown = notifications().any(|notification| list(notification, Category::Providers).is_none());
+        is_unknown.then(|| "one of the registries has not sent its list yet".into())
+    }
+
     /// Whether providers can have two kinds of registrations.
     pub(crate) fn has_both_kinds(&self) -> bool {
         let has = |kind: RegistrationKind| self.registries.iter().any(|(known, _)| *known == kind);

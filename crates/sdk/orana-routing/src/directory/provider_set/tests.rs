@@ -102,7 +102,7 @@ enum NaiveState {
 struct NaiveProviderSet {
     governance: GovernanceRules,
     entries_before: Option<Arc<[ServiceUrl]>>,
-    registered: usize,
+    registered: Vec<ServiceUrl>,
     listed: IndexMap<ServiceUrl, (ServiceUrl, NaiveState)>,
     leaving: Vec<(ServiceUrl, ServiceUrl)>,
 }
@@ -139,9 +139,12 @@ impl NaiveProviderSet {
             listed.insert(url, (provider.clone(), status));
         }
         if listed.is_empty() {
+            let is_registered = |url: &ServiceUrl| providers.iter().any(|new| new.provider_id() == url.provider_id());
+            self.listed.retain(|_, (original, _)| is_registered(original));
+            self.registered.retain(is_registered);
             return Vec::new();
         }
-        self.registered = providers.len();
+        self.registered = providers.to_vec();
         let before = std::mem::replace(&mut self.listed, listed);
         let gone = before.into_iter().filter(|(url, _)| !self.listed.contains_key(url));
         let up = gone.filter(|(_, (_, status))| *status == NaiveState::Up);
@@ -168,10 +171,8 @@ impl NaiveProviderSet {
 
     /// The connected providers in list order, then the replaced endpoints, sorted.
     fn list(&mut self) -> Vec<(String, String)> {
-        if self.up().next().is_some() || self.untried().next().is_none() {
-            let awaited: Vec<String> = self.untried().map(ServiceUrl::address).collect();
-            self.leaving.retain(|(url, _)| awaited.contains(&url.address()));
-        }
+        let awaited: Vec<String> = self.untried().map(ServiceUrl::address).collect();
+        self.leaving.retain(|(url, _)| awaited.contains(&url.address()));
         let mut leaving: Vec<_> = self.leaving.iter().map(texts).collect();
         leaving.sort();
         self.up().map(|pair| texts(&pair)).chain(leaving).collect()
@@ -274,7 +275,11 @@ proptest! {
             }).collect();
             found[up.min(list.endpoints().len())..].sort();
             prop_assert_eq!(found, expected);
-            prop_assert_eq!((list.listed(), list.registered()), (naive.listed.len(), naive.registered));
+            for endpoint in list.endpoints() {
+                let mut newest = naive.entries_before.iter().flat_map(|entries| entries.iter());
+                prop_assert!(newest.any(|entry| entry.address() == **endpoint.address()), "a removed address is in use");
+            }
+            prop_assert_eq!((list.listed(), list.registered()), (naive.listed.len(), naive.registered.len()));
             let aside = naive.listed.values().any(|(_, status)| matches!(status, NaiveState::Aside(_)));
             prop_assert_eq!(provider_set.next_retry().is_some(), aside);
             let mut shared: HashMap<&str, &Arc<str>> = HashMap::new();
