@@ -216,6 +216,14 @@ impl SpringServer {
         let mut peer = PeerProcess::start(command, "eureka", log)?;
         peer.wait_for("READY", START_TIMEOUT)?;
         self.peer = Some(peer);
+        // The requests of this file have no TLS, so such a scenario waits with its own client.
+        if self
+            .extra_arguments
+            .iter()
+            .any(|argument| argument.starts_with("--server.ssl."))
+        {
+            return Ok(());
+        }
         eventually(START_TIMEOUT, || request(self.port, "GET", "apps/", "").map(drop))
     }
 }

@@ -23,6 +23,7 @@ mod registry_orana;
 mod registry_redis;
 mod registry_redis_java;
 mod registry_simple;
+mod registry_tls;
 mod registry_zookeeper;
 mod several_registries;
 mod triple_examples;

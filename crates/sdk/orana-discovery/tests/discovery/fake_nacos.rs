@@ -35,7 +35,8 @@ pub(crate) struct Shared {
     pub(crate) instead: Vec<Payload>,
     /// The number of registrations that are executed but not answered.
     pub(crate) unanswered: usize,
-    clock: i64,
+    /// The time of the last list.
+    pub(crate) clock: i64,
 }
 
 impl Fake {

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use orana_core::{Category, ServiceUrl};
 use orana_discovery::backend::{BACKENDS, ConnectionStatus, RegistryBackend, SnapshotReceiver};
 use orana_discovery::{RegistryErrorKind, ServiceQuery};
-use orana_wire::nacos::Payload;
+use orana_wire::nacos::{MAX_MESSAGE_BYTES, Payload};
 use tokio::time::timeout;
 
 use crate::fake_nacos::Fake;
@@ -190,6 +190,26 @@ async fn an_invalid_response_fails_only_its_own_request() {
 }
 
 #[tokio::test]
+async fn an_oversized_message_fails_only_its_own_request() {
+    let server = Fake::start().await;
+    let backend = open(&server.url());
+    backend.register(&provider(1)).await.unwrap();
+    let padding = "x".repeat(MAX_MESSAGE_BYTES);
+    let oversized = Payload::new("SubscribeServiceResponse", padding.clone(), HashMap::new());
+    server.lock().instead.push(oversized);
+    let of_response = backend.watch(&query()).await.map(drop).unwrap_err();
+    let long_url = provider(2).edit().set("padding", &*padding).build();
+    let of_request = backend.register(&long_url).await.unwrap_err();
+    for error in [of_response, of_request] {
+        assert_eq!(error.kind(), RegistryErrorKind::Failed, "{error}");
+        assert!(error.to_string().contains(&MAX_MESSAGE_BYTES.to_string()), "{error}");
+    }
+    let mut watching = backend.watch(&query()).await.unwrap();
+    assert_eq!(ports(&mut watching).await, [1]);
+    assert_eq!(backend.connection_status().borrow().epoch(), Some(1));
+}
+
+#[tokio::test]
 async fn a_redirected_client_reconnects_and_can_register_again() {
     let (one, other) = (Fake::start().await, Fake::start().await);
     let backup = other.url().replace("nacos://", "").replace("?grpc-port-offset=0", "");
@@ -202,6 +222,10 @@ async fn a_redirected_client_reconnects_and_can_register_again() {
     } else {
         (&one, &other)
     };
+    from.lock().clock = 1_000;
+    backend.register(&provider(2)).await.unwrap();
+    from.push_list(PROVIDERS, "0");
+    assert_eq!(ports(&mut watching).await, [1, 2]);
     from.push(
         "ConnectResetRequest",
         r#"{"requestId":"1","serverIp":"127.0.0.1","serverPort":"1"}"#,
@@ -217,4 +241,11 @@ async fn a_redirected_client_reconnects_and_can_register_again() {
     assert!(watching.recv().await.is_none(), "the watch has ended with its session");
     backend.register(&provider(1)).await.unwrap();
     assert_eq!(to.ports(PROVIDERS), [1]);
+
+    // The clock of this server is behind that of the other one, and its lists count nevertheless.
+    let mut watching = backend.watch(&query()).await.unwrap();
+    assert_eq!(ports(&mut watching).await, [1]);
+    backend.register(&provider(3)).await.unwrap();
+    to.push_list(PROVIDERS, "2");
+    assert_eq!(ports(&mut watching).await, [1, 3]);
 }
