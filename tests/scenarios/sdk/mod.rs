@@ -26,5 +26,6 @@ mod registry_simple;
 mod registry_tls;
 mod registry_zookeeper;
 mod several_registries;
+mod traces;
 mod triple_examples;
 mod triple_grpc;

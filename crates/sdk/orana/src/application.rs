@@ -40,7 +40,9 @@ pub struct Application {
     config_center_url: Option<ServiceUrl>,
     metadata_report_url: Option<String>,
     config_centers: Arc<ConfigCenterFactory>,
-    filter_context: FilterContext,
+    pub(crate) filter_context: FilterContext,
+    #[cfg(feature = "opentelemetry")]
+    pub(crate) trace_exporter: Option<Arc<crate::telemetry::TraceExporter>>,
     monitor: Option<Arc<MonitorLink>>,
     /// Observes the rule documents that references and services read.
     pub(crate) rule_observer: RuleObserver,
@@ -63,6 +65,8 @@ impl Application {
             metadata_report_url: None,
             config_centers: Arc::new(ConfigCenterFactory::default()),
             filter_context: FilterContext::default(),
+            #[cfg(feature = "opentelemetry")]
+            trace_exporter: None,
             monitor: None,
             rule_observer: RuleObserver::default(),
             configuration: Arc::default(),
@@ -241,14 +245,6 @@ impl Application {
         context
     }
 
-    /// Sets the metrics, access logs, monitor and traces that filters use.
-    #[must_use]
-    pub fn filter_context(mut self, context: FilterContext) -> Application {
-        self.rule_observer = self.rule_observer.with_metrics(context.metrics.clone());
-        self.filter_context = context;
-        self
-    }
-
     /// Adds a parameter to every URL that this application registers or subscribes with.
     #[must_use]
     pub fn parameter(mut self, key: &str, value: impl ToString) -> Application {
@@ -342,6 +338,8 @@ impl Application {
     /// Disconnects from all registries of the application, so that its registrations are removed at once
     /// instead of when the session expires. References keep their last provider list. All clones of the
     /// application are disconnected.
+    ///
+    /// After `export_traces`, this also sends the spans that have ended.
     pub async fn close(&self) {
         for endpoint in self.endpoints().unwrap_or_default() {
             for url in registry_urls(&endpoint.url, ServiceSide::Consumer).unwrap_or_default() {
@@ -352,6 +350,10 @@ impl Application {
             }
         }
         self.registries.wait_unused_closed().await;
+        #[cfg(feature = "opentelemetry")]
+        if let Some(exporter) = &self.trace_exporter {
+            exporter.flush().await;
+        }
     }
 
     /// The current configuration, without settings from code.

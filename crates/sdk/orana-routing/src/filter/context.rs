@@ -5,8 +5,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use orana_core::Filter;
+
 use crate::call_context::{CallContext, NoCallContext};
-use crate::telemetry::{AccessLog, Metrics, Monitor, SpanIds, TraceSettings};
+use crate::telemetry::{AccessLog, Metrics, Monitor};
 
 /// Dependencies that filters are built with.
 #[derive(Clone)]
@@ -19,11 +21,17 @@ pub struct FilterContext {
     pub monitor: Option<Arc<Monitor>>,
     /// Counters for Prometheus. Without them, calls are not counted.
     pub metrics: Option<Metrics>,
-    /// Enables tracing. `None` turns it off.
-    pub tracing: Option<TraceSettings>,
-    /// Connects spans with the exporter of the program. Without it, span ids are random and only
-    /// recorded in the fields of the spans.
-    pub span_ids: Option<Arc<dyn SpanIds>>,
+    /// Without them, calls have no spans.
+    pub tracing: Option<TraceFilters>,
+}
+
+/// The filters `observation`. The SDK implements them, so that this crate needs no library for traces.
+#[derive(Clone)]
+pub struct TraceFilters {
+    /// Traces outgoing calls.
+    pub consumer: Arc<dyn Filter>,
+    /// Traces incoming calls.
+    pub provider: Arc<dyn Filter>,
 }
 
 impl Default for FilterContext {
@@ -34,7 +42,6 @@ impl Default for FilterContext {
             monitor: None,
             metrics: None,
             tracing: None,
-            span_ids: None,
         }
     }
 }
@@ -45,8 +52,7 @@ impl fmt::Debug for FilterContext {
             .field("access_log", &self.access_log.is_some())
             .field("monitor", &self.monitor.is_some())
             .field("metrics", &self.metrics.is_some())
-            .field("tracing", &self.tracing)
-            .field("span_ids", &self.span_ids.is_some())
+            .field("tracing", &self.tracing.is_some())
             .finish_non_exhaustive()
     }
 }

@@ -31,7 +31,7 @@ use std::sync::Arc;
 use orana_core::{Filter, ServiceUrl};
 
 pub use self::chain::{CustomFilter, UnknownFilter, build_chain};
-pub use self::context::FilterContext;
+pub use self::context::{FilterContext, TraceFilters};
 pub(crate) use self::load_report::LOAD_ATTACHMENT;
 pub use crate::call_context::{CallContext, NoCallContext};
 pub use crate::retained_state::RetainedState;
@@ -45,9 +45,7 @@ use self::load_report::LoadReportFilter;
 use self::timeout::TimeoutFilter;
 use self::token::TokenFilter;
 use self::tps_limit::TpsLimitFilter;
-use crate::telemetry::{
-    AccessLogFilter, CallTracer, ClientTraceFilter, MetricsFilter, MonitorFilter, ServerTraceFilter,
-};
+use crate::telemetry::{AccessLogFilter, MetricsFilter, MonitorFilter};
 
 /// The position of a filter on the path of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -101,7 +99,7 @@ pub const FILTERS: &[FilterDefinition] = &[
         Some(Arc::new(LoadReportFilter::new(Arc::clone(&context.call_context))))
     }),
     row(Provider, "observation", i32::MIN + 50, Always, |_, context, _| {
-        tracer(context).map(|tracing| Arc::new(ServerTraceFilter(tracing)) as _)
+        Some(Arc::clone(&context.tracing.as_ref()?.provider))
     }),
     row(Provider, "metrics", i32::MIN + 100, Always, |url, context, _| {
         metrics_filter(true, url, context)
@@ -133,7 +131,7 @@ pub const FILTERS: &[FilterDefinition] = &[
         Some(Arc::new(TpsLimitFilter::new(url, state)))
     }),
     row(ConsumerCall, "observation", i32::MIN + 50, Always, |_, context, _| {
-        tracer(context).map(|tracing| Arc::new(ClientTraceFilter(tracing)) as _)
+        Some(Arc::clone(&context.tracing.as_ref()?.consumer))
     }),
     row(ConsumerCall, "metrics", i32::MIN + 100, Always, |url, context, _| {
         metrics_filter(false, url, context)
@@ -184,11 +182,6 @@ pub const IGNORED_FILTERS: &[&str] = &[
     "rpcexception",
     "trace",
 ];
-
-/// Creates the spans of calls. `None` if tracing is off.
-fn tracer(context: &FilterContext) -> Option<CallTracer> {
-    Some(CallTracer::new(context.tracing?, context.span_ids.clone()))
-}
 
 fn metrics_filter(provider: bool, url: &ServiceUrl, context: &FilterContext) -> Option<Arc<dyn Filter>> {
     let metrics = context.metrics.as_ref()?;

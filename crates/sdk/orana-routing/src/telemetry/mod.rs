@@ -1,4 +1,4 @@
-//! Observation of calls and registries: access log, metrics, monitor statistics and traces.
+//! Observation of calls and registries: access log, metrics and monitor statistics. The SDK has the traces.
 //!
 //! Each part has a filter that [`build_chain`](crate::filter::build_chain) puts around calls if the
 //! [`FilterContext`](crate::filter::FilterContext) of the program contains its target. This module does
@@ -9,9 +9,6 @@
 mod access_log;
 mod metrics;
 mod monitor;
-mod span_ids;
-mod trace;
-mod traceparent;
 
 pub(crate) use self::access_log::AccessLogFilter;
 pub use self::access_log::{AccessLog, AccessLogLimits};
@@ -19,7 +16,3 @@ pub use self::metrics::Metrics;
 pub(crate) use self::metrics::{DirectoryCounts, MetricsFilter};
 pub(crate) use self::monitor::MonitorFilter;
 pub use self::monitor::{Monitor, MonitorReporter, MonitorSink};
-pub use self::span_ids::SpanIds;
-pub use self::trace::TraceSettings;
-pub(crate) use self::trace::{CallTracer, ClientTraceFilter, ServerTraceFilter};
-pub use self::traceparent::{TRACEPARENT, TraceParent};

@@ -3,7 +3,8 @@
 use orana_core::{RpcReply, build_filter_chain};
 
 use super::*;
-use crate::telemetry::{AccessLog, Metrics, TraceSettings};
+use crate::filter::TraceFilters;
+use crate::telemetry::{AccessLog, Metrics};
 use crate::testing::invokers::{PassThroughFilter, answering, call, url};
 
 /// The names of the chain, with custom filters in capitals.
@@ -147,7 +148,10 @@ fn a_filter_without_its_dependency_is_left_out() {
     assert_eq!(made(&parts), 2, "{always}");
     parts.metrics = Some(Metrics::new("shop"));
     parts.monitor = Some(Arc::default());
-    parts.tracing = Some(TraceSettings::default());
+    parts.tracing = Some(TraceFilters {
+        consumer: Arc::new(PassThroughFilter),
+        provider: Arc::new(PassThroughFilter),
+    });
     assert_eq!(made(&parts), 5);
 }
 
@@ -170,7 +174,6 @@ async fn outer_filters_see_calls_that_inner_filters_reject() {
         access_log: Some(Arc::new(AccessLog::start().unwrap())),
         metrics: Some(Metrics::new("shop")),
         monitor: Some(Arc::default()),
-        tracing: Some(TraceSettings::default()),
         ..FilterContext::default()
     };
     let text = format!("{ALL}&token=t&accesslog={}&accesslog.fixed.path=false", path.display());

@@ -53,7 +53,7 @@ impl AccessLogFilter {
                     path = value,
                     service = url.interface().unwrap_or_default(),
                     "access log path ignored, lines go to the program log; \
-                     to use the path, set `accesslog.fixed.path=false` and open an `AccessLog`"
+                     to use the path, call `Application::access_log_files`"
                 );
                 None
             }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana::extension::{Filter, Invocation, Invoker, RpcReply};
 use orana::{Client, Error};
 use orana_core::{BoxFuture, ServiceUrl};
-use orana_routing::filter::FilterContext;
+use orana_routing::filter::{FilterContext, FilterPosition, RetainedState, build_chain};
 use orana_routing::telemetry::{Monitor, MonitorSink};
 use parking_lot::Mutex;
 
@@ -44,6 +45,15 @@ impl Collected {
     }
 }
 
+/// The filter `monitor` with counters of the test, which decides when they are reported.
+struct Counting(Arc<dyn orana_core::Filter>);
+
+impl Filter for Counting {
+    async fn invoke(&self, next: &dyn Invoker, invocation: &Invocation) -> orana::Result<RpcReply> {
+        self.0.invoke(next, invocation).await
+    }
+}
+
 #[tokio::test]
 async fn a_monitor_gets_one_url_per_method_provider_and_minute() {
     let fleet = Fleet::of("monitored", &[("a", &[]), ("b", &[])]).await;
@@ -54,7 +64,15 @@ async fn a_monitor_gets_one_url_per_method_provider_and_minute() {
         monitor: Some(Arc::clone(&monitor)),
         ..FilterContext::default()
     };
-    let shop = fleet.shop().filter_context(parts).parameter("monitor", "memory://");
+    let url = fleet.refer(&[("monitor", "memory://")]).await.reference().url().clone();
+    let filters = build_chain(
+        FilterPosition::ConsumerCall,
+        &url,
+        &parts,
+        &RetainedState::default(),
+        &[],
+    );
+    let shop = fleet.shop().consumer_filter(Counting(filters.unwrap().remove(0)));
     let stock = shop.consumer().refer::<StockClient>().retries(0).await.unwrap();
     let calls = async |method: &str, address: &str, item: &str| {
         let pinned = stock.reference().clone().target(address);

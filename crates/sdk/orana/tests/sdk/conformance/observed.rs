@@ -1,14 +1,9 @@
-//! Metrics and traces of an application.
+//! Metrics and the access log of an application.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana::extension::Filter;
-use orana::{Client, Error, ErrorCode, Export};
-use orana_core::{Invocation, Invoker, RpcReply};
-use orana_routing::filter::FilterContext;
-use orana_routing::telemetry::{Metrics, TraceParent, TraceSettings};
-use parking_lot::Mutex;
+use orana::telemetry::{AccessLogLimits, Metrics};
+use orana::{Client, ErrorCode, Export};
 
 use super::fleet::{Fleet, STEP_TIMEOUT, StockClient, StockService, becomes, find};
 
@@ -26,11 +21,7 @@ fn number(metrics: &Metrics, name: &str, labels: &[&str]) -> Option<f64> {
 async fn metrics_have_the_names_of_dubbo() {
     let fleet = Fleet::of("counted", &[("a", &[]), ("b", &[])]).await;
     let metrics = Metrics::new("shop");
-    let parts = FilterContext {
-        metrics: Some(metrics.clone()),
-        ..FilterContext::default()
-    };
-    let shop = fleet.shop().filter_context(parts);
+    let shop = fleet.shop().metrics(&metrics);
     let export = Export::from(StockService::new(fleet.shelf("own"))).group("own");
     let provider = shop
         .provider()
@@ -83,40 +74,27 @@ async fn metrics_have_the_names_of_dubbo() {
     provider.stop().await;
 }
 
-/// Records the trace of each call.
-#[derive(Clone, Default)]
-struct Passing(Arc<Mutex<Vec<TraceParent>>>);
-
-impl Filter for Passing {
-    async fn invoke(&self, next: &dyn Invoker, invocation: &Invocation) -> Result<RpcReply, Error> {
-        self.0.lock().extend(TraceParent::current());
-        next.invoke(invocation).await
-    }
-}
-
 #[tokio::test]
-async fn a_trace_continues_from_the_caller_through_the_provider() {
-    let fleet = Fleet::empty("traced");
-    let passing = Passing::default();
-    let parts = FilterContext {
-        tracing: Some(TraceSettings::default()),
-        ..FilterContext::default()
-    };
-    let shop = fleet.shop().filter_context(parts);
-    let shop = shop.consumer_filter(passing.clone()).provider_filter(passing.clone());
-    let export = StockService::new(fleet.shelf("traced"));
-    let provider = shop
-        .provider()
-        .listen("127.0.0.1:0")
-        .export(export)
+async fn the_access_log_has_a_line_for_each_served_call() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("logs/access.log");
+    let fleet = Fleet::empty("logged");
+    let stock = fleet.shop().access_log_files(AccessLogLimits::default()).unwrap();
+    let provider = stock.provider().listen("127.0.0.1:0");
+    let provider = provider.parameter("accesslog", file.display());
+    let provider = provider
+        .export(StockService::new(fleet.shelf("a")))
         .start()
         .await
         .unwrap();
-    let stock = shop.consumer().refer::<StockClient>().await.unwrap();
-    find(stock.reference(), "x").await.unwrap();
-    let seen = passing.0.lock().clone();
-    let [made, served] = seen[..] else { panic!("{seen:?}") };
-    assert_eq!(made.trace(), served.trace());
-    assert_ne!(made.span(), served.span());
+    find(fleet.refer(&[]).await.reference(), "tea").await.unwrap();
     provider.stop().await;
+    drop(stock);
+
+    let start = Instant::now();
+    let line = r#"org.example.Stock find(java.lang.String) ["tea"]"#;
+    while !std::fs::read_to_string(&file).is_ok_and(|text| text.contains(line)) {
+        assert!(start.elapsed() < STEP_TIMEOUT, "{:?}", std::fs::read_to_string(&file));
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
 }
