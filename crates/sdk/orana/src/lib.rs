@@ -73,6 +73,7 @@ mod response_context;
 mod setup_error;
 mod shutdown;
 pub mod telemetry;
+pub mod testing;
 mod typed_settings;
 
 /// What travels with a call besides its arguments and its result.

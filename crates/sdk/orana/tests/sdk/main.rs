@@ -12,6 +12,7 @@ mod nested_calls;
 mod provider_rules;
 mod provider_settings;
 mod register_modes;
+mod testing;
 mod traces;
 mod triple;
 
