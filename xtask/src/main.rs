@@ -11,6 +11,7 @@ mod doctor;
 mod fuzz;
 mod install;
 mod manual;
+mod package;
 mod paths;
 mod tiers;
 
@@ -65,6 +66,8 @@ enum Task {
         #[arg(long = "target", value_name = "PLATFORM")]
         targets: Vec<Platform>,
     },
+    /// Package the crates of the SDK in target/package, and compile each package
+    Package,
     /// Check on Linux that server, commands and SDK compile for macOS
     Macos,
     /// Measure Orana and its peers in turns
@@ -99,6 +102,7 @@ fn run(task: Task) -> Result<ExitCode> {
         Task::Features => dependencies::check_features()?,
         Task::Deny => dependencies::check_policy()?,
         Task::Dist { targets } => dist::make(&targets)?,
+        Task::Package => package::make()?,
         Task::Macos => dist::check_macos()?,
         Task::Bench { arguments } => return bench::run(&arguments),
     }

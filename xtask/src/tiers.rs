@@ -11,7 +11,7 @@ use clap::ValueEnum;
 
 use crate::cargo_command::{self, run};
 use crate::doctor::{self, RequiredBy};
-use crate::{dist, fuzz, install, paths};
+use crate::{dist, fuzz, install, package, paths};
 
 /// The parts of tier 3. Each one runs alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -30,6 +30,8 @@ pub(crate) enum NightlyPart {
     Endurance,
     /// The archives and packages of `dist`, and the code for macOS
     Packages,
+    /// The crates of the SDK, packaged and compiled from their packages
+    Crates,
     /// Simulated clusters with new seeds; SEEDS sets their number
     Simulation,
     /// All fuzz targets; FUZZ_SECONDS sets the time for each
@@ -76,6 +78,7 @@ fn run_part(part: NightlyPart, topic: Option<&str>) -> Result<()> {
     match part {
         NightlyPart::Simulation => return run_simulation(),
         NightlyPart::Packages => return run_packages(topic),
+        NightlyPart::Crates => return package::make(),
         NightlyPart::Fuzz => return fuzz::run_targets(topic),
         NightlyPart::Releases | NightlyPart::Originals | NightlyPart::Endurance => install::rnacos()?,
         NightlyPart::Disks | NightlyPart::Namespaces | NightlyPart::Kills => {}
