@@ -1,0 +1,6 @@
+package com.example.api;
+
+public enum OrderStatus {
+    OPEN,
+    IN_DELIVERY
+}

@@ -1,0 +1,10 @@
+package com.example.api;
+
+public class SoldOutException extends Exception {
+    public final int left;
+
+    public SoldOutException(String message, int left) {
+        super(message);
+        this.left = left;
+    }
+}
