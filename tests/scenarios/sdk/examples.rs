@@ -1,4 +1,4 @@
-//! The cargo examples of the crate `orana` work together with Dubbo 3.3.6.
+//! The programs `provider` and `consumer` in `tests/examples` work together with Dubbo 3.3.6.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ fn java_calls_the_example_provider_which_shuts_down_orderly() {
 }
 
 #[tier(peers, originals)]
-fn the_example_consumer_calls_java_through_the_registry_and_directly() {
+fn the_example_consumer_calls_java_through_the_registry() {
     run_scenario("sdk-example-consumer", 1, |scenario| {
         let registry = scenario.start_default_server()?;
         let registry = format!("zookeeper://{}", registry.address());
@@ -64,20 +64,6 @@ fn the_example_consumer_calls_java_through_the_registry_and_directly() {
             output == ["READY", "Hello Rust 1", "Hello Rust 2", "Hello Rust 3"],
             "{output:?}"
         );
-        let flags = format!("--address 127.0.0.1:{port}");
-        let output = run_example(scenario, &BuiltProgram::example("direct")?, "direct", &flags)?;
-        ensure!(output == ["READY", "Hello direct", "Hello untyped"], "{output:?}");
-        Ok(())
-    });
-}
-
-#[tier(peers, originals)]
-fn the_example_with_both_roles_calls_itself() {
-    run_scenario("sdk-example-both", 0, |scenario| {
-        let registry = scenario.start_default_server()?;
-        let flags = format!("--registry zookeeper://{}", registry.address());
-        let output = run_example(scenario, &BuiltProgram::example("both")?, "both", &flags)?;
-        ensure!(output.len() == 2 && output[1] == "Hello both", "{output:?}");
         Ok(())
     });
 }

@@ -55,7 +55,7 @@ pub struct MatrixCell<'a> {
 }
 
 impl BuiltProgram {
-    /// An example of the crate `orana`. It is built if necessary.
+    /// A cargo example of the crate `orana` or of this crate. It is built if necessary.
     pub fn example(name: &str) -> Result<BuiltProgram> {
         let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo

@@ -1,5 +1,5 @@
 //! A provider:
-//! `cargo run --release -p orana --example provider -- --registry zookeeper://127.0.0.1:2181 --port 20880`
+//! `cargo run --release -p orana-tests --example provider -- --registry zookeeper://127.0.0.1:2181 --port 20880`
 //!
 //! Serves until SIGTERM or Ctrl-C, then stops gracefully.
 #![allow(clippy::print_stdout, reason = "examples print their output")]

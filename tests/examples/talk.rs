@@ -1,8 +1,8 @@
 //! Calls `org.example.peer.Talk` over Triple or gRPC, and prints each message as a line of JSON.
 //!
 //! ```text
-//! cargo run -p orana --example services -- --protocol tri --port 50051
-//! cargo run -p orana --example talk -- count --address tri://127.0.0.1:50051 --text tick --number 3
+//! cargo run -p orana-tests --example services -- --protocol tri --port 50051
+//! cargo run -p orana-tests --example talk -- count --address tri://127.0.0.1:50051 --text tick --number 3
 //! ```
 #![allow(clippy::print_stdout, reason = "examples print their output")]
 
@@ -59,7 +59,7 @@ struct Arguments {
 }
 
 #[tokio::main]
-async fn main() -> ExitCode {
+async fn main() -> Result<ExitCode> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let arguments = Arguments::parse();
     let application = arguments
@@ -72,7 +72,7 @@ async fn main() -> ExitCode {
         .map_or((0, ""), |error| (error.status().0, error.message()));
     println!("{}", json!({"end": status, "message": message}));
     application.close().await;
-    ExitCode::from(u8::from(error.is_some()))
+    Ok(ExitCode::from(u8::from(error.is_some())))
 }
 
 async fn connect(application: &Application, arguments: &Arguments) -> Result<TalkClient> {

@@ -1,5 +1,5 @@
 //! A consumer:
-//! `cargo run --release -p orana --example consumer -- --registry zookeeper://127.0.0.1:2181`
+//! `cargo run --release -p orana-tests --example consumer -- --registry zookeeper://127.0.0.1:2181`
 //!
 //! Makes calls and prints the responses, once or at a constant rate.
 #![allow(clippy::print_stdout, reason = "examples print their output")]

@@ -2,7 +2,7 @@
 //! runs.
 //!
 //! ```text
-//! cargo run -p orana --example services -- --registry zookeeper://127.0.0.1:2181 --protocol tri --port 50051
+//! cargo run -p orana-tests --example services -- --registry zookeeper://127.0.0.1:2181 --protocol tri --port 50051
 //! ```
 #![allow(clippy::print_stdout, reason = "examples print their output")]
 
