@@ -15,6 +15,8 @@ mod embedded_server;
 pub mod eureka;
 pub mod frontends;
 pub mod governance;
+#[cfg(doctest)]
+mod guide_pages;
 pub mod health;
 pub mod http;
 pub mod jvm_permits;

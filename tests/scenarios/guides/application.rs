@@ -81,6 +81,12 @@ impl GuideApplication {
         Ok(stock)
     }
 
+    /// Starts another application of the same project, with the same arguments.
+    pub(super) fn main_class(mut self, main: &str) -> GuideApplication {
+        self.arguments[0] = main.to_owned();
+        self
+    }
+
     /// Adds a block of YAML to its `application.yml`.
     pub(super) fn settings(mut self, block: &str) -> GuideApplication {
         self.settings.push(block.to_owned());

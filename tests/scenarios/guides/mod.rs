@@ -9,4 +9,5 @@ mod gray;
 mod http;
 mod netflix;
 mod reader;
+mod sdk;
 mod sources;

@@ -4,7 +4,6 @@
 
 mod conformance;
 mod explain;
-mod first_program;
 mod governance;
 mod in_process;
 mod many_registries;

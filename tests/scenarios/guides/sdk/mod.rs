@@ -1,0 +1,8 @@
+//! The guide of the SDK, `docs/sdk`: its programs, its fragments of code, and its table of types.
+
+mod examples;
+mod extensions;
+mod fragments;
+mod java;
+mod pages;
+mod types;
