@@ -62,6 +62,7 @@ mod driver;
 mod error;
 mod item_table;
 mod memory_server;
+mod metadata_connector;
 pub mod multiple;
 mod notification;
 mod outage_log;

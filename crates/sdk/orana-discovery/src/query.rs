@@ -6,6 +6,7 @@ use orana_core::registry::selected_categories;
 use orana_core::{Category, ServiceUrl};
 
 use crate::error::{RegistryError, RegistryErrorKind};
+use crate::metadata_connector::MetadataConnector;
 
 const ANY: &str = "*";
 
@@ -18,6 +19,8 @@ pub struct ServiceQuery {
     categories: Box<[Category]>,
     /// The applications that provide the service, if the subscriber names them.
     provided_by: Box<[Arc<str>]>,
+    /// Calls the metadata services of these applications. `None` for the connectors of the back-end.
+    pub(crate) metadata_connector: Option<MetadataConnector>,
 }
 
 impl ServiceQuery {
@@ -42,6 +45,7 @@ impl ServiceQuery {
             interface: interface.into(),
             categories,
             provided_by: url.list("provided-by").map(Arc::from).collect(),
+            metadata_connector: None,
         })
     }
 

@@ -4,12 +4,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use orana_core::{Category, ServiceUrl};
+use orana_core::{Category, Connector, ServiceUrl};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::backend::{ConnectionStatus, RegistryBackend, RegistryBackends};
 use crate::error::{RegistryError, RegistryErrorKind};
+use crate::metadata_connector::MetadataConnector;
 use crate::policy_state::PolicyHandle;
 use crate::provider_cache::{EmptyListPolicy, OnEmpty, ProviderCache};
 use crate::query::ServiceQuery;
@@ -98,8 +99,22 @@ impl Registry {
     ///   fails, and there is no cached result.
     /// - Always: [`RegistryErrorKind::Closed`] and [`RegistryErrorKind::Invalid`].
     pub async fn subscribe(&self, url: &ServiceUrl) -> Result<Subscription, RegistryError> {
+        self.subscribe_with(url, None).await
+    }
+
+    /// Does the same as [`Registry::subscribe`]. Application-level discovery calls the metadata services of the
+    /// providers through `connector`, for example with TLS.
+    ///
+    /// # Errors
+    /// Those of [`Registry::subscribe`].
+    pub async fn subscribe_with(
+        &self,
+        url: &ServiceUrl,
+        connector: Option<Arc<dyn Connector>>,
+    ) -> Result<Subscription, RegistryError> {
         let shared = &self.0.shared;
-        let query = ServiceQuery::from_url(url)?;
+        let mut query = ServiceQuery::from_url(url)?;
+        query.metadata_connector = connector.map(MetadataConnector);
         let retry = shared.retry_policy(url)?;
         let registration = self.register_consumer(url, &query)?;
         let new = || {

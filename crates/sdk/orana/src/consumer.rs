@@ -7,7 +7,7 @@ mod rules;
 use std::borrow::Cow;
 use std::future::IntoFuture;
 use std::marker::PhantomData;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::{OptionFuture, select_all};
@@ -17,8 +17,6 @@ use orana_routing::filter::{self, CustomFilter};
 use orana_routing::{
     ClusterInvoker, Directory, DirectoryOptions, DirectoryState, EpochMillis, LoadBalance, cluster, load_balance,
 };
-use orana_rpc::tls::TlsClient;
-use orana_rpc::triple::TripleConnector;
 use orana_rpc::{MethodDefinition, ProtocolConnector, ServiceDefinition};
 use orana_wire::hessian::Value;
 
@@ -36,6 +34,7 @@ use crate::reference::{Reference, ReferenceState};
 use crate::registry_invoker::{RegistryInvoker, combine};
 use crate::registry_mode::RegistryMode;
 use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
+use crate::tls::ClientTls;
 use crate::typed_settings::{ClusterStrategy, LoadBalancer, Protocol, TAG, java_int, timeout_millis};
 
 pub use self::lazy::LazyReference;
@@ -57,6 +56,10 @@ const JAVA_DEFAULTS: [(&str, &str); 5] = [
 pub struct Consumer {
     application: Application,
     connector: Arc<dyn Connector>,
+    /// The connector with TLS. It also reads metadata, for which even a consumer that only explains must connect.
+    tls_connector: Option<Arc<dyn Connector>>,
+    /// The connector with the TLS of `dubbo.ssl.*`, which the first reference creates for all.
+    configured_connector: Arc<OnceLock<Arc<dyn Connector>>>,
     /// Whether the connector opens real connections.
     connects: bool,
     host: Option<String>,
@@ -101,6 +104,8 @@ impl Consumer {
         Consumer {
             application,
             connector: Arc::new(ProtocolConnector::default()),
+            tls_connector: None,
+            configured_connector: Arc::default(),
             connects: true,
             host: None,
             parameters: Vec::new(),
@@ -134,12 +139,33 @@ impl Consumer {
         self
     }
 
-    /// Calls only `tri://` providers, with TLS. The certificate of a provider must contain its registered
-    /// host.
+    /// Encrypts all connections to providers, over `dubbo://` and `tri://`, also those that read their metadata. A
+    /// provider without TLS is not called. The default comes from the settings `dubbo.ssl.client-…`.
     #[must_use]
-    pub fn tls(mut self, client: TlsClient) -> Consumer {
-        self.connector = Arc::new(TripleConnector::default().with_tls(client));
+    pub fn tls(mut self, tls: ClientTls) -> Consumer {
+        self.encrypt_with(tls.into_connector());
         self
+    }
+
+    fn encrypt_with(&mut self, connector: Arc<dyn Connector>) {
+        self.tls_connector = Some(Arc::clone(&connector));
+        self.connector = if self.connects {
+            connector
+        } else {
+            Arc::new(OfflineConnector(connector))
+        };
+    }
+
+    /// Applies the settings `dubbo.ssl.client-…`, unless the program has set TLS.
+    fn apply_configured_tls(&mut self) -> SetupResult<()> {
+        if self.tls_connector.is_some() {
+            return Ok(());
+        }
+        if let Some(tls) = ClientTls::configured(&self.application.configuration().ssl())? {
+            let connector = Arc::clone(self.configured_connector.get_or_init(|| tls.into_connector()));
+            self.encrypt_with(connector);
+        }
+        Ok(())
     }
 
     /// Opens no connections: every listed provider counts as reachable, and calls fail. Use it for
@@ -294,6 +320,7 @@ impl<C> ReferenceBuilder<C> {
     /// Creates the reference.
     async fn build(mut self) -> SetupResult<Reference> {
         self.check_rules()?;
+        self.consumer.apply_configured_tls()?;
         let settings = self.resolve_settings();
         let registries = match self.direct.is_empty() {
             true => self

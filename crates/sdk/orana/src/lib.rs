@@ -74,6 +74,7 @@ mod setup_error;
 mod shutdown;
 pub mod telemetry;
 pub mod testing;
+pub mod tls;
 mod typed_settings;
 
 /// What travels with a call besides its arguments and its result.
@@ -109,7 +110,7 @@ pub use orana_macros::HessianOfOrana as Hessian;
 /// }
 /// ```
 pub use orana_macros::service;
-pub use orana_rpc::{Context, tls};
+pub use orana_rpc::Context;
 pub use orana_wire::hessian::Value;
 pub use provider::Provider;
 pub use reference::Reference;

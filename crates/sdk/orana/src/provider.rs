@@ -15,15 +15,14 @@ mod service_set;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
+use orana_rpc::SSL_ENABLED;
 use orana_rpc::dubbo::RpcServer;
 pub use orana_rpc::dubbo::{ServerOptions, ShutdownReport};
-use orana_rpc::tls::TlsPolicy;
 pub use orana_rpc::{MethodDefinition, Service, ServiceDefinition};
 
 use crate::advertise::{self, ADDRESS_VARIABLES, AddressSources, NO_ADDRESS, PORT_VARIABLES};
@@ -32,6 +31,7 @@ use crate::config::ProtocolConfig;
 use crate::export::Export;
 use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
 use crate::shutdown::shutdown_signal;
+use crate::tls::ServerTls;
 use crate::typed_settings::{Protocol, TAG, java_int};
 
 use self::dynamic_export::DynamicExport;
@@ -51,7 +51,7 @@ pub struct ProviderBuilder {
     protocol: Option<Protocol>,
     advertise: Option<String>,
     options: Option<ServerOptions>,
-    tls: Option<Arc<TlsPolicy>>,
+    tls: Option<ServerTls>,
     exports: Vec<Export>,
     parameters: Vec<(String, String)>,
     stop_limit: Option<Duration>,
@@ -123,11 +123,11 @@ impl ProviderBuilder {
         self
     }
 
-    /// Accepts connections with TLS. Consumers read metadata without TLS, so `metadata-type` becomes
-    /// `remote`.
-    pub fn tls(mut self, policy: TlsPolicy) -> ProviderBuilder {
-        self.tls = Some(Arc::new(policy));
-        self.parameter("ssl-enabled", true).parameter("metadata-type", "remote")
+    /// Requires TLS on the port, for all its protocols, and registers the services with `ssl-enabled=true`. The
+    /// default comes from the settings `dubbo.ssl.server-…`.
+    pub fn tls(mut self, tls: ServerTls) -> ProviderBuilder {
+        self.tls = Some(tls);
+        self
     }
 
     /// Adds a parameter to the URL of every service.
@@ -158,8 +158,28 @@ impl ProviderBuilder {
     pub async fn start(self) -> Result<Provider, SetupError> {
         let configuration = self.application.configuration();
         let (protocol, listen, protocol_config) = self.listen_address(configuration.protocols())?;
-        let mut services = ServiceSet::new(self.application.clone(), self.parameters.clone(), protocol_config)?;
+        let tls = match self.tls.clone() {
+            Some(tls) => Some(tls),
+            None => ServerTls::configured(&configuration.ssl())?,
+        };
+        let tls = tls.map(ServerTls::into_policy).transpose()?;
+        let mut parameters = self.parameters.clone();
+        // Consumers without TLS stay away from a provider with this parameter.
+        if tls.as_ref().is_some_and(|tls| !tls.accepts_plain_text) {
+            parameters.push((SSL_ENABLED.to_owned(), true.to_string()));
+        }
+        let mut services = ServiceSet::new(self.application.clone(), parameters, protocol_config)?;
         let enabled = services.prepare(&self.exports)?;
+        if tls.is_none()
+            && enabled
+                .iter()
+                .any(|service| service.settings.flag_or(SSL_ENABLED, false))
+        {
+            return Err(SetupError::invalid(
+                "`ssl-enabled` is `true`, but the provider has no certificate; set \
+                 `dubbo.ssl.server-key-cert-chain-path` and `dubbo.ssl.server-private-key-path`, or call `tls`",
+            ));
+        }
         let listen_error = |error: io::Error| {
             SetupError::new(SetupErrorKind::Listen, format!("cannot listen: {error}"))
                 .with_address(&listen)
@@ -168,7 +188,6 @@ impl ProviderBuilder {
         let mut options =
             server_options::from_settings(self.options.as_ref(), enabled.iter().map(|service| &service.settings));
         options.http |= self.options.is_none() || protocol == "tri";
-        options.tls = self.tls.clone().or(options.tls);
         // Consumers that know the address reconnect immediately, so connections are refused until all
         // services are exported.
         let reserved_port = RpcServer::reserve(&listen, options).await.map_err(listen_error)?;
@@ -181,7 +200,7 @@ impl ProviderBuilder {
             any_host: address.ip().is_unspecified(),
         };
         let mut exported = services.export(reserved_port.exporter(), &advertised, &enabled).await?;
-        let server = reserved_port.open().map_err(listen_error)?;
+        let server = reserved_port.with_tls(tls).open().map_err(listen_error)?;
         let registered = services.register(&mut exported, &enabled).await;
         services.exported = exported;
         let provider = Provider {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use orana_core::{BoxFuture, Connector, Invoker, RpcError, ServiceUrl};
 
 use crate::dubbo::DubboConnector;
+use crate::provider_tls::ProviderTls;
 use crate::triple::TripleConnector;
 
 /// The connector for `dubbo://` and `tri://`.
@@ -15,6 +16,14 @@ pub struct ProtocolConnector {
 }
 
 impl ProtocolConnector {
+    /// A connector that encrypts all connections of both protocols.
+    pub fn with_tls(tls: ProviderTls) -> ProtocolConnector {
+        ProtocolConnector {
+            dubbo: DubboConnector::default().with_tls(tls.clone()),
+            triple: TripleConnector::default().with_tls(tls),
+        }
+    }
+
     fn select(&self, protocol: Option<&str>) -> &dyn Connector {
         match protocol.is_some_and(|protocol| self.triple.supports(protocol)) {
             true => &self.triple,

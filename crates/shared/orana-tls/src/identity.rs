@@ -34,10 +34,20 @@ const KEY_FILE: &str = "key.pem";
 /// An encrypted connection between members.
 pub type TlsStream = tokio_rustls::TlsStream<TcpStream>;
 
-/// The certificates in one directory.
+/// The certificates of a server.
 pub struct TlsIdentity {
-    directory: PathBuf,
+    files: IdentityFiles,
     loaded: ArcSwap<LoadedCertificates>,
+}
+
+#[derive(Debug)]
+struct IdentityFiles {
+    /// The authority of the members.
+    authority: PathBuf,
+    /// Without this file, clients have the authority of the members.
+    client_authority: PathBuf,
+    certificate: PathBuf,
+    key: PathBuf,
 }
 
 /// Whether clients need a certificate.
@@ -70,9 +80,37 @@ impl TlsIdentity {
     /// # Errors
     /// [`TlsError`] names the file that is missing or invalid.
     pub fn load(directory: &Path) -> Result<TlsIdentity, TlsError> {
+        TlsIdentity::read(IdentityFiles {
+            authority: directory.join(AUTHORITY_FILE),
+            client_authority: directory.join(CLIENT_AUTHORITY_FILE),
+            certificate: directory.join(CERTIFICATE_FILE),
+            key: directory.join(KEY_FILE),
+        })
+    }
+
+    /// Reads the files of a server that is no member. Without `client_authority`, it trusts only its own
+    /// certificates.
+    ///
+    /// # Errors
+    /// [`TlsError`] names the file that is missing or invalid.
+    pub fn load_files(
+        certificate: &Path,
+        key: &Path,
+        client_authority: Option<&Path>,
+    ) -> Result<TlsIdentity, TlsError> {
+        let authority = client_authority.unwrap_or(certificate);
+        TlsIdentity::read(IdentityFiles {
+            authority: authority.to_owned(),
+            client_authority: authority.to_owned(),
+            certificate: certificate.to_owned(),
+            key: key.to_owned(),
+        })
+    }
+
+    fn read(files: IdentityFiles) -> Result<TlsIdentity, TlsError> {
         let identity = TlsIdentity {
-            directory: directory.to_owned(),
-            loaded: ArcSwap::from_pointee(LoadedCertificates::read(directory)?),
+            loaded: ArcSwap::from_pointee(LoadedCertificates::read(&files)?),
+            files,
         };
         identity.warn_about_readable_key();
         Ok(identity)
@@ -84,12 +122,12 @@ impl TlsIdentity {
         let mut reported = None;
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
-            let modified = Some(modified(&self.directory));
+            let modified = Some(modified(&self.files));
             if modified.as_ref() == Some(&self.loaded.load().modified) || modified == reported {
                 continue;
             }
-            let directory = self.directory.display();
-            match LoadedCertificates::read(&self.directory) {
+            let directory = self.files.certificate.parent().unwrap_or(Path::new("")).display();
+            match LoadedCertificates::read(&self.files) {
                 Ok(loaded) => {
                     self.loaded.store(Arc::new(loaded));
                     tracing::info!(%directory, "new certificates are in use");
@@ -119,8 +157,8 @@ impl TlsIdentity {
     }
 
     fn warn_about_readable_key(&self) {
-        let key = self.directory.join(KEY_FILE);
-        let mode = std::fs::metadata(&key).map_or(0, |metadata| metadata.permissions().mode());
+        let key = &self.files.key;
+        let mode = std::fs::metadata(key).map_or(0, |metadata| metadata.permissions().mode());
         if mode & 0o007 != 0 {
             let key = key.display();
             tracing::warn!("every user of this machine can read the private key `{key}`; run `chmod o= {key}`");
@@ -162,31 +200,36 @@ impl TlsIdentity {
 impl fmt::Debug for TlsIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TlsIdentity")
-            .field("directory", &self.directory)
+            .field("files", &self.files)
             .finish_non_exhaustive()
     }
 }
 
 /// When the files were changed; `None` for a missing one.
-fn modified(directory: &Path) -> Vec<Option<SystemTime>> {
-    let modified = |name| std::fs::metadata(directory.join(name)).and_then(|metadata| metadata.modified());
-    let files = [AUTHORITY_FILE, CLIENT_AUTHORITY_FILE, CERTIFICATE_FILE, KEY_FILE];
-    files.map(|name| modified(name).ok()).into()
+fn modified(files: &IdentityFiles) -> Vec<Option<SystemTime>> {
+    let modified = |file: &PathBuf| std::fs::metadata(file).and_then(|metadata| metadata.modified());
+    let files = [
+        &files.authority,
+        &files.client_authority,
+        &files.certificate,
+        &files.key,
+    ];
+    files.map(|file| modified(file).ok()).into()
 }
 
 impl LoadedCertificates {
-    fn read(directory: &Path) -> Result<LoadedCertificates, TlsError> {
+    fn read(files: &IdentityFiles) -> Result<LoadedCertificates, TlsError> {
         // Before the files, so that a later change is noticed.
-        let modified = modified(directory);
-        let authority_file = directory.join(AUTHORITY_FILE);
-        let certificate_file = directory.join(CERTIFICATE_FILE);
-        let client_authority_file = Some(directory.join(CLIENT_AUTHORITY_FILE)).filter(|file| file.exists());
+        let modified = modified(files);
+        let authority_file = files.authority.clone();
+        let certificate_file = files.certificate.clone();
+        let client_authority_file = Some(files.client_authority.clone()).filter(|file| file.exists());
         let client_authority_file = client_authority_file.unwrap_or_else(|| authority_file.clone());
 
         let authorities = Arc::new(read_authorities(&authority_file)?);
         let client_authorities = Arc::new(read_authorities(&client_authority_file)?);
         let certificates = read_certificates(&certificate_file)?;
-        let key = read_key(&directory.join(KEY_FILE))?;
+        let key = read_key(&files.key)?;
         let expiry = CertificateExpiry::of(
             &certificates,
             &read_certificates(&authority_file)?,

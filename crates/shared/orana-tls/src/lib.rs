@@ -16,6 +16,7 @@ mod common_name;
 mod create;
 mod expiry;
 mod handshake;
+mod handshake_failure;
 mod identity;
 mod local_process;
 mod member_error;
@@ -26,9 +27,12 @@ pub use client::{TlsClient, TlsClientFiles, TlsClientStream};
 pub use create::{CertificateRequest, CreatedCertificates, create_certificates};
 pub use expiry::CertificateExpiry;
 pub use handshake::{HandshakeError, HandshakeStream, TlsPolicy};
+pub use handshake_failure::HandshakeFailure;
 pub use identity::{ClientAuthentication, TlsIdentity, TlsStream};
 pub use local_process::is_trusted_process;
-pub use stream::{AcceptedStream, EncryptedReadHalf, EncryptedWriteHalf, StreamReadHalf, StreamWriteHalf};
+pub use stream::{
+    AcceptedStream, EncryptedReadHalf, EncryptedWriteHalf, StreamReadHalf, StreamWriteHalf, split_client_stream,
+};
 
 use std::io;
 use std::path::{Path, PathBuf};

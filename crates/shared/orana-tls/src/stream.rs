@@ -1,4 +1,4 @@
-//! Accepted connections, plain or encrypted, for code that does not care which of the two it has.
+//! Connections, plain or encrypted, for code that does not care which of the two it has.
 //!
 //! The halves behave like those of a [`TcpStream`]: several threads may write, and a write either succeeds at
 //! once or reports that the socket is full. An encrypted connection holds back at most one record
@@ -10,12 +10,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use parking_lot::Mutex;
-use rustls::ServerConnection;
+use rustls::Connection;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio_rustls::server::TlsStream;
 
+use crate::client::TlsClientStream;
 use crate::handshake::HandshakeStream;
 
 /// Maximum number of bytes that are encrypted before the socket accepts them.
@@ -65,7 +66,7 @@ pub struct EncryptedWriteHalf {
 /// The state that both halves share.
 #[derive(Debug)]
 struct EncryptedSession {
-    connection: ServerConnection,
+    connection: Connection,
     /// Number of bytes that are encrypted but not reported as written, because the socket has not accepted
     /// all of them.
     encrypted: usize,
@@ -91,20 +92,31 @@ impl AcceptedStream {
             }
             AcceptedStream::Encrypted(stream) => {
                 let (stream, connection) = stream.into_inner();
-                let session = Arc::new(Mutex::new(EncryptedSession {
-                    connection,
-                    encrypted: 0,
-                }));
-                let (read, write) = stream.into_socket().into_split();
-                let read = EncryptedReadHalf {
-                    socket: read,
-                    session: session.clone(),
-                };
-                let write = EncryptedWriteHalf { socket: write, session };
-                (StreamReadHalf::Encrypted(read), StreamWriteHalf::Encrypted(write))
+                split_encrypted(stream.into_socket(), connection.into())
             }
         }
     }
+}
+
+/// Separates the two directions of a connection that this process has opened.
+pub fn split_client_stream(stream: TlsClientStream) -> (StreamReadHalf, StreamWriteHalf) {
+    let (socket, mut connection) = stream.into_inner();
+    connection.set_buffer_limit(Some(MAX_RECORD_BYTES));
+    split_encrypted(socket, connection.into())
+}
+
+fn split_encrypted(socket: TcpStream, connection: Connection) -> (StreamReadHalf, StreamWriteHalf) {
+    let session = Arc::new(Mutex::new(EncryptedSession {
+        connection,
+        encrypted: 0,
+    }));
+    let (read, write) = socket.into_split();
+    let read = EncryptedReadHalf {
+        socket: read,
+        session: session.clone(),
+    };
+    let write = EncryptedWriteHalf { socket: write, session };
+    (StreamReadHalf::Encrypted(read), StreamWriteHalf::Encrypted(write))
 }
 
 impl AsRef<TcpStream> for AcceptedStream {
@@ -292,7 +304,7 @@ impl EncryptedWriteHalf {
         Ok(std::mem::take(&mut session.encrypted))
     }
 
-    fn flush(&self, connection: &mut ServerConnection) -> io::Result<()> {
+    fn flush(&self, connection: &mut Connection) -> io::Result<()> {
         while connection.wants_write() {
             connection.write_tls(&mut ReadySocket(self.socket.as_ref()))?;
         }

@@ -139,8 +139,9 @@ impl DiscoveryLoop {
         delta.start.into_iter().for_each(|source| self.start_watcher(source));
         for request in self.index.start_reads(now, fastrand::usize(..), self.free_reads()) {
             let reader = Arc::clone(&self.reader);
+            let connectors = self.index.connectors(&request.application);
             let reading = async move {
-                let document = reader.read(&request.instance, &request.revision).await;
+                let document = reader.read(&request.instance, &request.revision, &connectors).await;
                 (request, document)
             };
             self.reads.push(reading.boxed());

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use orana_core::{Connector, Invocation, RpcError, ServiceKey, ServiceUrl};
 use orana_rpc::messages::{decode_message_reply, encode_message};
 use orana_rpc::{Service, decode_reply, encode_arguments};
@@ -15,6 +16,7 @@ use super::document_cache::DocumentCache;
 use super::metadata_report::MetadataReport;
 use super::metadata_service::MetadataService;
 use crate::error::RegistryError;
+use crate::metadata_connector::MetadataConnector;
 
 /// Timeout of one attempt. Java waits 5 s; the next attempt asks another instance.
 const READ_TIMEOUT: Duration = Duration::from_secs(4);
@@ -23,7 +25,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(4);
 pub(super) struct DocumentReader {
     pub(super) cache: Option<DocumentCache>,
     pub(super) report: Arc<dyn MetadataReport>,
-    /// The protocols in which instances can be asked.
+    /// The protocols in which instances can be asked, for subscribers without a connector of their own.
     pub(super) connectors: Vec<Arc<dyn Connector>>,
 }
 
@@ -42,13 +44,20 @@ pub(super) enum DocumentError {
     TimedOut,
     #[error("the metadata service uses the unsupported protocol `{0}`")]
     Protocol(String),
+    #[error("no subscriber needs the document")]
+    NoSubscriber,
     #[error(transparent)]
     Invalid(#[from] MetadataInfoError),
 }
 
 impl DocumentReader {
-    /// Reads the document of a revision. `instance` has this revision.
-    pub(super) async fn read(&self, instance: &ServiceInstance, revision: &str) -> Result<MetadataInfo, DocumentError> {
+    /// Reads the document of a revision. `instance` has this revision. `connectors` are those of the subscribers.
+    pub(super) async fn read(
+        &self,
+        instance: &ServiceInstance,
+        revision: &str,
+        connectors: &[Option<MetadataConnector>],
+    ) -> Result<MetadataInfo, DocumentError> {
         if let Some(cache) = &self.cache
             && let Some(document) = cache.load(&instance.application, revision).await
         {
@@ -60,7 +69,7 @@ impl DocumentReader {
                     let document = self.report.document(&instance.application, revision).await?;
                     document.ok_or(DocumentError::NotPublished)
                 }
-                StorageType::Local => self.ask(instance, revision).await,
+                StorageType::Local => self.ask_through_any(instance, revision, connectors).await,
             }
         };
         let document = timeout(READ_TIMEOUT, reading).await;
@@ -72,10 +81,40 @@ impl DocumentReader {
         Ok(document)
     }
 
+    /// Subscribers with different certificates share a document. The first one that the instance accepts gets it.
+    async fn ask_through_any(
+        &self,
+        instance: &ServiceInstance,
+        revision: &str,
+        connectors: &[Option<MetadataConnector>],
+    ) -> Result<MetadataInfo, DocumentError> {
+        let mut attempts = FuturesUnordered::new();
+        for connector in connectors {
+            attempts.push(self.ask(instance, revision, connector.as_ref()));
+        }
+        let mut failure = DocumentError::NoSubscriber;
+        while let Some(result) = attempts.next().await {
+            match result {
+                Ok(document) => return Ok(document),
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
     /// Calls the metadata service of the instance. The connection closes with the call.
-    async fn ask(&self, instance: &ServiceInstance, revision: &str) -> Result<MetadataInfo, DocumentError> {
+    async fn ask(
+        &self,
+        instance: &ServiceInstance,
+        revision: &str,
+        own_connector: Option<&MetadataConnector>,
+    ) -> Result<MetadataInfo, DocumentError> {
         let service = instance.metadata_service();
-        let connector = self.connectors.iter().find(|one| one.supports(&service.protocol));
+        let connectors = match own_connector {
+            Some(MetadataConnector(connector)) => std::slice::from_ref(connector),
+            None => self.connectors.as_slice(),
+        };
+        let connector = connectors.iter().find(|one| one.supports(&service.protocol));
         let connector = connector.ok_or_else(|| DocumentError::Protocol(service.protocol.clone()))?;
         let called = match service.has_version_2 {
             true => MetadataService::version_2(&instance.application),

@@ -14,6 +14,7 @@ use super::application_state::{ApplicationState, DocumentRequest};
 use super::instance_store::InstanceList;
 use crate::backend::{ReadySender, SnapshotSender};
 use crate::error::RegistryError;
+use crate::metadata_connector::MetadataConnector;
 use crate::query::ServiceQuery;
 use crate::snapshot::{ServiceSnapshot, SkippedEntries};
 
@@ -51,6 +52,9 @@ pub(super) struct ProviderIndex {
     /// The applications that `AllApplications` and `Mapping` sources name.
     names: HashMap<DiscoverySource, Vec<Arc<str>>>,
     applications: HashMap<Arc<str>, ApplicationState>,
+    /// How the subscribers of each application reach its metadata service; `None` stands for the connectors of the
+    /// back-end. An application without subscribers keeps its entry, so that it is not read without TLS meanwhile.
+    connectors: HashMap<Arc<str>, Vec<Option<MetadataConnector>>>,
     /// Sources whose subscribers may need a notification.
     changed: HashSet<DiscoverySource>,
 }
@@ -74,6 +78,7 @@ impl ProviderIndex {
             sources: HashMap::new(),
             names: HashMap::new(),
             applications: HashMap::new(),
+            connectors: HashMap::new(),
             changed: HashSet::new(),
         }
     }
@@ -168,6 +173,7 @@ impl ProviderIndex {
             self.names.remove(source);
             if let DiscoverySource::Instances(application) = source {
                 self.applications.remove(application);
+                self.connectors.remove(application);
             }
         }
         for source in needed {
@@ -176,7 +182,27 @@ impl ProviderIndex {
                 entry.insert(None);
             }
         }
+        self.update_connectors();
         delta
+    }
+
+    fn update_connectors(&mut self) {
+        let mut in_use: HashMap<Arc<str>, Vec<_>> = HashMap::new();
+        for subscriber in &self.subscribers {
+            let connector = &subscriber.query.metadata_connector;
+            for application in subscriber.applications(&self.names).unwrap_or_default() {
+                let connectors = in_use.entry(Arc::clone(application)).or_default();
+                if !connectors.contains(connector) {
+                    connectors.push(connector.clone());
+                }
+            }
+        }
+        self.connectors.extend(in_use);
+    }
+
+    /// The connectors through which the metadata service of an application may be called.
+    pub(super) fn connectors(&self, application: &str) -> Vec<Option<MetadataConnector>> {
+        self.connectors.get(application).cloned().unwrap_or_default()
     }
 
     /// The watched sources.

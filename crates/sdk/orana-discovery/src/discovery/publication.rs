@@ -10,7 +10,7 @@ use orana_wire::discovery::{InstanceEndpoint, MetadataInfo, ServiceInstance, Sto
 const INSTANCE_PARAMETERS: [&str; 3] = ["heartbeat.timeout", "ipv6", "timestamp"];
 
 /// Parameters of a provider URL that consumers need for the metadata service.
-const METADATA_SERVICE_PARAMETERS: [&str; 4] = ["prefer.serialization", "dubbo", "release", "side"];
+const METADATA_SERVICE_PARAMETERS: [&str; 5] = ["prefer.serialization", "dubbo", "release", "side", "ssl-enabled"];
 
 /// The protocols of the metadata service, the preferred one first.
 const METADATA_PROTOCOLS: [&str; 2] = ["dubbo", "tri"];

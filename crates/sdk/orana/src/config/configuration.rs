@@ -104,6 +104,13 @@ impl Configuration {
         settings
     }
 
+    /// The settings `dubbo.ssl.*`.
+    pub(crate) fn ssl(&self) -> Settings {
+        let mut settings = Settings::default();
+        self.insert_section(super::table::SSL_SECTION, &[], &mut settings);
+        settings
+    }
+
     /// The registries from the configuration and from code. Registries with identifiers replace the one
     /// without.
     ///

@@ -124,7 +124,13 @@ impl<C> ReferenceBuilder<C> {
             // A consumer that only explains must stay invisible to other programs.
             let registers = self.consumer.connects && registry_url.flag_or("register", true) && !is_addition;
             let query = subscription_url(url, check && !is_addition, registers);
-            let subscription = registry.subscribe(&query).await;
+            let subscription = if register_mode::is_application_registry(registry_url) {
+                registry
+                    .subscribe_with(&query, self.consumer.tls_connector.clone())
+                    .await
+            } else {
+                registry.subscribe(&query).await
+            };
             if let Some(metrics) = metrics.filter(|_| !is_addition) {
                 let answered = |subscription: &Subscription| subscription.current().freshness != Freshness::NotReady;
                 metrics.record_subscription(service, subscription.as_ref().is_ok_and(answered));

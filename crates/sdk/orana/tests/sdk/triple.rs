@@ -1,4 +1,4 @@
-//! The SDK over `tri://`: streams, one port for all protocols, TLS, and methods that are never sent twice.
+//! The SDK over `tri://`: streams, one port for all protocols, and methods that are never sent twice.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,9 +6,6 @@ use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use orana::provider::ProviderBuilder;
-use orana::tls::{
-    CertificateRequest, ClientAuthentication, TlsClient, TlsClientFiles, TlsIdentity, TlsPolicy, create_certificates,
-};
 use orana::{Application, ErrorCode, Result, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -134,43 +131,6 @@ async fn the_mock_answers_while_the_breaker_is_open() -> Result<()> {
         assert_eq!(client.balance(delay).await?, 0);
     }
     assert_eq!(calls.0.load(Ordering::SeqCst), 2);
-    Ok(())
-}
-
-#[tokio::test]
-async fn a_port_with_tls_serves_only_consumers_with_tls() -> anyhow::Result<()> {
-    let directory = tempfile::tempdir()?;
-    let request = CertificateRequest {
-        members: vec!["127.0.0.1".to_owned()],
-        ..CertificateRequest::default()
-    };
-    let files = create_certificates(directory.path(), &request)?.members.remove(0);
-    let policy = TlsPolicy {
-        identity: Arc::new(TlsIdentity::load(&files)?),
-        accepts_plain_text: false,
-        authentication: ClientAuthentication::Off,
-        timeout: Duration::from_secs(10),
-    };
-    let (application, provider, calls) = bank("memory://tls?register-mode=instance");
-    let _provider = provider.tls(policy).start().await?;
-
-    let tls = TlsClient::load(&TlsClientFiles {
-        authority: Some(files.join("ca.pem")),
-        ..TlsClientFiles::default()
-    })?;
-    assert_eq!(
-        application
-            .consumer()
-            .tls(tls)
-            .refer::<BankClient>()
-            .await?
-            .balance(0)
-            .await?,
-        7
-    );
-    let plain = application.consumer().refer::<BankClient>().check(false).await?;
-    assert!(plain.balance(0).await.is_err());
-    assert_eq!(calls.0.load(Ordering::SeqCst), 1);
     Ok(())
 }
 

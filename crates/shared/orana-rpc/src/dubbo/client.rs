@@ -19,6 +19,7 @@ use super::prepared_method::PreparedMethod;
 use super::provider_connection::network_error;
 use super::reconnect::{ConnectionOptions, ReconnectingConnection};
 use crate::method_cache::MethodCache;
+use crate::provider_tls::{ProviderTls, check_plain_text};
 
 /// The port for provider URLs without a port.
 const DEFAULT_PORT: u16 = 20880;
@@ -56,7 +57,7 @@ pub struct ClientOptions {
 ///
 /// Supported URL parameters: `timeout` and `return`, also per method, `connections`, `shareconnections`,
 /// `lazy`, `connect.timeout`, `heartbeat`, `heartbeat.timeout`, `reconnect`, `payload`, `token`, `group`,
-/// `version`, `enable-timeout-countdown`, `callbacks`.
+/// `version`, `enable-timeout-countdown`, `callbacks`, `ssl-enabled`.
 ///
 /// Pass a callback argument in [`Invocation::callbacks`] and encode the argument itself as null. Callbacks of
 /// one connection run one at a time on the connection task, in the order of their arrival. A slow callback
@@ -64,6 +65,7 @@ pub struct ClientOptions {
 #[derive(Debug, Default)]
 pub struct DubboConnector {
     options: ClientOptions,
+    tls: Option<ProviderTls>,
     /// The open connections. An entry is dropped with the last invoker that uses it.
     connections: Mutex<AHashMap<ConnectionKey, Weak<[ReconnectingConnection]>>>,
 }
@@ -108,15 +110,23 @@ impl DubboConnector {
     pub fn new(options: ClientOptions) -> DubboConnector {
         DubboConnector {
             options,
+            tls: None,
             connections: Mutex::default(),
         }
+    }
+
+    /// Encrypts all connections.
+    #[must_use]
+    pub fn with_tls(mut self, tls: ProviderTls) -> DubboConnector {
+        self.tls = Some(tls);
+        self
     }
 
     /// Opens an exclusive connection that does not reconnect.
     pub async fn open(&self, url: &ServiceUrl) -> Result<DubboConnection, RpcError> {
         let options = self.connection_options(url)?;
         let address = Arc::clone(&options.address);
-        let opened = DubboConnection::open(url, options).await;
+        let opened = DubboConnection::open(url, options, self.tls.as_ref()).await;
         opened.map_err(|error| error.with_subject(subject(url)).with_address(&address))
     }
 
@@ -135,6 +145,9 @@ impl DubboConnector {
             true => format!("[{host}]:{port}"),
             false => format!("{host}:{port}"),
         };
+        if self.tls.is_none() {
+            check_plain_text(url).map_err(|error| error.with_subject(subject(url)).with_address(&address))?;
+        }
         let heartbeat = match millis("heartbeat", self.options.heartbeat_interval)? {
             // As in Java, 0 disables the heartbeat. One day is practically never.
             Duration::ZERO => Duration::from_secs(86_400),
@@ -197,7 +210,7 @@ impl DubboConnector {
             return connections;
         }
         let connections: Arc<[ReconnectingConnection]> = (0..key.count)
-            .map(|_| ReconnectingConnection::new(key.options.clone()))
+            .map(|_| ReconnectingConnection::new(key.options.clone(), self.tls.clone()))
             .collect();
         open.insert(key, Arc::downgrade(&connections));
         connections

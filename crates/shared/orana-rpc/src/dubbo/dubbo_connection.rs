@@ -14,8 +14,10 @@ use tokio::time::{Instant, timeout};
 use super::exchange::{TimeBudget, call_provider};
 use super::prepared_method::PreparedMethod;
 use super::provider_connection::{ProbeState, ProviderConnection, network_error};
-use super::reconnect::{ConnectionOptions, FLUSH_TIMEOUT, connect};
+use super::provider_socket::ProviderSocket;
+use super::reconnect::{ConnectionOptions, FLUSH_TIMEOUT};
 use crate::method_cache::MethodCache;
+use crate::provider_tls::ProviderTls;
 
 /// One service at one provider on one connection. Dropping it closes the connection after all queued data is
 /// sent.
@@ -33,8 +35,12 @@ pub struct DubboConnection {
 }
 
 impl DubboConnection {
-    pub(super) async fn open(url: &ServiceUrl, options: ConnectionOptions) -> Result<DubboConnection, RpcError> {
-        let socket = connect(&options).await?;
+    pub(super) async fn open(
+        url: &ServiceUrl,
+        options: ConnectionOptions,
+        tls: Option<&ProviderTls>,
+    ) -> Result<DubboConnection, RpcError> {
+        let socket = ProviderSocket::connect(&options, tls).await?;
         let (connection, mut task) = ProviderConnection::open(socket, &options, Instant::now(), ProbeState::Trusted);
         let (close_signal, dropped) = oneshot::channel::<()>();
         let (end, ended) = watch::channel(None);

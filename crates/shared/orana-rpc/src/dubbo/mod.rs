@@ -4,7 +4,7 @@
 //! frames with one system call. Outgoing data is copied once, incoming data is not copied.
 //!
 //! ```text
-//!   client   prepared_method ─▶ reconnect ─▶ exchange
+//!   client   prepared_method ─▶ reconnect {provider_socket} ─▶ exchange
 //!            ─▶ provider_connection {pending_requests, frame_writer, frame_reader} ─▶ response_decoder
 //!   server   server ─▶ server_connection {frame_reader, connection_handle {frame_writer}} ─▶ request_decoder
 //!            ─▶ request_task (shared with Triple) ─▶ exporter
@@ -32,6 +32,7 @@ mod idle_check;
 mod pending_requests;
 mod prepared_method;
 mod provider_connection;
+mod provider_socket;
 mod reconnect;
 mod request_decoder;
 mod response_decoder;

@@ -10,10 +10,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use orana_core::{RpcError, RpcErrorCode};
-use orana_tls::AcceptedStream;
 use orana_wire::dubbo::event::put_heartbeat;
 use orana_wire::dubbo::{ControlEvent, FrameDirection, FrameHeader};
-use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::callback_queue::{CallbackQueue, CallbackRegistry};
@@ -22,6 +20,7 @@ use super::exchange::answer_event;
 use super::frame_reader::{FrameReader, IncomingFrame};
 use super::frame_writer::{FlushMode, FrameWriter};
 use super::pending_requests::{PendingRequests, ResponseFailure, ResponseFrame, UnansweredRequests};
+use super::provider_socket::ProviderSocket;
 use super::reconnect::ConnectionOptions;
 use super::request_decoder::RequestRejection;
 
@@ -90,16 +89,15 @@ pub(super) struct ProviderConnectionTask {
 impl ProviderConnection {
     /// Creates a connection on a connected socket. The task must be polled.
     pub(super) fn open(
-        socket: TcpStream,
+        socket: ProviderSocket,
         options: &ConnectionOptions,
         now: Instant,
         probe_state: ProbeState,
     ) -> (Arc<ProviderConnection>, ProviderConnectionTask) {
-        let peer = socket.peer_addr().ok();
+        let ProviderSocket { read, write, peer } = socket;
         let (options, heartbeat_timeout) = (options.client.clone(), options.heartbeat_timeout);
         let listeners = Arc::new(CallbackRegistry::default());
         let callback_queue = CallbackQueue::new(Arc::clone(&listeners), peer, options.max_payload);
-        let (read, write) = AcceptedStream::from(socket).into_split();
         let suspect = probe_state != ProbeState::Trusted;
         let connection = Arc::new(ProviderConnection {
             writer: FrameWriter::new(write, options.max_queued_bytes),
@@ -175,9 +173,11 @@ impl ProviderConnectionTask {
         loop {
             match self.reader.poll_read(cx) {
                 Poll::Pending => return Ok(()),
-                Poll::Ready(Ok(0)) => return Err(network_error("the provider closed the connection")),
+                Poll::Ready(Ok(0)) => return Err(self.end_error("the provider closed the connection")),
                 Poll::Ready(Err(error)) => {
-                    return Err(network_error(format!("the connection broke: {error}")).with_source(error));
+                    return Err(self
+                        .end_error(&format!("the connection broke: {error}"))
+                        .with_source(error));
                 }
                 Poll::Ready(Ok(_)) => {}
             }
@@ -224,6 +224,16 @@ impl ProviderConnectionTask {
                 return Err(network_error(format!("invalid data from the provider: {error}")).with_source(error));
             }
         }
+    }
+
+    /// The error for a connection that the provider has ended. A port with TLS ends it at the first plain text.
+    fn end_error(&self, what: &str) -> RpcError {
+        if self.connection.has_received_message() || self.connection.writer.sent() == 0 {
+            return network_error(what);
+        }
+        network_error(format!(
+            "{what}; no answer has ever come, so the provider may require TLS"
+        ))
     }
 
     /// Handles a frame and returns whether it counts as a message. For a response this is decided later.

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::{Backoff, LogThrottle, RpcError, jitter};
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::client::ClientOptions;
 use super::provider_connection::{ProbeState, ProviderConnection, network_error};
+use super::provider_socket::ProviderSocket;
+use crate::provider_tls::ProviderTls;
 
 /// Initial and maximum delay between connection attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -62,11 +63,11 @@ struct ConnectStatus {
 
 impl ReconnectingConnection {
     /// Starts connecting, unless the connection is lazy.
-    pub(super) fn new(options: ConnectionOptions) -> ReconnectingConnection {
+    pub(super) fn new(options: ConnectionOptions, tls: Option<ProviderTls>) -> ReconnectingConnection {
         let (sender, state) = watch::channel(ConnectStatus::default());
         let (requested, requests) = watch::channel(0);
         let lazy = options.lazy;
-        tokio::spawn(reconnect_loop(options, requests, sender));
+        tokio::spawn(reconnect_loop(options, tls, requests, sender));
         ReconnectingConnection { state, requested, lazy }
     }
 
@@ -141,6 +142,7 @@ impl ReconnectingConnection {
 /// Connects and reconnects until all owners are dropped.
 async fn reconnect_loop(
     options: ConnectionOptions,
+    tls: Option<ProviderTls>,
     mut requests: watch::Receiver<u64>,
     state: watch::Sender<ConnectStatus>,
 ) {
@@ -158,7 +160,7 @@ async fn reconnect_loop(
     let mut probe_state = ProbeState::Trusted;
     let mut log_throttle = LogThrottle::new(LOG_INTERVAL);
     loop {
-        let Some(connected) = while_in_use(&state, connect(options)).await else {
+        let Some(connected) = while_in_use(&state, ProviderSocket::connect(options, tls.as_ref())).await else {
             return;
         };
         attempts += 1;
@@ -240,22 +242,4 @@ async fn while_in_use<F: Future>(state: &watch::Sender<ConnectStatus>, future: F
         () = state.closed() => None,
         output = future => Some(output),
     }
-}
-
-pub(super) async fn connect(options: &ConnectionOptions) -> Result<TcpStream, RpcError> {
-    let attempt = timeout(options.client.connect_timeout, TcpStream::connect(&*options.address));
-    let socket = match attempt.await {
-        Ok(Ok(socket)) => socket,
-        Ok(Err(error)) => return Err(network_error(format!("not connected: {error}")).with_source(error)),
-        Err(_) => {
-            return Err(network_error(format!(
-                "not connected within {:?}",
-                options.client.connect_timeout
-            )));
-        }
-    };
-    socket
-        .set_nodelay(true)
-        .map_err(|error| network_error(format!("not connected: {error}")).with_source(error))?;
-    Ok(socket)
 }

@@ -57,8 +57,6 @@ pub struct ServerOptions {
     pub http: bool,
     /// During shutdown: time without new requests after which connections are closed.
     pub quiet_period: Duration,
-    /// The use of TLS. `None`, the default, accepts plain text only.
-    pub tls: Option<Arc<TlsPolicy>>,
 }
 
 /// Serves calls over `dubbo://`, Triple and gRPC on one port. Dropping it closes everything at once; see
@@ -75,6 +73,7 @@ pub struct ReservedPort {
     shared: Arc<ServerState>,
     socket: TcpSocket,
     address: SocketAddr,
+    tls: Option<Arc<TlsPolicy>>,
 }
 
 /// The result of a shutdown.
@@ -128,7 +127,6 @@ impl Default for ServerOptions {
             heartbeat_interval: None,
             http: false,
             quiet_period: Duration::from_millis(300),
-            tls: None,
         }
     }
 }
@@ -144,6 +142,14 @@ impl ReservedPort {
         &self.shared.exporter
     }
 
+    /// Sets the use of TLS. `None`, the default, accepts plain text only. New connections get the new certificate
+    /// when its files have changed.
+    #[must_use]
+    pub fn with_tls(mut self, tls: Option<TlsPolicy>) -> ReservedPort {
+        self.tls = tls.map(Arc::new);
+        self
+    }
+
     /// Starts accepting connections.
     ///
     /// # Errors
@@ -153,8 +159,9 @@ impl ReservedPort {
             shared,
             socket,
             address,
+            tls,
         } = self;
-        let task = tokio::spawn(accept_loop(socket.listen(ACCEPT_BACKLOG)?, Arc::clone(&shared)));
+        let task = tokio::spawn(accept_loop(socket.listen(ACCEPT_BACKLOG)?, Arc::clone(&shared), tls));
         Ok(RpcServer {
             shared,
             address,
@@ -180,6 +187,7 @@ impl RpcServer {
                         address: socket.local_addr()?,
                         shared: ServerState::new(options)?,
                         socket,
+                        tls: None,
                     });
                 }
                 Err(error) => failure = error,
@@ -189,7 +197,7 @@ impl RpcServer {
     }
 
     /// Creates a server for a program that listens at `address` itself, and passes its connections to
-    /// [`RpcServer::connection_server`]. The options `tls` and `max_connections` have no effect.
+    /// [`RpcServer::connection_server`]. The option `max_connections` has no effect.
     ///
     /// # Errors
     /// The built-in services of a server with HTTP cannot be exported.
@@ -347,7 +355,11 @@ fn bind_socket(address: SocketAddr) -> io::Result<TcpSocket> {
 }
 
 /// Accepts connections and owns their tasks.
-async fn accept_loop(listener: TcpListener, shared: Arc<ServerState>) {
+async fn accept_loop(listener: TcpListener, shared: Arc<ServerState>, tls: Option<Arc<TlsPolicy>>) {
+    let _reload_task = tls.as_ref().map(|tls| {
+        let identity = Arc::clone(&tls.identity);
+        AbortOnDropHandle::new(tokio::spawn(async move { identity.reload_changes().await }))
+    });
     let mut connections = JoinSet::new();
     let mut throttle = LogThrottle::default();
     let mut warn_rarely = |words: &str| {
@@ -380,9 +392,9 @@ async fn accept_loop(listener: TcpListener, shared: Arc<ServerState>) {
                     continue;
                 }
                 let shared = Arc::clone(&shared);
-                match shared.options.tls.clone() {
+                match tls.clone() {
                     Some(tls) => connections.spawn(serve_encrypted(shared, tls, socket, peer)),
-                    None if shared.options.http => connections.spawn(serve_detected(shared, socket, peer)),
+                    None if shared.options.http => connections.spawn(serve_detected(shared, socket.into(), peer)),
                     None => connections.spawn(ServerConnection::new(shared, socket.into(), peer)),
                 };
             }
@@ -406,10 +418,11 @@ async fn serve_encrypted(shared: Arc<ServerState>, tls: Arc<TlsPolicy>, socket: 
     };
     // On the heap, because the handshake would enlarge the state of each open connection.
     match Box::pin(tls.accept_protocols(socket, protocols)).await {
-        Ok(AcceptedStream::Plain(socket)) if shared.options.http => serve_detected(shared, socket, peer).await,
         Ok(stream) => match stream.application_protocol() {
             Some(b"h2") => triple::serve_connection(shared, stream, peer, None).await,
             Some(_) => triple::serve_http1(shared, stream, peer).await,
+            // The Triple client of Dubbo Java names no protocol in its handshake.
+            None if shared.options.http => serve_detected(shared, stream, peer).await,
             None => ServerConnection::new(shared, stream, peer).await,
         },
         Err(error) => {
@@ -422,7 +435,7 @@ async fn serve_encrypted(shared: Arc<ServerState>, tls: Arc<TlsPolicy>, socket: 
 
 /// Serves a connection with the protocol that its first bytes show. Only consumers with `dubbo://` stay
 /// silent until their first call.
-async fn serve_detected(shared: Arc<ServerState>, socket: TcpStream, peer: SocketAddr) {
+async fn serve_detected(shared: Arc<ServerState>, mut socket: AcceptedStream, peer: SocketAddr) {
     // The connection counts already. Otherwise a server that stops would not wait for its first call.
     let (id, control) = (
         super::next_connection_id(),
@@ -430,10 +443,10 @@ async fn serve_detected(shared: Arc<ServerState>, socket: TcpStream, peer: Socke
     );
     shared.add_connection(id, &control);
     let protocol = tokio::select! {
-        detected = timeout(SILENCE_TIMEOUT, triple::detect_protocol(&socket)) => detected.ok(),
+        detected = timeout(SILENCE_TIMEOUT, triple::detect_protocol(&mut socket)) => detected.ok(),
         () = control.closing.notified() => None,
     };
-    let (state, socket) = (Arc::clone(&shared), socket.into());
+    let state = Arc::clone(&shared);
     let connection: orana_core::BoxFuture<'_, ()> = match protocol.unwrap_or(ConnectionProtocol::Dubbo) {
         ConnectionProtocol::Dubbo => Box::pin(ServerConnection::new(state, socket, peer)),
         ConnectionProtocol::Http2 => Box::pin(triple::serve_connection(state, socket, peer, None)),

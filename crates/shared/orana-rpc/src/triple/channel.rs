@@ -1,5 +1,6 @@
 //! The HTTP/2 connection to a provider, which reconnects by itself until its last owner is dropped.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,15 +8,17 @@ use bytes::Bytes;
 use h2::client::{Connection, SendRequest};
 use h2::{Ping, PingPong};
 use orana_core::{Backoff, RpcError, RpcErrorCode};
-use orana_tls::{TlsClient, TlsClientStream};
+use orana_tls::TlsClientStream;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::either::Either;
 
 use super::batched_socket::BatchedSocket;
 use crate::dubbo::ClientOptions;
+use crate::provider_tls::{ProviderTls, rejected_after_handshake};
 
 /// A socket without or with TLS.
 type ClientSocket = BatchedSocket<Either<TcpStream, Box<TlsClientStream>>>;
@@ -23,6 +26,9 @@ type ClientSocket = BatchedSocket<Either<TcpStream, Box<TlsClientStream>>>;
 /// Initial and maximum delay between connection attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(3);
+
+/// A port that refuses plain text ends the connection within this time.
+const REFUSAL_TIME: Duration = Duration::from_secs(1);
 
 /// Bytes that the provider may send before a call reads them, for one response and for the connection.
 const STREAM_WINDOW: u32 = 1 << 20;
@@ -49,9 +55,21 @@ struct ChannelState {
     reason: Option<RpcError>,
 }
 
+/// A connection whose task has not started yet.
+struct OpenConnection {
+    connection: Connection<ClientSocket>,
+    socket: ClientSocket,
+    pings: Option<PingPong>,
+}
+
 impl TripleChannel {
     /// Starts connecting to `address`, unless the channel is lazy.
-    pub(super) fn new(address: Arc<str>, lazy: bool, options: ClientOptions, tls: Option<TlsClient>) -> TripleChannel {
+    pub(super) fn new(
+        address: Arc<str>,
+        lazy: bool,
+        options: ClientOptions,
+        tls: Option<ProviderTls>,
+    ) -> TripleChannel {
         let (sender, state) = watch::channel(ChannelState::default());
         let (requested, requests) = watch::channel(0);
         tokio::spawn(connect_loop(address, lazy, options, tls, sender, requests));
@@ -117,7 +135,7 @@ async fn connect_loop(
     address: Arc<str>,
     lazy: bool,
     options: ClientOptions,
-    tls: Option<TlsClient>,
+    tls: Option<ProviderTls>,
     state: watch::Sender<ChannelState>,
     mut requests: watch::Receiver<u64>,
 ) {
@@ -138,11 +156,11 @@ async fn connect_loop(
         };
         attempts += 1;
         match connected {
-            Ok((sender, connection, socket)) => {
+            Ok((sender, open)) => {
                 tracing::debug!(address = &*address, "connected");
                 let connected_at = Instant::now();
                 let interval = options.heartbeat_interval;
-                let current = connections.spawn(drive(connection, socket, interval)).id();
+                let current = connections.spawn(drive(open, interval)).id();
                 state.send_modify(|state| {
                     state.sender = Some(sender);
                     state.attempts = attempts;
@@ -158,6 +176,15 @@ async fn connect_loop(
                             _ => {}
                         },
                     }
+                };
+                let reason = if tls.is_none() && connected_at.elapsed() < REFUSAL_TIME {
+                    network_error(format!(
+                        "{}; it ended at once, so the provider may require TLS",
+                        reason.message()
+                    ))
+                    .with_source(reason)
+                } else {
+                    reason
                 };
                 tracing::debug!(address = &*address, %reason, "connection lost");
                 state.send_modify(|state| {
@@ -183,42 +210,66 @@ async fn connect_loop(
     }
 }
 
+/// Connects. Each step has the whole `connect.timeout`.
 async fn connect(
     address: &str,
     options: &ClientOptions,
-    tls: Option<&TlsClient>,
-) -> Result<(SendRequest<Bytes>, Connection<ClientSocket>, ClientSocket), RpcError> {
-    let open = async {
-        let socket = TcpStream::connect(address).await?;
-        socket.set_nodelay(true)?;
-        let host = address
-            .rsplit_once(':')
-            .map_or(address, |(host, _)| host.trim_matches(['[', ']']));
-        let socket = match tls {
-            Some(tls) => Either::Right(Box::new(Box::pin(tls.connect(host, socket)).await?)),
-            None => Either::Left(socket),
-        };
-        let socket = BatchedSocket::new(socket);
+    tls: Option<&ProviderTls>,
+) -> Result<(SendRequest<Bytes>, OpenConnection), RpcError> {
+    let limit = options.connect_timeout;
+    let timed_out = |_: Elapsed| network_error(format!("no connection within {limit:?}"));
+    let failed = |error: io::Error| network_error(format!("cannot connect: {error}")).with_source(error);
+    let connected = timeout(limit, TcpStream::connect(address)).await.map_err(timed_out)?;
+    let socket = connected.map_err(failed)?;
+    socket.set_nodelay(true).map_err(failed)?;
+    let socket = BatchedSocket::new(match tls {
+        Some(tls) => Either::Right(Box::new(Box::pin(tls.handshake(address, socket, limit)).await?)),
+        None => Either::Left(socket),
+    });
+    let start_http2 = async {
         let handshake = h2::client::Builder::new()
             .initial_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
             .enable_push(false)
             .handshake(socket.clone());
-        let (sender, connection) = socket.drive(handshake).await.map_err(std::io::Error::other)?;
-        std::io::Result::Ok((sender, connection, socket))
+        let started = socket.drive(handshake).await;
+        let (sender, mut connection) = started.map_err(|error| failed(io::Error::other(error)))?;
+        let mut open = OpenConnection {
+            pings: connection.ping_pong(),
+            connection,
+            socket: socket.clone(),
+        };
+        if tls.is_some() {
+            open.wait_until_accepted().await?;
+        }
+        Ok::<_, RpcError>((sender, open))
     };
-    match timeout(options.connect_timeout, open).await {
-        Ok(opened) => opened.map_err(|error| network_error(format!("cannot connect: {error}")).with_source(error)),
-        Err(_) => Err(network_error(format!(
-            "no connection within {:?}",
-            options.connect_timeout
-        ))),
+    timeout(limit, start_http2).await.map_err(timed_out)?
+}
+
+impl OpenConnection {
+    /// Waits for the answer to a ping, which shows that the provider accepts the certificate of this consumer.
+    async fn wait_until_accepted(&mut self) -> Result<(), RpcError> {
+        let Some(pings) = &mut self.pings else {
+            return Ok(());
+        };
+        tokio::select! {
+            ended = self.socket.drive(&mut self.connection) => Err(match ended {
+                Ok(()) => rejected_after_handshake("closed"),
+                Err(error) => rejected_after_handshake(error),
+            }),
+            answered = pings.ping(Ping::opaque()) => answered.map(drop).map_err(rejected_after_handshake),
+        }
     }
 }
 
 /// Drives a connection until it ends, and returns the reason.
-async fn drive(mut connection: Connection<ClientSocket>, socket: ClientSocket, heartbeat: Duration) -> RpcError {
-    let pings = connection.ping_pong();
+async fn drive(open: OpenConnection, heartbeat: Duration) -> RpcError {
+    let OpenConnection {
+        connection,
+        socket,
+        pings,
+    } = open;
     tokio::select! {
         ended = socket.drive(connection) => match ended {
             Ok(()) => network_error("the provider closed the connection"),

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use ahash::AHashMap;
 use orana_core::{BoxFuture, Connector, Invoker, RpcError, RpcErrorCode, ServiceUrl};
-use orana_tls::TlsClient;
 use parking_lot::Mutex;
 
 use super::channel::TripleChannel;
@@ -14,6 +13,7 @@ use super::compression::MessageEncoding;
 use super::invoker::TripleInvoker;
 use crate::dubbo::ClientOptions;
 use crate::method_cache::MethodCache;
+use crate::provider_tls::{ProviderTls, SSL_ENABLED, check_plain_text};
 
 /// The port for provider URLs without a port.
 pub(super) const DEFAULT_PORT: u16 = 50051;
@@ -22,11 +22,11 @@ pub(super) const DEFAULT_PORT: u16 = 50051;
 /// `org.apache.dubbo.rpc.protocol.tri.TripleProtocol`).
 ///
 /// Supported URL parameters: `timeout`, also per method, `lazy`, `connect.timeout`, `heartbeat`, `payload`,
-/// `compressor`, `token`, `group`, `version`.
+/// `compressor`, `token`, `group`, `version`, `ssl-enabled`.
 #[derive(Debug, Default)]
 pub struct TripleConnector {
     options: ClientOptions,
-    tls: Option<TlsClient>,
+    tls: Option<ProviderTls>,
     /// The open connections. An entry is dropped with the last invoker that uses it.
     channels: Mutex<AHashMap<Arc<str>, Weak<TripleChannel>>>,
 }
@@ -41,10 +41,13 @@ impl TripleConnector {
         }
     }
 
-    /// Encrypts all connections. The certificate of a provider must contain the host of its URL.
+    /// Encrypts all connections.
     #[must_use]
-    pub fn with_tls(mut self, tls: TlsClient) -> TripleConnector {
-        self.tls = Some(tls.with_http2());
+    pub fn with_tls(mut self, tls: ProviderTls) -> TripleConnector {
+        self.tls = Some(ProviderTls {
+            client: tls.client.with_http2(),
+            ..tls
+        });
         self
     }
 
@@ -85,13 +88,23 @@ impl TripleConnector {
             true => format!("[{host}]:{port}").into(),
             false => format!("{host}:{port}").into(),
         };
+        // The parameter also selects the scheme of the requests.
+        let request_url = match self.tls {
+            Some(_) => url.edit().set(SSL_ENABLED, true).build(),
+            None => {
+                let service = url.interface().unwrap_or_default();
+                check_plain_text(url).map_err(|error| error.with_subject(service).with_address(&address))?;
+                url.clone()
+            }
+        };
         let compressor = url.parameter("compressor").unwrap_or_default();
         let compression = MessageEncoding::from_name(compressor)
             .ok_or_else(|| invalid(format!("compressor `{compressor}` is not supported; use `gzip`")))?;
         Ok(Arc::new(TripleInvoker {
             channel: self.channel(&address, url),
             address,
-            methods: MethodCache::new(url),
+            url: url.clone(),
+            methods: MethodCache::new(&request_url),
             compression,
             max_payload: url.number_or("payload", self.options.max_payload),
             // A provider that reads nothing for this time does not answer pings either, or ignores the
@@ -106,7 +119,8 @@ impl Connector for TripleConnector {
         Box::pin(async move {
             let invoker = self.invoker(url)?;
             if !url.flag_or("lazy", false) {
-                let deadline = tokio::time::Instant::now() + self.options.connect_timeout * 2;
+                // With TLS, an attempt has three steps.
+                let deadline = tokio::time::Instant::now() + self.options.connect_timeout * 3;
                 let connected = invoker.channel.sender(deadline).await;
                 connected.map_err(|error| invoker.complete(error, None))?;
             }

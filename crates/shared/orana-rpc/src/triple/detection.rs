@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use orana_tls::AcceptedStream;
+use tokio::io::AsyncBufReadExt;
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
@@ -25,26 +27,37 @@ pub(crate) enum ConnectionProtocol {
     Http1,
 }
 
-/// Waits for the first bytes and leaves them in the socket. A broken connection counts as `dubbo://`, which
+/// Waits for the first bytes and leaves them in the stream. A broken connection counts as `dubbo://`, which
 /// reports the error.
-pub(crate) async fn detect_protocol(socket: &TcpStream) -> ConnectionProtocol {
+pub(crate) async fn detect_protocol(stream: &mut AcceptedStream) -> ConnectionProtocol {
+    let detected = match stream {
+        AcceptedStream::Plain(socket) => detect_plain(socket).await,
+        // No client splits its first four bytes over several records.
+        AcceptedStream::Encrypted(stream) => stream.fill_buf().await.ok().and_then(protocol_of),
+    };
+    detected.unwrap_or(ConnectionProtocol::Dubbo)
+}
+
+async fn detect_plain(socket: &TcpStream) -> Option<ConnectionProtocol> {
     let mut first = [0; HTTP2_PREFACE.len()];
     loop {
-        let Ok(length) = socket.peek(&mut first).await else {
-            return ConnectionProtocol::Dubbo;
-        };
-        let received = first.get(..length).unwrap_or_default();
-        if received == HTTP2_PREFACE {
-            return ConnectionProtocol::Http2;
-        }
-        if HTTP1_METHODS.iter().any(|method| received == *method) {
-            return ConnectionProtocol::Http1;
-        }
-        let mut texts = HTTP1_METHODS.iter().chain([&HTTP2_PREFACE]);
-        let is_incomplete = received.len() < HTTP2_PREFACE.len() && texts.any(|text| text.starts_with(received));
-        if received.is_empty() || !is_incomplete {
-            return ConnectionProtocol::Dubbo;
+        let length = socket.peek(&mut first).await.ok()?;
+        if let Some(protocol) = protocol_of(first.get(..length)?) {
+            return Some(protocol);
         }
         sleep(RETRY_DELAY).await;
     }
+}
+
+/// `None` if more bytes are needed.
+fn protocol_of(received: &[u8]) -> Option<ConnectionProtocol> {
+    if received.starts_with(HTTP2_PREFACE) {
+        return Some(ConnectionProtocol::Http2);
+    }
+    if HTTP1_METHODS.iter().any(|method| received.starts_with(*method)) {
+        return Some(ConnectionProtocol::Http1);
+    }
+    let mut texts = HTTP1_METHODS.iter().chain([&HTTP2_PREFACE]);
+    let is_incomplete = !received.is_empty() && texts.any(|text| text.starts_with(received));
+    (!is_incomplete).then_some(ConnectionProtocol::Dubbo)
 }

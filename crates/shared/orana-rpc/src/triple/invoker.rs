@@ -27,10 +27,12 @@ use super::response::insert;
 use super::response_reader::{ResponseReader, ResponseSource};
 use crate::dubbo::TimeBudget;
 use crate::method_cache::{MethodCache, PreparedCall, ProviderTarget};
+use crate::provider_tls::SSL_ENABLED;
 use crate::reserved_attachments::is_protocol_attachment;
 
 /// One service at one provider (`TripleInvoker`).
 pub(super) struct TripleInvoker {
+    pub(super) url: ServiceUrl,
     pub(super) address: Arc<str>,
     pub(super) channel: Arc<TripleChannel>,
     pub(super) methods: MethodCache<PreparedPath>,
@@ -59,7 +61,7 @@ pub(super) struct RequestMessagesTask {
 
 impl Invoker for TripleInvoker {
     fn url(&self) -> &ServiceUrl {
-        self.methods.url()
+        &self.url
     }
 
     fn invoke<'a>(&'a self, invocation: &'a Invocation) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
@@ -329,8 +331,13 @@ impl PreparedCall for PreparedPath {
             (Some(host), port) if host.contains(':') && !host.starts_with('[') => format!("[{host}]:{port}"),
             (host, port) => format!("{}:{port}", host.unwrap_or_default()),
         };
+        let scheme = if url.flag_or(SSL_ENABLED, false) {
+            "https"
+        } else {
+            "http"
+        };
         let uri = Uri::builder()
-            .scheme("http")
+            .scheme(scheme)
             .authority(authority)
             .path_and_query(path)
             .build();

@@ -308,3 +308,19 @@ pub(super) const METADATA_REPORT: &[Attribute] = &[
 ];
 
 pub(super) const MONITOR: &[Attribute] = &[text("group"), text("version"), text("interval")];
+
+/// `SslConfig`.
+pub(super) const SSL: &[Attribute] = &[
+    text("server-key-cert-chain-path").local(),
+    text("server-private-key-path").local(),
+    text("server-key-password").local(),
+    text("server-trust-cert-collection-path").local(),
+    text("client-key-cert-chain-path").local(),
+    text("client-private-key-path").local(),
+    text("client-key-password").local(),
+    text("client-trust-cert-collection-path").local(),
+    text("ca-address").ignored(),
+    text("ca-cert-path").ignored(),
+    text("env-type").ignored(),
+    text("oidc-token-path").ignored(),
+];

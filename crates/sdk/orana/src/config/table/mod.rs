@@ -107,6 +107,7 @@ pub(super) const METADATA_REPORT_SECTION: &ConfigSection = &section(
 );
 pub(super) const MONITOR_SECTION: &ConfigSection =
     &section("monitor", "monitors", KeyShape::Plain, &[COMMON, ADDRESS, MONITOR]);
+pub(super) const SSL_SECTION: &ConfigSection = &section("ssl", "ssls", KeyShape::Plain, &[SSL, orana_attributes::SSL]);
 pub(super) const PROTOCOL_SECTION: &ConfigSection = &ConfigSection {
     nested: &["triple"],
     ..section("protocol", "protocols", KeyShape::Plain, &[COMMON, SERVER, PROTOCOL])
@@ -184,7 +185,7 @@ pub(super) const SECTIONS: &[&ConfigSection] = &[
     SERVICE_SECTION,
     &section("metrics", "metricses", KeyShape::Ignored(NOT_SUPPORTED), &[]),
     &section("tracing", "tracings", KeyShape::Ignored(NOT_SUPPORTED), &[]),
-    &section("ssl", "ssls", KeyShape::Ignored(NOT_SUPPORTED), &[]),
+    SSL_SECTION,
     &section("scan", "scans", KeyShape::Ignored(NOT_SUPPORTED), &[]),
     &section("security", "securities", KeyShape::Ignored(NOT_SUPPORTED), &[]),
 ];

@@ -45,3 +45,6 @@ pub(super) const SERVICE: &[Attribute] = &[
     integer("adaptive-service-most").parameter("adaptive-service.most"),
     flag("accesslog-fixed-path"),
 ];
+
+/// For TLS: the name that a consumer expects in the certificates of providers.
+pub(super) const SSL: &[Attribute] = &[text("client-server-name").local()];
