@@ -195,7 +195,13 @@ impl Reference {
     /// Calls a method through `$invoke`, so that the provider resolves the classes. Objects are maps
     /// with a key `class`. Without `types`, the method must not be overloaded. An exception only has its
     /// class and message.
+    ///
+    /// Every provider has the method `$echo`, which returns its only argument.
     pub async fn call_generic(&self, method: &str, types: Option<&[&str]>, arguments: &[Value]) -> Result<Value> {
+        // A Java provider looks for the target of `$invoke` only among the methods of the interface.
+        if method == orana_rpc::ECHO && arguments.len() == 1 {
+            return self.call(method, &["java.lang.Object"], arguments).await;
+        }
         let call = generic_invocation(Arc::clone(&self.state.service), method, types, arguments)?;
         let generic = self.clone().attachment("generic", "true");
         let reply = generic

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use orana_core::{
     EncodedArguments, Invocation, ReplyLayout, RpcError, RpcErrorCode, RpcReply, ServiceKey, ServiceMethod,
 };
@@ -22,6 +23,10 @@ use crate::service::{MethodDefinition, ServiceDefinition};
 /// The parameter types of `$invoke`.
 pub(crate) const INVOKE_DESCRIPTOR: &str = "Ljava/lang/String;[Ljava/lang/String;[Ljava/lang/Object;";
 
+/// The method of every service that returns its argument. As in Java, it runs before the token and the limits of the
+/// service are checked, so that a monitor can tell whether a service is exported.
+pub const ECHO: &str = "$echo";
+
 /// The parameter type of `$echo`.
 pub(crate) const ECHO_DESCRIPTOR: &str = "Ljava/lang/Object;";
 
@@ -34,6 +39,15 @@ pub(crate) enum GenericMode {
     RawResult,
     /// JSON texts.
     Json,
+}
+
+/// What a generic call asks for.
+#[derive(Debug)]
+pub(crate) enum GenericTarget {
+    /// The method with this index, and its converted arguments.
+    Method(usize, EncodedArguments),
+    /// `$echo` with its argument, which is the result in every format.
+    Echo(Bytes),
 }
 
 /// Creates a generic call of `method` with the Java names of its parameter types. Without them, the method
@@ -78,7 +92,7 @@ pub(crate) fn decode_generic_call(
     arguments: &EncodedArguments,
     kind: GenericMode,
     definition: &ServiceDefinition,
-) -> Result<(usize, EncodedArguments), String> {
+) -> Result<GenericTarget, String> {
     let mut input = Decoder::new(arguments.bytes());
     let read = |error| format!("cannot decode the arguments of a generic call: {error}");
     let name = String::from_hessian(&mut input).map_err(read)?;
@@ -94,6 +108,14 @@ pub(crate) fn decode_generic_call(
             types.len(),
             values.len()
         ));
+    }
+    // A generic reference of Java wraps `$echo` like every other method.
+    if name == ECHO {
+        if values.len() != 1 {
+            return Err(format!("`{ECHO}` takes one argument, not {}", values.len()));
+        }
+        let argument = encode_values(&values).map_err(|error| error.to_string())?;
+        return Ok(GenericTarget::Echo(argument.bytes().clone()));
     }
     let values: Vec<Value> = match kind {
         GenericMode::Map | GenericMode::RawResult => generic_values::maps_to_objects(&values),
@@ -113,7 +135,7 @@ pub(crate) fn decode_generic_call(
     };
     let encoded = encode_values(&values).map_err(|error| error.to_string())?;
     let (number, _) = find_method(definition, &name, types.as_deref(), values.len(), Some(&encoded))?;
-    Ok((number, encoded))
+    Ok(GenericTarget::Method(number, encoded))
 }
 
 fn find_method<'d>(
@@ -176,6 +198,18 @@ mod tests {
     use super::*;
     use crate::decode_arguments;
 
+    /// Decodes the call of a method of the service.
+    fn decode_call(
+        arguments: &EncodedArguments,
+        kind: GenericMode,
+        definition: &ServiceDefinition,
+    ) -> Result<(usize, EncodedArguments), String> {
+        match decode_generic_call(arguments, kind, definition)? {
+            GenericTarget::Method(method, arguments) => Ok((method, arguments)),
+            GenericTarget::Echo(_) => panic!("no method of the service"),
+        }
+    }
+
     fn shop() -> ServiceDefinition {
         let buy = |parameters: &[&'static str]| MethodDefinition::new("buy", parameters.iter().copied(), "void");
         let methods = vec![
@@ -195,7 +229,7 @@ mod tests {
     #[test]
     fn a_generic_call_finds_the_overload_by_its_types() {
         let values = [Value::from("tea"), Value::Int(3)];
-        let (method, encoded) = decode_generic_call(
+        let (method, encoded) = decode_call(
             &arguments("buy", &["java.lang.String", "long"], &values),
             GenericMode::Map,
             &shop(),
@@ -209,14 +243,14 @@ mod tests {
 
     #[test]
     fn a_generic_call_of_an_unknown_method_is_an_error() {
-        let error = decode_generic_call(
+        let error = decode_call(
             &arguments("sell", &["int"], &[Value::Int(1)]),
             GenericMode::Map,
             &shop(),
         )
         .unwrap_err();
         assert_eq!(error, "Service not found: org.example.Shop, no method sell (int)");
-        let error = decode_generic_call(&arguments("buy", &["int"], &[]), GenericMode::Map, &shop()).unwrap_err();
+        let error = decode_call(&arguments("buy", &["int"], &[]), GenericMode::Map, &shop()).unwrap_err();
         assert_eq!(error, "buy has 1 parameter types and 0 arguments");
         assert!(
             GenericMode::parse(Some("nativejava"))
@@ -229,7 +263,7 @@ mod tests {
     fn a_map_with_a_class_becomes_an_object_at_any_depth() {
         let order = |id: i32| Value::map([("class", "org.example.Order".into()), ("id", Value::Int(id))]);
         let values = [Value::list([order(1), Value::map([("next", order(2))])])];
-        let (_, encoded) = decode_generic_call(
+        let (_, encoded) = decode_call(
             &arguments("buy", &["org.example.Order"], &values),
             GenericMode::Map,
             &shop(),
@@ -243,7 +277,7 @@ mod tests {
     #[test]
     fn shared_parts_of_a_generic_argument_stay_shared() {
         let doubled = (0..100).fold(Value::list([]), |inner, _| Value::list([inner.clone(), inner]));
-        let (_, encoded) = decode_generic_call(
+        let (_, encoded) = decode_call(
             &arguments("buy", &["org.example.Order"], std::slice::from_ref(&doubled)),
             GenericMode::Map,
             &shop(),
@@ -258,8 +292,7 @@ mod tests {
     fn json_texts_are_converted_to_the_parameter_types() {
         let values = [Value::from("\"tea\""), Value::from("3")];
         let types = ["java.lang.String", "long"];
-        let (method, encoded) =
-            decode_generic_call(&arguments("buy", &types, &values), GenericMode::Json, &shop()).unwrap();
+        let (method, encoded) = decode_call(&arguments("buy", &types, &values), GenericMode::Json, &shop()).unwrap();
         assert_eq!(method, 1);
         let mut arguments = decode_arguments(&encoded, None);
         assert_eq!(arguments.next::<String>().unwrap(), "tea");

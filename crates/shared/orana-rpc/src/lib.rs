@@ -38,7 +38,7 @@ pub use arguments::{
 };
 pub use context::Context;
 pub use exporter::{ExportGuard, Exporter};
-pub use generic::generic_invocation;
+pub use generic::{ECHO, generic_invocation};
 pub use json::{JsonTooLong, to_pretty_text as pretty_json_text, to_text as json_text, to_value as json_value};
 pub use local::LocalInvoker;
 pub use protocol_connector::ProtocolConnector;

@@ -20,7 +20,7 @@ use super::frame_writer::{FlushMode, FrameWriter};
 use crate::MethodDefinition;
 use crate::arguments;
 use crate::exporter::{ExportEntry, Exporter};
-use crate::generic::{self, GenericMode};
+use crate::generic::{self, GenericMode, GenericTarget};
 use crate::overload::{self, OverloadMatch};
 use crate::reply::read_attachments;
 use crate::request_task::MethodCall;
@@ -169,6 +169,14 @@ pub(super) fn decode_request(
         selection,
     } = target;
     let arguments = slice(body, start, end);
+    let with_attachments = head.with_attachments;
+    let echo = |argument| DecodedRequest {
+        target: RequestTarget::Echo(argument),
+        with_attachments,
+    };
+    if selection == MethodSelection::Reserved && head.is_echo() {
+        return Ok(echo(arguments));
+    }
     if let Some(token) = &export.token
         && attachments.get("token") != Some(token)
     {
@@ -177,25 +185,19 @@ pub(super) fn decode_request(
         return Err(RequestRejection::new(ResponseStatus::SERVICE_ERROR, text));
     }
     let encoded = arguments::from_encoded(arguments, head.parameters);
-    let with_attachments = head.with_attachments;
     let (method, encoded, generic) = match selection {
         MethodSelection::Method(method) => (Some(method), encoded, None),
         MethodSelection::ByArguments => {
             let method = overload::by_arguments(&export.definition, &head.method, &encoded);
             (method, encoded, None)
         }
-        MethodSelection::Reserved if head.is_echo() => {
-            let target = RequestTarget::Echo(encoded.bytes().clone());
-            return Ok(DecodedRequest {
-                target,
-                with_attachments,
-            });
-        }
         MethodSelection::Reserved => {
             let kind = GenericMode::parse(attachments.get("generic")).map_err(RequestRejection::invalid)?;
             let call = generic::decode_generic_call(&encoded, kind, &export.definition);
-            let (method, encoded) = call.map_err(RequestRejection::invalid)?;
-            (Some(method), encoded, Some(kind))
+            match call.map_err(RequestRejection::invalid)? {
+                GenericTarget::Method(method, encoded) => (Some(method), encoded, Some(kind)),
+                GenericTarget::Echo(argument) => return Ok(echo(argument)),
+            }
         }
     };
     let known = method.and_then(|method| Some((method, export.methods.get(method)?)));
@@ -287,7 +289,7 @@ impl RequestHead {
     }
 
     fn is_echo(&self) -> bool {
-        &*self.method == "$echo"
+        &*self.method == generic::ECHO
     }
 
     /// Returns the end of the arguments, the attachments and the target if `body` ends with the same
@@ -351,7 +353,7 @@ impl RequestHead {
 
     fn select_method(&self, export: &ExportEntry) -> Result<MethodSelection, RequestRejection> {
         match &*self.method {
-            "$echo" | "$invoke" | "$invokeAsync" => {
+            generic::ECHO | "$invoke" | "$invokeAsync" => {
                 let expected = if self.is_echo() {
                     generic::ECHO_DESCRIPTOR
                 } else {

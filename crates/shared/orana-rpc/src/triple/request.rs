@@ -18,7 +18,7 @@ use super::incoming_messages::IncomingMessages;
 use super::message_format::{decode_request, unwrap_request};
 use crate::dubbo::server::ServerState;
 use crate::exporter::ExportEntry;
-use crate::generic::{self, GenericMode};
+use crate::generic::{self, GenericMode, GenericTarget};
 use crate::overload::{self, OverloadMatch};
 use crate::request_task::MethodCall;
 
@@ -70,6 +70,7 @@ impl RequestHead {
         let attachments = read_attachments(&parts.headers);
         if let Some(token) = &export.token
             && attachments.get("token") != Some(token)
+            && !is_echo(&export, method)
         {
             let message = format!("invalid token for service `{service}`");
             return Err(RpcError::from_status(GrpcStatus::PERMISSION_DENIED, message));
@@ -123,15 +124,16 @@ impl RequestHead {
             return Err(self.unknown_method(&[]));
         }
         let wrapper = decode_request(message)?;
-        if let ("$echo", [argument]) = (&*self.method, &*wrapper.args) {
+        if let (generic::ECHO, [argument]) = (&*self.method, &*wrapper.args) {
             return Ok(TripleTarget::Echo(argument.clone()));
         }
         let arguments = join_arguments(&wrapper.args)?;
         if matches!(&*self.method, "$invoke" | "$invokeAsync") {
             let mode = GenericMode::parse(self.attachments.get("generic")).map_err(invalid)?;
-            let (method, arguments) =
-                generic::decode_generic_call(&arguments, mode, &self.export.definition).map_err(invalid)?;
-            return self.into_call(method, arguments, Some(mode));
+            return match generic::decode_generic_call(&arguments, mode, &self.export.definition).map_err(invalid)? {
+                GenericTarget::Method(method, arguments) => self.into_call(method, arguments, Some(mode)),
+                GenericTarget::Echo(argument) => Ok(TripleTarget::Echo(argument)),
+            };
         }
         let method = self.select_method(&wrapper.arg_types, &arguments);
         let method = method.ok_or_else(|| self.unknown_method(&wrapper.arg_types))?;
@@ -177,6 +179,11 @@ impl RequestHead {
         let message = format!("service `{interface}` has no method `{}` for {classes:?}", self.method);
         RpcError::from_status(GrpcStatus::UNIMPLEMENTED, message)
     }
+}
+
+/// Whether the request calls the built-in `$echo`, and cannot reach a method of the service.
+fn is_echo(export: &ExportEntry, method: &str) -> bool {
+    method == generic::ECHO && !export.definition.methods.iter().any(|own| own.name == method)
 }
 
 /// The attachments among the headers of a message.
