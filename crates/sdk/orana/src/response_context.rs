@@ -19,7 +19,8 @@ pub struct ResponseContext {
     pub attachments: Attachments,
 }
 
-/// Runs `call` and returns its output together with the context of the last response in it.
+/// Runs `call` and returns its output together with the context of the last response in it. A stream has
+/// attachments at its end, so read it within `call`.
 ///
 /// ```no_run
 /// # async fn f(greeter: impl Future<Output = orana::Result<String>>) -> orana::Result<()> {

@@ -31,7 +31,7 @@ pub use invocation::{ArgumentTexts, CallOptions, EncodedArguments, Invocation, M
 pub use invoker::{BoxFuture, Connector, Filter, Invoker, ReplyFuture, build_filter_chain};
 pub use key::ServiceKey;
 pub use log_throttle::LogThrottle;
-pub use message_stream::{MessageStream, ValueEncoding};
+pub use message_stream::{MessageStream, StreamAttachments, ValueEncoding};
 pub use nearest_name::nearest_name;
 pub use registry::{Category, ProviderId};
 pub use reply::{ReplyLayout, RpcReply};

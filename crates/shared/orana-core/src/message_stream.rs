@@ -12,6 +12,7 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use futures_core::Stream;
 
+use crate::attachments::Attachments;
 use crate::error::{RpcError, RpcErrorCode};
 
 /// How arguments, results and messages are encoded.
@@ -55,6 +56,26 @@ struct AttemptMessages {
 /// The response messages of a call. One of the clones can take them.
 #[derive(Clone)]
 pub(crate) struct ResponseMessages(Arc<Mutex<Option<MessageStream>>>);
+
+/// The attachments of a response that arrive after the reply: its head can be late, and its trailers follow the last
+/// message. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct StreamAttachments(Arc<Mutex<Attachments>>);
+
+impl StreamAttachments {
+    /// Adds attachments. They replace earlier ones with the same names.
+    pub fn extend(&self, arrived: &Attachments) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        arrived.iter().for_each(|(name, text)| all.set(name, text));
+    }
+
+    /// Adds the attachments that have arrived so far to `earlier`.
+    pub(crate) fn added_to(&self, mut earlier: Attachments) -> Attachments {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().for_each(|(name, text)| earlier.set(name, text));
+        earlier
+    }
+}
 
 impl MessageStream {
     /// Creates a stream of messages.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::attachments::Attachments;
-use crate::message_stream::{MessageStream, ResponseMessages, ValueEncoding};
+use crate::message_stream::{MessageStream, ResponseMessages, StreamAttachments, ValueEncoding};
 
 /// The encoded result of a call.
 #[derive(Clone)]
@@ -21,6 +21,8 @@ pub struct RpcReply {
     messages: Option<ResponseMessages>,
     /// Attachments that are not in `bytes`.
     separate_attachments: Attachments,
+    /// Attachments that arrive while the messages are read.
+    stream_attachments: Option<StreamAttachments>,
     provider: Option<Arc<str>>,
     /// Decodes the attachments in `bytes`.
     read_attachments: fn(&RpcReply) -> Attachments,
@@ -75,6 +77,7 @@ impl RpcReply {
             encoding: ValueEncoding::Hessian,
             messages: None,
             separate_attachments: Attachments::new(),
+            stream_attachments: None,
             provider: None,
             read_attachments: |_| Attachments::new(),
         }
@@ -89,6 +92,12 @@ impl RpcReply {
     /// Sets attachments that are not in the bytes. They take the place of earlier ones.
     pub fn with_attachments(mut self, attachments: Attachments) -> RpcReply {
         self.separate_attachments = attachments;
+        self
+    }
+
+    /// Adds the attachments that the reader of the stream collects.
+    pub fn with_stream_attachments(mut self, attachments: StreamAttachments) -> RpcReply {
+        self.stream_attachments = Some(attachments);
         self
     }
 
@@ -116,6 +125,9 @@ impl RpcReply {
     /// The attachments, including those of the protocol. Those in the bytes are missing without an attachment
     /// reader, see [`RpcReply::with_attachment_reader`].
     pub fn attachments(&self) -> Attachments {
+        if let Some(collected) = &self.stream_attachments {
+            return collected.added_to(self.separate_attachments.clone());
+        }
         match self.shape {
             _ if !self.separate_attachments.is_empty() => self.separate_attachments.clone(),
             ReplyLayout::Null | ReplyLayout::Value => Attachments::new(),

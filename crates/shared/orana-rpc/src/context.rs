@@ -38,6 +38,8 @@ struct ContextInner {
     /// The attachments without those of the protocol, computed on first use.
     attachments: OnceLock<Attachments>,
     response_attachments: Mutex<Attachments>,
+    /// The attachments for the head of a gRPC response. `None` for other protocols, and once the head is sent.
+    response_headers: Mutex<Option<Attachments>>,
 }
 
 impl Context {
@@ -48,7 +50,9 @@ impl Context {
 
     /// Creates the context of a call over HTTP/2.
     pub(crate) fn with_permit(invocation: Invocation, caller: SocketAddr, permit: Option<CallPermit>) -> Context {
-        Context::build(invocation, Some(caller), None, permit)
+        let context = Context::build(invocation, Some(caller), None, permit);
+        *context.0.response_headers.lock() = Some(Attachments::new());
+        context
     }
 
     /// Creates the context of a call of `export` on a connection.
@@ -76,6 +80,7 @@ impl Context {
             permit,
             attachments: OnceLock::new(),
             response_attachments: Mutex::default(),
+            response_headers: Mutex::default(),
         }))
     }
 
@@ -198,6 +203,21 @@ impl Context {
     /// Sets an attachment of the response.
     pub fn set_response_attachment(&self, name: impl Into<Arc<str>>, text: impl Into<Arc<str>>) {
         self.0.response_attachments.lock().set(name, text);
+    }
+
+    /// Sets initial metadata of a gRPC response, which the caller gets before the first message. Over `dubbo://`,
+    /// and after the method has returned its stream, this does the same as [`Context::set_response_attachment`],
+    /// whose values gRPC clients see as trailing metadata.
+    pub fn set_response_header(&self, name: impl Into<Arc<str>>, text: impl Into<Arc<str>>) {
+        match &mut *self.0.response_headers.lock() {
+            Some(headers) => headers.set(name, text),
+            None => self.set_response_attachment(name, text),
+        }
+    }
+
+    /// Removes and returns the attachments for the head of the response. Later ones go to its end.
+    pub(crate) fn take_response_headers(&self) -> Attachments {
+        self.0.response_headers.lock().take().unwrap_or_default()
     }
 
     /// Removes and returns the attachments of the response.

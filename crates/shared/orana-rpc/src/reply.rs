@@ -48,6 +48,7 @@ pub fn decode_reply<T: FromHessian>(reply: &RpcReply) -> Result<T, RpcError> {
 /// form are skipped. Empty if the attachments cannot be decoded.
 pub fn reply_attachments(reply: &RpcReply) -> Attachments {
     let mut attachments = match reply.separate_attachments() {
+        _ if reply.is_stream() => reply.attachments(),
         separate if separate.is_empty() => all_reply_attachments(reply),
         separate => separate.clone(),
     };

@@ -9,7 +9,7 @@ use h2::{Reason, RecvStream, SendStream};
 use http::{HeaderMap, Method, Request, Response, Uri, Version};
 use orana_core::{
     BoxFuture, Invocation, Invoker, MessageStream, MethodKind, RpcError, RpcErrorCode, RpcReply, ServiceMethod,
-    ServiceUrl, ValueEncoding,
+    ServiceUrl, StreamAttachments, ValueEncoding,
 };
 use orana_wire::dubbo::ParameterDescriptor;
 use orana_wire::triple;
@@ -241,17 +241,18 @@ impl TripleInvoker {
         let attachments = source.attachments();
         let (method, address) = (Arc::clone(invocation.method()), Arc::clone(&self.address));
         let limit = self.max_payload;
-        let state = (source, sending);
-        let messages = futures_util::stream::try_unfold(state, move |(mut source, sending)| {
+        let collected = StreamAttachments::default();
+        let state = (source, sending, collected.clone());
+        let messages = futures_util::stream::try_unfold(state, move |(mut source, sending, collected)| {
             let (method, address) = (Arc::clone(&method), Arc::clone(&address));
             async move {
-                let next = timeout_at(budget.deadline, source.next(encoding, limit)).await;
+                let next = timeout_at(budget.deadline, source.next(encoding, limit, &collected)).await;
                 let next = next.unwrap_or_else(|_| {
                     let message = format!("the stream did not end within {:?}", budget.remaining);
                     Err(RpcError::new(RpcErrorCode::Timeout, message))
                 });
                 match next {
-                    Ok(Some(message)) => Ok(Some((message, (source, sending)))),
+                    Ok(Some(message)) => Ok(Some((message, (source, sending, collected)))),
                     Ok(None) => Ok(None),
                     Err(error) => {
                         let error = match &sending {
@@ -263,7 +264,9 @@ impl TripleInvoker {
                 }
             }
         });
-        RpcReply::stream(encoding, MessageStream::new(messages)).with_attachments(attachments)
+        RpcReply::stream(encoding, MessageStream::new(messages))
+            .with_attachments(attachments)
+            .with_stream_attachments(collected)
     }
 
     fn request_head(&self, prepared: &PreparedPath, invocation: &Invocation, budget: TimeBudget) -> Request<()> {

@@ -165,6 +165,7 @@ fn response_sender(
 ) -> ResponseSender {
     ResponseSender {
         respond,
+        headers: Attachments::new(),
         format: MessageFormat {
             wrapper,
             compression,
@@ -193,6 +194,7 @@ async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSend
     let task = RequestTask::new(call, sender.format.limit, |_, _| context.clone());
     if kind == MethodKind::Unary {
         let (result, attachments) = task.run().await;
+        sender.headers = context.take_response_headers();
         return sender.send_result(result, &attachments).await;
     }
     // A stream can compute for a long time, so it leaves the task of the connection.
@@ -210,6 +212,7 @@ async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSend
             return Err(cancelled.map_or_else(|error| error, h2::Error::from));
         }
     };
+    sender.headers = context.take_response_headers();
     match result.and_then(|reply| check_reply(reply, kind)) {
         Ok((_, Some(messages))) => {
             let messages = MessageStream::new(ServedMessages::new(messages, context.clone()));
@@ -223,7 +226,7 @@ async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSend
             sender.send_stream(messages, all_attachments).await
         }
         Ok((reply, None)) => sender.send_result(Ok(reply), &attachments).await,
-        Err(error) => send_status(sender.respond, &error, &attachments),
+        Err(error) => sender.send_error(&error, &attachments),
     }
 }
 

@@ -34,6 +34,8 @@ const MAX_STATUS_TEXT: usize = 1024;
 /// Sends the response to one request.
 pub(super) struct ResponseSender {
     pub(super) respond: SendResponse<Bytes>,
+    /// The initial metadata.
+    pub(super) headers: Attachments,
     pub(super) format: MessageFormat,
     /// Maximum time in which the caller reads nothing.
     pub(super) patience: Duration,
@@ -52,12 +54,12 @@ impl ResponseSender {
             Ok(reply) => (value_of(&reply), None),
             Err(error) => match self.exception(&error) {
                 Some((object, code)) => (object, Some(code)),
-                None => return send_status(self.respond, &error, attachments),
+                None => return self.send_error(&error, attachments),
             },
         };
         let message = match self.encode(value) {
             Ok(message) => message,
-            Err(error) => return send_status(self.respond, &error, attachments),
+            Err(error) => return self.send_error(&error, attachments),
         };
         let mut stream = self.send_head(exception_code)?;
         send_only_message(&mut stream, message, false, self.patience, Some(&self.budget)).await?;
@@ -79,6 +81,15 @@ impl ResponseSender {
             Err(SendFailure::Stream(error)) => return Err(error),
         };
         stream.send_trailers(trailers)
+    }
+
+    /// Sends the status of an error without a message.
+    pub(super) fn send_error(mut self, error: &RpcError, attachments: &Attachments) -> Result<(), h2::Error> {
+        if self.headers.is_empty() {
+            return send_status(self.respond, error, attachments);
+        }
+        let mut stream = self.send_head(None)?;
+        stream.send_trailers(trailers(error.status(), status_text(error), attachments))
     }
 
     fn encode(&self, value: Bytes) -> Result<Bytes, RpcError> {
@@ -113,6 +124,7 @@ impl ResponseSender {
         if let Some(name) = self.format.compression.header() {
             headers.insert(GRPC_ENCODING, HeaderValue::from_static(name));
         }
+        triple::write_attachments(&self.headers, |name, value| insert(headers, name, value));
         self.respond.send_response(head, false)
     }
 }

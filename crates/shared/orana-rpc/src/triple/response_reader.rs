@@ -4,7 +4,9 @@ use bytes::Bytes;
 use h2::RecvStream;
 use h2::client::ResponseFuture;
 use http::{HeaderMap, Response};
-use orana_core::{Attachments, GrpcStatus, ReplyLayout, RpcError, RpcErrorCode, RpcReply, ValueEncoding};
+use orana_core::{
+    Attachments, GrpcStatus, ReplyLayout, RpcError, RpcErrorCode, RpcReply, StreamAttachments, ValueEncoding,
+};
 use orana_wire::triple;
 
 use super::channel::network_error;
@@ -109,17 +111,24 @@ impl ResponseSource {
         }
     }
 
-    /// The next message. `None` after the last one, if the status is OK.
-    pub(super) async fn next(&mut self, encoding: ValueEncoding, limit: usize) -> Result<Option<Bytes>, RpcError> {
+    /// The next message. `None` after the last one, if the status is OK. Adds the attachments that arrive to
+    /// `collected`.
+    pub(super) async fn next(
+        &mut self,
+        encoding: ValueEncoding,
+        limit: usize,
+        collected: &StreamAttachments,
+    ) -> Result<Option<Bytes>, RpcError> {
         if let ResponseSource::Head(response) = self {
             let response = response.await.map_err(stream_error)?;
             *self = ResponseSource::Body(Box::new(ResponseReader::new(response, encoding, limit)?));
+            collected.extend(&self.attachments());
         }
         let ResponseSource::Body(reader) = self else {
             return Ok(None);
         };
         let Some(message) = reader.messages.next().await? else {
-            reader.finish().await?;
+            collected.extend(&read_attachments(&reader.finish().await?));
             return Ok(None);
         };
         match encoding {
