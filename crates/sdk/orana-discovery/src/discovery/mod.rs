@@ -35,6 +35,7 @@ mod publisher;
 #[cfg(feature = "redis")]
 mod redis;
 mod source_watcher;
+pub(crate) mod spring_metadata;
 #[cfg(test)]
 mod tests;
 #[cfg(feature = "zookeeper")]

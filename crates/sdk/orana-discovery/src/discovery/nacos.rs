@@ -23,6 +23,7 @@ use tokio::time::sleep;
 use super::DefinitionRecord;
 use super::instance_store::{InstanceFormat, InstanceList, InstanceStore, InstanceStream, NameStream, newest_values};
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
+use super::spring_metadata::{self, ZONE_KEY};
 use crate::backend::ConnectionStatus;
 use crate::backend::nacos::connection::{NacosConnection, NacosSessionEnd};
 use crate::backend::nacos::connection_loop::{self, NacosSessionHandler};
@@ -45,6 +46,7 @@ const CONFIRMATION_DELAY: Duration = Duration::from_millis(100);
 /// A Nacos server or cluster.
 pub(super) struct NacosDiscovery {
     settings: Arc<NacosSettings>,
+    format: InstanceFormat,
     naming: SessionHandle<NacosGrpcClient, InstanceWatchRequest>,
     config: NacosConfigBackend,
     /// The identifier of the registered instance of each application.
@@ -85,6 +87,7 @@ impl NacosDiscovery {
             naming: connection_loop::start(&settings, handler),
             config: NacosConfigBackend::connect(url)?,
             registered: Mutex::default(),
+            format,
             settings,
         })
     }
@@ -103,7 +106,7 @@ impl NacosDiscovery {
             RegisterOp::DeregisterInstance => "cannot unregister",
             RegisterOp::RegisterInstance | RegisterOp::BatchRegisterInstance => "cannot register",
         };
-        let record = Instance::new(&instance.host, instance.port, instance.metadata.clone());
+        let record = to_nacos(instance.clone(), self.format);
         let application = &instance.application;
         let change = async |client: NacosGrpcClient| {
             let request = InstanceRequest::new(self.settings.service_place(application), operation, record);
@@ -330,10 +333,7 @@ impl WatchedApplication {
             .instances
             .iter()
             .filter(is_listed)
-            .map(|instance| ServiceInstance {
-                metadata: instance.metadata.clone(),
-                ..ServiceInstance::new(info.plain_name(), &instance.ip, instance.port)
-            });
+            .map(|instance| from_nacos(info.plain_name(), instance, format));
         let mut list: InstanceList = instances.collect();
         for _ in 0..hosts.skipped {
             list.skipped.add(|| format!("{}: invalid instance", info.plain_name()));
@@ -345,6 +345,32 @@ impl WatchedApplication {
             changed
         });
     }
+}
+
+/// Nacos has fields for the weight and the zone of a plain instance.
+fn to_nacos(mut instance: ServiceInstance, format: InstanceFormat) -> Instance {
+    let mut record = Instance::new(&instance.host, instance.port, BTreeMap::new());
+    if format == InstanceFormat::Plain {
+        record.weight = spring_metadata::export_weight(&mut instance);
+        if let Some(zone) = instance.metadata.get(ZONE_KEY) {
+            record.cluster_name.clone_from(zone);
+        }
+    }
+    record.metadata = instance.metadata;
+    record
+}
+
+fn from_nacos(application: &str, record: &Instance, format: InstanceFormat) -> ServiceInstance {
+    let mut instance = ServiceInstance::new(application, &record.ip, record.port);
+    instance.metadata.clone_from(&record.metadata);
+    if format == InstanceFormat::Plain {
+        spring_metadata::import_weight(&mut instance, record.weight);
+        if !matches!(record.cluster_name.as_str(), "" | "DEFAULT") {
+            let zone = instance.metadata.entry(ZONE_KEY.to_owned());
+            zone.or_insert_with(|| record.cluster_name.clone());
+        }
+    }
+    instance
 }
 
 async fn subscribe(

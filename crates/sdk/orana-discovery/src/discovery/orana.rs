@@ -12,10 +12,14 @@ use tokio::sync::watch;
 use super::DefinitionRecord;
 use super::instance_store::{InstanceFormat, InstanceList, InstanceStore, InstanceStream, NameStream, newest_values};
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
+use super::spring_metadata;
 use crate::backend::ConnectionStatus;
 use crate::backend::orana::{OranaSession, TopicListener};
 use crate::backend::server_address::ServerAddress;
 use crate::error::RegistryError;
+
+/// The weight in the API that Nacos and Spring Cloud call 1.
+const WEIGHT_UNIT: f64 = 100.0;
 
 /// A server or cluster. One session serves both traits.
 pub(super) struct OranaDiscovery {
@@ -89,11 +93,15 @@ impl<T: PartialEq + Send + Sync, F: FnMut(&[u8]) -> serde_json::Result<T> + Send
 impl InstanceStore for OranaDiscovery {
     fn put<'a>(&'a self, instance: &'a ServiceInstance) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(async {
+            let mut instance = instance.clone();
+            let is_plain = self.format == InstanceFormat::Plain;
+            let weight = is_plain.then(|| spring_metadata::export_weight(&mut instance) * WEIGHT_UNIT);
             let request = InstanceRequest {
                 service: self.directory(&instance.application),
                 id: Some(instance.id()),
                 address: Some(instance.address()),
-                metadata: instance.metadata.clone(),
+                metadata: instance.metadata,
+                weight,
                 ..InstanceRequest::default()
             };
             self.session.register(&request).await
@@ -113,12 +121,13 @@ impl InstanceStore for OranaDiscovery {
             InstanceFormat::Dubbo => format!("application:{}", self.directory(application)),
             InstanceFormat::Plain => format!("service:{}", self.directory(application)),
         };
+        let format = self.format;
         let (application, mut list) = (application.to_owned(), instances::InstanceList::default());
         Box::pin(self.listen(topic, move |data| {
             list.apply(serde_json::from_slice(data)?);
             let healthy = list.instances.iter().filter(|listed| listed.healthy);
             Ok(healthy
-                .filter_map(|listed| to_instance(&application, listed))
+                .filter_map(|listed| to_instance(&application, listed, format))
                 .collect::<InstanceList>())
         }))
     }
@@ -206,12 +215,17 @@ impl MetadataReport for OranaDiscovery {
     }
 }
 
-fn to_instance(application: &str, listed: &ListedInstance) -> Option<ServiceInstance> {
+fn to_instance(application: &str, listed: &ListedInstance, format: InstanceFormat) -> Option<ServiceInstance> {
     let address = ServerAddress::parse(&listed.address, 0)?;
-    Some(ServiceInstance {
+    let mut instance = ServiceInstance {
         application: application.to_owned(),
         host: address.host.to_string(),
         port: address.port,
         metadata: listed.metadata.clone(),
-    })
+    };
+    if format == InstanceFormat::Plain {
+        spring_metadata::import_weight(&mut instance, listed.weight / WEIGHT_UNIT);
+        spring_metadata::import_tls_port(&mut instance, listed.tls_port);
+    }
+    Some(instance)
 }

@@ -18,6 +18,7 @@ use super::http::EurekaFailure;
 use super::layout::InstanceKey;
 use super::settings::EurekaSettings;
 use crate::backend::ConnectionStatus;
+use crate::discovery::spring_metadata::{self, ZONE_KEY};
 use crate::discovery::{InstanceList, InstanceStore, InstanceStream, NameStream};
 use crate::error::{RegistryError, RegistryErrorKind};
 
@@ -49,13 +50,22 @@ impl EurekaInstances {
             port: instance.port,
         };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Ok(InstanceInfo {
-            metadata: instance.metadata.clone(),
-            last_dirty: now.as_millis() as u64,
-            ..self
-                .settings
-                .build_instance(&key, &key.instance_id("", false), "", &[])?
-        })
+        let mut record = self
+            .settings
+            .build_instance(&key, &key.instance_id("", false), "", &[])?;
+        record.last_dirty = now.as_millis() as u64;
+        record.metadata.clone_from(&instance.metadata);
+        if let Some(zone) = &self.settings.zone {
+            record
+                .metadata
+                .entry(ZONE_KEY.to_owned())
+                .or_insert_with(|| zone.clone());
+        }
+        if spring_metadata::is_secure(instance) {
+            record.secure_port = record.port;
+            record.port.enabled = false;
+        }
+        Ok(record)
     }
 
     fn error(&self, service: &str, failure: EurekaFailure) -> RegistryError {
@@ -156,10 +166,11 @@ async fn fetch(api: &EurekaApi, service: &str) -> Result<Arc<InstanceList>, Eure
             let port = [instance.port, instance.secure_port]
                 .into_iter()
                 .find(|port| port.enabled)?;
-            Some(ServiceInstance {
-                metadata: instance.metadata,
-                ..ServiceInstance::new(service, &instance.host_name, port.number)
-            })
+            let mut listed = ServiceInstance::new(service, &instance.host_name, port.number);
+            listed.metadata = instance.metadata;
+            let tls_port = instance.secure_port.enabled.then_some(instance.secure_port.number);
+            spring_metadata::import_tls_port(&mut listed, tls_port);
+            Some(listed)
         });
     Ok(Arc::new(up.collect()))
 }

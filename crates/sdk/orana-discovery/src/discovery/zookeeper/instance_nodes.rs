@@ -13,6 +13,7 @@ use super::watches::{NodeEvent, NodeReader};
 use crate::backend::zookeeper::node_session::NodeConnection;
 use crate::backend::zookeeper::node_watcher::watch_children_once;
 use crate::discovery::instance_store::{InstanceFormat, InstanceList};
+use crate::discovery::spring_metadata;
 use crate::snapshot::SkippedEntries;
 
 /// The number of children that are read at the same time.
@@ -138,9 +139,7 @@ async fn read_child(
         Ok(CuratorInstance::Dubbo(_)) if format == InstanceFormat::Plain => {
             Err("an instance of a Dubbo application".into())
         }
-        _ if format == InstanceFormat::Plain => ServiceInstance::from_plain_json(&data)
-            .map(Arc::new)
-            .ok_or_else(|| "not an instance of Curator".into()),
+        _ if format == InstanceFormat::Plain => spring_metadata::from_node(&data).map(Arc::new).map_err(Arc::from),
         Ok(CuratorInstance::Dubbo(instance)) => Ok(Arc::new(instance)),
         Ok(CuratorInstance::Other) => Err("not an instance of a Dubbo application".into()),
         Err(error) => Err(error.to_string().into()),

@@ -124,7 +124,7 @@ impl InstanceStore for ZooKeeperDiscovery {
             let now = i64::try_from(now.as_millis()).unwrap_or_default();
             let record = match self.format {
                 InstanceFormat::Dubbo => instance.to_curator_json(now),
-                InstanceFormat::Plain => instance.to_plain_json(&instance.id(), now),
+                InstanceFormat::Plain => super::spring_metadata::to_node(instance, now),
             };
             self.write(&client, &path, record.as_bytes(), true).await
         }))
