@@ -336,8 +336,8 @@ pub(crate) fn failure_kind(error: &orana::Error) -> FailureKind {
         ErrorCode::Registry if of_registry.is_some() => of_registry.map_or(FailureKind::Failed, registry_failure_kind),
         // The provider was reached but refused the call.
         _ if refused_by_provider(error) => FailureKind::Failed,
-        ErrorCode::Network | ErrorCode::Registry | ErrorCode::NoInvokerAfterFilter => FailureKind::Unreachable,
-        ErrorCode::Forbidden | ErrorCode::MethodNotFound => FailureKind::NotFound,
+        ErrorCode::Network | ErrorCode::Registry => FailureKind::Unreachable,
+        ErrorCode::Forbidden | ErrorCode::NoInvokerAfterFilter | ErrorCode::MethodNotFound => FailureKind::NotFound,
         ErrorCode::Authorization => FailureKind::Forbidden,
         ErrorCode::Validation => FailureKind::Usage,
         _ => FailureKind::Failed,

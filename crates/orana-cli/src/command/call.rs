@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use crate::consumer::{ConsumerArgs, settle};
+use crate::consumer::ConsumerArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::grammar::parse_call_timeout;
 use crate::print;
@@ -181,9 +181,6 @@ impl CallCommand {
             Err(error) => {
                 let (code, provider) = (error.code(), error.address().map(str::to_owned));
                 let mut failure = CallFailure::of(error);
-                if code == ErrorCode::NoInvokerAfterFilter && self.is_excluded(&registries).await.unwrap_or(false) {
-                    failure.failure = FailureKind::NotFound;
-                }
                 if let Some(source) = source.filter(|_| code == ErrorCode::Forbidden)
                     && let Some(hint) = source.suggest(&self.consumer.service()).await
                 {
@@ -202,14 +199,6 @@ impl CallCommand {
                 Err(error)
             }
         }
-    }
-
-    /// Whether rules exclude all providers, so that the call fails although providers can be reached.
-    async fn is_excluded(&self, registries: &[ServiceUrl]) -> orana::Result<bool> {
-        let application = self.consumer.application(registries).await?;
-        let reference = self.consumer.refer(&application, false).check(false).await?;
-        settle(&reference).await;
-        Ok(reference.explain(&self.method, &[])?.candidates.is_empty())
     }
 
     fn print(&self, report: &CallReport) -> Result<(), CommandError> {
@@ -311,12 +300,7 @@ fn explain_failure(error: orana::Error, reference: &Reference, method: &str) -> 
         .explain(method, &[])
         .ok()
         .and_then(|about| about.unknown_method);
-    let is_filtered = error.code() == ErrorCode::NoInvokerAfterFilter && !reference.addresses().is_empty();
     let mut failure = CallFailure::of(error);
-    if is_filtered {
-        // Providers are connected, but rules exclude them.
-        failure.failure = FailureKind::NotFound;
-    }
     if let Some(unknown) = unknown.filter(|_| refused) {
         failure.message = unknown;
         failure.failure = FailureKind::NotFound;
