@@ -5,21 +5,21 @@
 //! because other machines cannot reach them. Loopback is used if the registry itself is on loopback, or
 //! if no other process reads the registry.
 
+mod given_address;
+
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use orana_core::ServiceUrl;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
+use self::given_address::{AddressUse, GivenAddress};
+use crate::setup_error::{SetupError, SetupResult};
+
 /// How long the start waits for the DNS lookup of a registry.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Environment variables for the advertised host. The first one that is set is used.
-pub(crate) const ADDRESS_VARIABLES: [&str; 2] = ["DUBBO_DUBBO_IP_TO_REGISTRY", "DUBBO_IP_TO_REGISTRY"];
-
-/// Environment variables for the advertised port. The first one that is set is used.
-pub(crate) const PORT_VARIABLES: [&str; 2] = ["DUBBO_DUBBO_PORT_TO_REGISTRY", "DUBBO_PORT_TO_REGISTRY"];
 
 /// Everything that the selection depends on.
 #[derive(Clone, Debug, Default)]
@@ -49,6 +49,49 @@ pub(crate) struct RegistryRoute {
 /// The error if no address can be advertised.
 pub(crate) const NO_ADDRESS: &str = "no address found that other machines can reach: pass a reachable address to `listen` (`0.0.0.0:20880` for all \
                                addresses of this machine) or `advertise`, or set DUBBO_IP_TO_REGISTRY";
+
+/// The host and the port under which a server that listens at `listening` registers in `registries`.
+///
+/// `configured` is the `host` or `host:port` set in code. `protocol` is the scheme of a Dubbo provider. It is `None`
+/// for another server, for which `DUBBO_PORT_TO_REGISTRY` does not count.
+///
+/// # Errors
+/// `configured` or a variable is invalid, or other machines can reach none of the known addresses.
+pub(crate) async fn advertised_address(
+    configured: Option<&str>,
+    protocol: Option<&str>,
+    listening: SocketAddr,
+    registries: &[ServiceUrl],
+) -> SetupResult<(String, u16)> {
+    let in_code = GivenAddress::parse("advertise", configured.unwrap_or_default(), AddressUse::Advertise)?;
+    let variables = variables(protocol, AddressUse::Advertise)?;
+    let routes = join_all(registries.iter().map(route_to)).await;
+    let sources = AddressSources {
+        configured: in_code.host,
+        environment: variables.host,
+        listening: Some(listening.ip()),
+        routes: routes.into_iter().flatten().collect(),
+        shared: registries.iter().any(is_shared),
+    };
+    let no_address = || SetupError::invalid(NO_ADDRESS).with_subject(format!("a provider at {listening}"));
+    let host = choose_host(&sources).ok_or_else(no_address)?;
+    Ok((host, in_code.port.or(variables.port).unwrap_or(listening.port())))
+}
+
+/// The host that a consumer registers, if the code or a variable names one.
+pub(crate) fn consumer_host(configured: Option<&str>) -> SetupResult<Option<String>> {
+    let in_code = GivenAddress::parse("host", configured.unwrap_or_default(), AddressUse::Advertise)?;
+    Ok(in_code.host.or(variables(None, AddressUse::Advertise)?.host))
+}
+
+/// What `DUBBO_IP_TO_BIND` and `DUBBO_PORT_TO_BIND` say for a provider with this protocol.
+pub(crate) fn listen_variables(protocol: &str) -> SetupResult<GivenAddress> {
+    variables(Some(protocol), AddressUse::Listen)
+}
+
+fn variables(protocol: Option<&str>, purpose: AddressUse) -> SetupResult<GivenAddress> {
+    GivenAddress::from_variables(&|name| std::env::var_os(name), protocol, purpose)
+}
 
 /// Selects the host. `None` if other machines could reach none of the known addresses.
 pub(crate) fn choose_host(known: &AddressSources) -> Option<String> {
@@ -80,13 +123,6 @@ pub(crate) fn choose_host(known: &AddressSources) -> Option<String> {
 /// Whether other processes read the registry at `url`.
 pub(crate) fn is_shared(url: &ServiceUrl) -> bool {
     ![url.protocol(), url.parameter("registry")].contains(&Some("memory"))
-}
-
-/// The value of the first variable that is set.
-pub(crate) fn first_variable(names: &[&str]) -> Option<String> {
-    names
-        .iter()
-        .find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
 }
 
 /// The route to the registry at `url`. Sends no packet to the registry. `None` if its name cannot be

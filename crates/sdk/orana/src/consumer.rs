@@ -321,7 +321,7 @@ impl<C> ReferenceBuilder<C> {
     async fn build(mut self) -> SetupResult<Reference> {
         self.check_rules()?;
         self.consumer.apply_configured_tls()?;
-        let settings = self.resolve_settings();
+        let settings = self.resolve_settings()?;
         let registries = match self.direct.is_empty() {
             true => self
                 .consumer
@@ -332,7 +332,7 @@ impl<C> ReferenceBuilder<C> {
         let check = settings.flag_or("check", true);
         let route = registries.first().map(|(registry, _)| advertise::route_to(registry));
         let route = OptionFuture::from(route).await.flatten();
-        let url = self.consumer_url(route, &settings);
+        let url = self.consumer_url(route, &settings)?;
         let service = Arc::new(ServiceKey::new(
             &self.service.definition.interface,
             self.service.group.as_deref(),
@@ -361,11 +361,12 @@ impl<C> ReferenceBuilder<C> {
                 let _ = tokio::time::timeout(self.check_wait, select_all(settled)).await;
             }
             if !wait_until_available(&registry_invokers, self.check_wait).await {
-                // A registry that has sent a list gives a better error than one that has not answered.
-                let answered = registry_invokers
-                    .iter()
-                    .find(|registry_invoker| registry_invoker.directory().state() != DirectoryState::Waiting);
-                return Err(match answered.or(registry_invokers.first()) {
+                // The registry that knows most gives the best error.
+                let most_informed = registry_invokers.iter().min_by_key(|registry_invoker| {
+                    let directory = registry_invoker.directory();
+                    (!directory.has_providers(), directory.state() == DirectoryState::Waiting)
+                });
+                return Err(match most_informed {
                     Some(registry_invoker) => {
                         let error = registry_invoker.invoker.unavailable_error();
                         SetupError::from_rpc_error(SetupErrorKind::NoProvider, error).with_subject(service)
@@ -471,15 +472,13 @@ impl<C> ReferenceBuilder<C> {
     }
 
     /// The consumer's URL: the requested service, the consumer itself, and the parameters of its calls.
-    fn consumer_url(&self, route: Option<advertise::RegistryRoute>, settings: &Settings) -> ServiceUrl {
-        let named = self.consumer.host.clone();
-        let host = named
-            .or_else(|| advertise::first_variable(&advertise::ADDRESS_VARIABLES))
+    fn consumer_url(&self, route: Option<advertise::RegistryRoute>, settings: &Settings) -> SetupResult<ServiceUrl> {
+        let host = advertise::consumer_host(self.consumer.host.as_deref())?
             .or_else(|| route.map(|route| route.from.to_string()))
             .unwrap_or_else(|| "127.0.0.1".to_owned());
         let definition = &self.service.definition;
         let identity = provider_url::identity(self.service.group.as_deref(), self.service.version.as_deref());
-        ServiceUrl::builder("consumer", &host)
+        let url = ServiceUrl::builder("consumer", &host)
             .path(&definition.interface)
             .set("application", self.consumer.application.name())
             .set("category", "consumers")
@@ -499,13 +498,13 @@ impl<C> ReferenceBuilder<C> {
                     .then_some(("protocol", Protocol::Triple.accepted_schemes())),
             )
             .extend(identity)
-            .extend(settings.parameters())
-            .build()
+            .extend(settings.parameters());
+        Ok(url.build())
     }
 
     /// The effective settings of this reference, from code and configuration. Also stores the effective
     /// group, version and provider addresses in the builder.
-    fn resolve_settings(&mut self) -> Settings {
+    fn resolve_settings(&mut self) -> SetupResult<Settings> {
         let own = [
             ("group", self.service.group.clone()),
             ("version", self.service.version.clone()),
@@ -526,6 +525,7 @@ impl<C> ReferenceBuilder<C> {
         let settings = application
             .configuration()
             .reference(&definition.interface, &methods, &code);
+        settings.check(&methods)?;
         let text = |key: &str| settings.text(key).filter(|text| !text.is_empty()).map(str::to_owned);
         self.service.group = text("group");
         self.service.version = text("version");
@@ -535,7 +535,7 @@ impl<C> ReferenceBuilder<C> {
             let urls = urls.split(';').map(str::trim).filter(|url| !url.is_empty());
             self.direct.extend(urls.map(str::to_owned));
         }
-        settings
+        Ok(settings)
     }
 }
 

@@ -19,13 +19,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use orana_core::ServiceUrl;
-use orana_discovery::Registry;
 use orana_rpc::SSL_ENABLED;
 use orana_rpc::dubbo::RpcServer;
 pub use orana_rpc::dubbo::{ServerOptions, ShutdownReport};
 pub use orana_rpc::{MethodDefinition, Service, ServiceDefinition};
 
-use crate::advertise::{self, ADDRESS_VARIABLES, AddressSources, NO_ADDRESS, PORT_VARIABLES};
+use crate::advertise;
 use crate::application::Application;
 use crate::config::ProtocolConfig;
 use crate::export::Export;
@@ -83,8 +82,8 @@ impl ProviderBuilder {
     }
 
     /// Listens at `address` (`host:port`). Port 0 selects any free port, the host `0.0.0.0` all
-    /// addresses of the machine. The default is `dubbo.protocol.host` and `.port`, and otherwise
-    /// `127.0.0.1:20880`, which only programs on this machine can reach.
+    /// addresses of the machine. The default is `DUBBO_IP_TO_BIND` and `DUBBO_PORT_TO_BIND`, then
+    /// `dubbo.protocol.host` and `.port`, and otherwise `127.0.0.1:20880`, which only programs on this machine can reach.
     ///
     /// A scheme sets the [protocol](ProviderBuilder::protocol), too: `tri://HOST:PORT`.
     pub fn listen(mut self, address: impl Into<String>) -> ProviderBuilder {
@@ -111,7 +110,8 @@ impl ProviderBuilder {
     }
 
     /// The host, optionally with a port, that consumers should use. Needed if the detected address is
-    /// wrong, for example behind NAT or in a container.
+    /// wrong, for example behind NAT or in a container. The default is `DUBBO_IP_TO_REGISTRY` and
+    /// `DUBBO_PORT_TO_REGISTRY`.
     pub fn advertise(mut self, host: impl Into<String>) -> ProviderBuilder {
         self.advertise = Some(host.into());
         self
@@ -192,7 +192,9 @@ impl ProviderBuilder {
         // services are exported.
         let reserved_port = RpcServer::reserve(&listen, options).await.map_err(listen_error)?;
         let address = reserved_port.local_addr();
-        let (host, port) = self.advertised_address(address, &services.registries).await?;
+        let registries: Vec<_> = services.registries.iter().map(|(url, _)| url.clone()).collect();
+        let (host, port) =
+            advertise::advertised_address(self.advertise.as_deref(), Some(protocol), address, &registries).await?;
         let advertised = AdvertisedPort {
             protocol,
             host: host.clone(),
@@ -230,10 +232,12 @@ impl ProviderBuilder {
         let with_scheme = self.listen.as_deref().and_then(|listen| listen.split_once("://"));
         let protocol = select_protocol(with_scheme.map(|(scheme, _)| scheme), self.protocol, &configured)?;
         let config = configured.into_iter().find(|config| config.name == protocol.scheme());
-        let host = config.as_ref().and_then(ProtocolConfig::host).unwrap_or(DEFAULT_HOST);
-        let port = config
-            .as_ref()
-            .and_then(ProtocolConfig::port)
+        let variables = advertise::listen_variables(protocol.scheme())?;
+        let configured_host = config.as_ref().and_then(ProtocolConfig::host);
+        let host = variables.host.as_deref().or(configured_host).unwrap_or(DEFAULT_HOST);
+        let port = variables
+            .port
+            .or(config.as_ref().and_then(ProtocolConfig::port))
             .unwrap_or(protocol.default_port());
         let address = match with_scheme.map(|(_, address)| address).or(self.listen.as_deref()) {
             Some(address) => address.to_owned(),
@@ -241,34 +245,6 @@ impl ProviderBuilder {
             None => format!("{host}:{port}"),
         };
         Ok((protocol.scheme(), address, config))
-    }
-
-    /// The host and port that consumers should use.
-    async fn advertised_address(
-        &self,
-        address: SocketAddr,
-        registries: &[(ServiceUrl, Registry)],
-    ) -> SetupResult<(String, u16)> {
-        let routes = join_all(registries.iter().map(|(url, _)| advertise::route_to(url))).await;
-        let sources = AddressSources {
-            configured: self.advertise.clone(),
-            environment: advertise::first_variable(&ADDRESS_VARIABLES),
-            listening: Some(address.ip()),
-            routes: routes.into_iter().flatten().collect(),
-            shared: registries.iter().any(|(url, _)| advertise::is_shared(url)),
-        };
-        let host = advertise::choose_host(&sources)
-            .ok_or_else(|| SetupError::invalid(NO_ADDRESS).with_subject(format!("a provider at {address}")))?;
-        let variable = advertise::first_variable(&PORT_VARIABLES).and_then(|port| port.parse().ok());
-        // An address can have the form `host:port`. A bare IPv6 address also has colons, but more than
-        // one.
-        let joined = host
-            .rsplit_once(':')
-            .filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
-        match joined.map(|(host, port)| (host.to_owned(), port.parse())) {
-            Some((host, Ok(port))) => Ok((host, port)),
-            _ => Ok((host, variable.unwrap_or(address.port()))),
-        }
     }
 }
 

@@ -8,7 +8,7 @@ use orana_discovery::{RegistrySettings, discovery, multiple};
 use orana_routing::configurator::ServiceSide;
 
 use super::registry_error;
-use crate::config::{Configuration, NOT_AVAILABLE};
+use crate::config::{Configuration, NOT_AVAILABLE, check_parameters};
 use crate::register_mode;
 use crate::setup_error::{SetupError, SetupResult};
 
@@ -26,6 +26,7 @@ pub(super) fn check_registry_text(text: &str, backends: &RegistryBackends) -> Se
 }
 
 pub(super) fn check_registry(address: &ServiceUrl, backends: &RegistryBackends) -> SetupResult<()> {
+    check_types(address, "registry")?;
     let check = || {
         for url in multiple::expand(address)? {
             backends.check(&url)?;
@@ -38,6 +39,7 @@ pub(super) fn check_registry(address: &ServiceUrl, backends: &RegistryBackends) 
 }
 
 pub(super) fn check_config_center(url: &ServiceUrl) -> SetupResult<()> {
+    check_types(url, "configuration centre")?;
     let check = || {
         ConfigBackends::built_in().check(url)?;
         ConfigSettings::from_url(url).map(drop)
@@ -46,6 +48,7 @@ pub(super) fn check_config_center(url: &ServiceUrl) -> SetupResult<()> {
 }
 
 pub(super) fn check_metadata_report(url: &ServiceUrl) -> SetupResult<()> {
+    check_types(url, "metadata report")?;
     discovery::check_metadata_report(url).map_err(|error| registry_error("metadata report", error))
 }
 
@@ -54,6 +57,14 @@ pub(super) fn parse_address(text: &str, subject: &str) -> SetupResult<ServiceUrl
     check_scheme(text, subject)?;
     ServiceUrl::parse(text)
         .map_err(|error| SetupError::invalid(format!("invalid address: {error}")).with_subject(subject))
+}
+
+fn check_types(url: &ServiceUrl, subject: &str) -> SetupResult<()> {
+    check_parameters(url).map_err(|reason| {
+        SetupError::invalid(reason)
+            .with_subject(subject)
+            .with_address(url.address())
+    })
 }
 
 /// Without a scheme, Dubbo would assume its own registry, which hardly anyone means.

@@ -23,6 +23,16 @@ pub(super) enum AttributeType {
     Integer,
     /// A port number, or -1 for any free port.
     Port,
+    /// An integer that is not negative, such as a time in milliseconds.
+    Count,
+    /// A time in milliseconds above 0.
+    Interval,
+    Percent,
+    /// A number with or without a fraction.
+    Ratio,
+    /// Counts, separated by commas.
+    Indices,
+    MigrationStep,
 }
 
 /// Where the value of an attribute goes.
@@ -46,6 +56,10 @@ pub(super) const fn flag(name: &'static str) -> Attribute {
 
 pub(super) const fn integer(name: &'static str) -> Attribute {
     Attribute::new(name, AttributeType::Integer)
+}
+
+pub(super) const fn interval(name: &'static str) -> Attribute {
+    Attribute::new(name, AttributeType::Interval)
 }
 
 pub(super) const fn port(name: &'static str) -> Attribute {
@@ -114,6 +128,25 @@ impl AttributeType {
             AttributeType::Port => (
                 value == "-1" || value.parse::<u16>().is_ok(),
                 "a port up to 65535, or -1 for any free port",
+            ),
+            AttributeType::Count => (value.parse::<u32>().is_ok(), "a 32-bit integer that is not negative"),
+            AttributeType::Interval => (
+                value.parse::<u32>().is_ok_and(|millis| millis > 0),
+                "a number of milliseconds above 0",
+            ),
+            AttributeType::Percent => (
+                value.parse::<u8>().is_ok_and(|percent| percent <= 100),
+                "an integer from 0 to 100",
+            ),
+            // In Dubbo, a negative number means the default.
+            AttributeType::Ratio => (value.parse::<f64>().is_ok_and(f64::is_finite), "a number such as `0.8`"),
+            AttributeType::Indices => (
+                value.split(',').all(|index| index.trim().parse::<u32>().is_ok()),
+                "positions of arguments, such as `0,1`",
+            ),
+            AttributeType::MigrationStep => (
+                orana_core::rule::MigrationStep::from_name(value).is_some(),
+                "`APPLICATION_FIRST`, `FORCE_INTERFACE` or `FORCE_APPLICATION`",
             ),
         };
         match valid {

@@ -57,13 +57,20 @@ fn is_dubbo_key(entry: &ConfigEntry) -> bool {
 
 /// Checks every entry.
 pub(super) fn check(layers: &[ConfigLayer], warnings: &mut WarningList) -> Result<(), ConfigError> {
-    let is_checked =
-        |entry: &&ConfigEntry| !entry.value.trim().is_empty() && !STANDALONE_KEYS.iter().any(|key| entry.matches(key));
+    let is_checked = |entry: &&ConfigEntry| !entry.value.trim().is_empty();
     let mut entries = layers.iter().flat_map(|layer| &layer.entries).filter(is_checked);
     entries.try_for_each(|entry| check_entry(entry, warnings))
 }
 
 fn check_entry(entry: &ConfigEntry, warnings: &mut WarningList) -> Result<(), ConfigError> {
+    if let Some((key, kind)) = STANDALONE_KEYS.iter().find(|(key, _)| entry.matches(key)) {
+        return kind.check(entry.value.trim()).map_err(|expected| ConfigError::Value {
+            key: (*key).to_owned(),
+            origin: entry.origin.clone(),
+            given: redacted(key, entry.value.trim()),
+            expected,
+        });
+    }
     if IGNORED_STANDALONE_KEYS.iter().any(|key| entry.matches(key)) {
         warn_no_effect(entry, warnings, NOT_SUPPORTED);
         return Ok(());
@@ -256,7 +263,10 @@ fn nearest_attribute(section: &'static ConfigSection, given: &str) -> &'static s
 fn warn_unknown(entry: &ConfigEntry, warnings: &mut WarningList, near: impl FnOnce() -> String) {
     warnings.add(|| {
         let near = near();
-        let standalone = STANDALONE_KEYS.iter().chain(IGNORED_STANDALONE_KEYS);
+        let standalone = STANDALONE_KEYS
+            .iter()
+            .map(|(key, _)| key)
+            .chain(IGNORED_STANDALONE_KEYS);
         let candidates = [&*near].into_iter().chain(standalone.copied());
         ConfigWarning::UnknownKey {
             given: entry.key.clone(),

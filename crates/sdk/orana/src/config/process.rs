@@ -1,13 +1,16 @@
 //! The configuration sources of a process: its environment variables and configuration files. The only
 //! part of the module that does I/O.
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::Path;
 
 use super::error::ConfigError;
 use super::layers::Layers;
+use super::origin::Origin;
 use super::source::MAX_TEXT;
+use super::spelling::strip_prefix_any_case;
 
 /// The default configuration files, strongest first.
 const FILES: &[&str] = &["orana.toml", "dubbo.yaml", "dubbo.yml", "dubbo.properties"];
@@ -23,12 +26,9 @@ impl Layers {
     ///
     /// # Errors
     /// [`ConfigError::Read`] if a file exists but cannot be read, or if the file named by the variable
-    /// does not exist; and the errors of [`Layers::file`].
+    /// does not exist; [`ConfigError::Value`] if a variable of Dubbo is not UTF-8; and the errors of [`Layers::file`].
     pub fn of_process(directory: &Path) -> Result<Layers, ConfigError> {
-        let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
-            Some((name.into_string().ok()?, value.into_string().ok()?))
-        };
-        let variables: Vec<(String, String)> = std::env::vars_os().filter_map(text).collect();
+        let variables = unicode_variables(std::env::vars_os())?;
         let named = FILE_VARIABLES.iter().find_map(|wanted| {
             let named = |(name, value): &&(String, String)| name == wanted && !value.trim().is_empty();
             variables.iter().find(named).map(|(_, value)| value.clone())
@@ -76,5 +76,48 @@ impl Layers {
                 _ => unreadable(error.to_string()),
             })?;
         self.file(&name, &text)
+    }
+}
+
+/// The variables that are texts. The others are left out, unless they are meant for Dubbo.
+fn unicode_variables(all: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<(String, String)>, ConfigError> {
+    let mut variables = Vec::new();
+    for (name, value) in all {
+        let name = name.to_string_lossy().into_owned();
+        let is_for_dubbo = ["DUBBO_", "dubbo."]
+            .iter()
+            .any(|start| strip_prefix_any_case(&name, start).is_some());
+        match value.into_string() {
+            Ok(value) => variables.push((name, value)),
+            Err(_) if is_for_dubbo => {
+                return Err(ConfigError::Value {
+                    origin: Origin::Variable(name.as_str().into()),
+                    key: name,
+                    // The value may be a secret.
+                    given: "…".to_owned(),
+                    expected: "a text in UTF-8",
+                });
+            }
+            Err(_) => {}
+        }
+    }
+    Ok(variables)
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::os::unix::ffi::OsStringExt;
+
+    use super::*;
+
+    #[test]
+    fn only_a_variable_of_dubbo_must_be_unicode() {
+        let read = |name: &str| unicode_variables([(name.into(), OsString::from_vec(vec![0xff]))].into_iter());
+        assert_eq!(read("LANG"), Ok(Vec::new()));
+        let error = read("DUBBO_REGISTRY_ADDRESS").unwrap_err().to_string();
+        assert!(
+            error.contains("DUBBO_REGISTRY_ADDRESS") && error.contains("UTF-8"),
+            "{error}"
+        );
     }
 }

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::ReferenceBuilder;
 use crate::application::registry_error;
-use crate::config::Configuration;
+use crate::config::{Configuration, check_parameters};
 use crate::governance::{ConsumerRules, DirectoryUpdater, MergedRegistries, RegistrationKind};
 use crate::register_mode;
 use crate::registry_invoker::RegistryInvoker;
@@ -191,6 +191,11 @@ impl<C> ReferenceBuilder<C> {
             let url = ServiceUrl::parse(&whole).map_err(|error| {
                 SetupError::invalid(format!("invalid provider address `{text}`: {error}")).with_subject(service)
             })?;
+            check_parameters(&url).map_err(|reason| {
+                SetupError::invalid(reason)
+                    .with_subject(service)
+                    .with_address(url.address())
+            })?;
             // A path in the address is the provider's own (`contextpath`, `path`).
             let path = url.path().unwrap_or(service.interface()).to_owned();
             let mut url = url.edit().path(&path).set("interface", service.interface());
@@ -219,7 +224,7 @@ fn migration_settings(url: &ServiceUrl, configuration: &Configuration) -> Migrat
         threshold: threshold.and_then(|text| text.parse().ok()),
         // Dubbo's spelling.
         proportion: parameter("migration.promotion").and_then(|text| text.parse().ok()),
-        force: parameter("migration.force").map(|text| text == "true"),
+        force: parameter("migration.force").map(|text| text.eq_ignore_ascii_case("true")),
     }
 }
 

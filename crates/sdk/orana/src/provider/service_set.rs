@@ -76,7 +76,7 @@ impl ServiceSet {
     pub(super) fn prepare<'e>(&mut self, exports: &'e [Export]) -> SetupResult<Vec<PreparedService<'e>>> {
         let mut enabled = Vec::new();
         for export in exports {
-            let settings = self.effective_settings(export);
+            let settings = self.effective_settings(export)?;
             if !settings.flag_or("export", true) {
                 continue;
             }
@@ -217,7 +217,7 @@ impl ServiceSet {
     }
 
     /// The effective settings of one service, from code and configuration.
-    fn effective_settings(&self, export: &Export) -> Settings {
+    fn effective_settings(&self, export: &Export) -> SetupResult<Settings> {
         let own = [
             ("group", export.group.clone()),
             ("version", export.version.clone()),
@@ -234,9 +234,10 @@ impl ServiceSet {
             defaults: &self.parameters,
             interface: &code_settings,
         };
-        self.application
-            .configuration()
-            .service(&definition.interface, &methods, self.protocol.as_ref(), &code)
+        let configuration = self.application.configuration();
+        let settings = configuration.service(&definition.interface, &methods, self.protocol.as_ref(), &code);
+        settings.check(&methods)?;
+        Ok(settings)
     }
 
     /// Exports a service with its rules applied.

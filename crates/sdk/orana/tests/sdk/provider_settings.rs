@@ -143,3 +143,29 @@ async fn the_start_does_not_wait_for_a_service_with_a_delay() {
     let clock = office.consumer().refer::<ClockClient>().check(false).await.unwrap();
     assert!(clock.now().await.is_err());
 }
+
+#[tokio::test]
+async fn a_setting_that_cannot_be_parsed_stops_the_set_up_and_is_named() {
+    let office = Application::new("office");
+    let provider = || office.provider().listen("127.0.0.1:0").export(ClockService::new(Desk));
+    let reference = || office.consumer().refer::<ClockClient>().check(false);
+    let errors = [
+        ("`advertise`", provider().advertise("host:x").start().await.err()),
+        ("`weight`", provider().parameter("weight", "high").start().await.err()),
+        (
+            "`now.timeout`",
+            reference().direct("h:1").parameter("now.timeout", "3s").await.err(),
+        ),
+        ("`lazy`", reference().direct("dubbo://h:1?lazy=yes").await.err()),
+        ("`check`", office.clone().registry("memory://office?check=no").err()),
+        (
+            "`check`",
+            office.clone().config_center("memory://office?check=no").err(),
+        ),
+    ];
+    for (name, error) in errors {
+        let error = error.unwrap_or_else(|| panic!("{name} is accepted"));
+        assert_eq!(error.kind(), orana::config::SetupErrorKind::Invalid);
+        assert!(error.to_string().contains(name), "{error}");
+    }
+}

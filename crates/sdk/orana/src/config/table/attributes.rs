@@ -5,7 +5,7 @@
 //! such as thread pools, do not become URL parameters; Dubbo 3 removes them before it registers a URL.
 
 use super::RETRY;
-use crate::config::attribute::{Attribute, flag, integer, port, text};
+use crate::config::attribute::{Attribute, flag, integer, interval, port, text};
 
 pub(super) const COMMON: &[Attribute] = &[text("id").local(), flag("default").local()];
 
@@ -307,7 +307,7 @@ pub(super) const METADATA_REPORT: &[Attribute] = &[
     flag("report-definition").as_written().ignored(),
 ];
 
-pub(super) const MONITOR: &[Attribute] = &[text("group"), text("version"), text("interval")];
+pub(super) const MONITOR: &[Attribute] = &[text("group"), text("version"), interval("interval")];
 
 /// `SslConfig`.
 pub(super) const SSL: &[Attribute] = &[

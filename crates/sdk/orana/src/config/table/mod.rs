@@ -5,7 +5,7 @@ mod attributes;
 mod orana_attributes;
 
 use self::attributes::*;
-use super::attribute::{Attribute, flag};
+use super::attribute::{Attribute, AttributeType, flag};
 use super::settings::SettingLevel;
 
 /// A section: `dubbo.NAME.…`.
@@ -200,12 +200,15 @@ pub(super) const REPEATABLE_SECTIONS: &[&ConfigSection] = &[
 
 /// Keys that belong to no section: Dubbo looks them up by their full name.
 /// [`Configuration::property`](super::Configuration::property) returns them.
-pub(super) const STANDALONE_KEYS: &[&str] = &[
-    "dubbo.application.migration.step",
-    "dubbo.application.migration.threshold",
-    "dubbo.application.service-discovery.migration",
-    "dubbo.properties.file",
-    "dubbo.service.shutdown.wait",
+pub(super) const STANDALONE_KEYS: &[(&str, AttributeType)] = &[
+    ("dubbo.application.migration.step", AttributeType::MigrationStep),
+    ("dubbo.application.migration.threshold", AttributeType::Ratio),
+    (
+        "dubbo.application.service-discovery.migration",
+        AttributeType::MigrationStep,
+    ),
+    ("dubbo.properties.file", AttributeType::Text),
+    ("dubbo.service.shutdown.wait", AttributeType::Count),
 ];
 
 /// Standalone keys that Dubbo Java reads and this SDK does not.
