@@ -75,6 +75,8 @@ mod shutdown;
 pub mod telemetry;
 pub mod testing;
 pub mod tls;
+#[cfg(feature = "tower")]
+pub mod tower;
 mod typed_settings;
 
 /// What travels with a call besides its arguments and its result.
