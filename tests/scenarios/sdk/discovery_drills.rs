@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
-use orana::instance::ServiceInstance;
 use orana::{Application, Client, Export, Provider, RegisterMode};
 use orana_core::ServiceUrl;
 use orana_tests::scenario::eventually;
 use orana_tests::{TreeClient, run_scenario, tier};
+use orana_wire::discovery::ServiceInstance;
 use orana_wire::discovery::{MetadataInfo, StorageType};
 use tokio::runtime::Runtime;
 

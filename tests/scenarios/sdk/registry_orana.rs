@@ -101,19 +101,13 @@ fn a_plain_instance_is_seen_through_all_protocols_and_returns_after_a_loss_of_da
         let (runtime, mut watches, mut registrations) = (Runtime::new()?, Vec::new(), Vec::new());
         for (registry, port) in registries.iter().zip(1..) {
             let application = Application::new("web").registry(registry)?;
-            let mut instance = ServiceInstance::new("shop", "127.0.0.1", port);
-            instance.metadata.insert("zone".into(), "east".into());
+            let instance = ServiceInstance::new("shop", "127.0.0.1", port).with_zone("east");
             watches.push(runtime.block_on(application.instances("shop"))?);
             registrations.push(runtime.block_on(application.register_instance(&instance))?);
         }
         for (watch, registry) in watches.iter().zip(&registries) {
             wait_for_ports(watch, &[1, 2, 3, 4]).context(registry.clone())?;
-            ensure!(
-                watch
-                    .current()
-                    .iter()
-                    .all(|instance| instance.metadata["zone"] == "east")
-            );
+            ensure!(watch.current().iter().all(|instance| instance.zone() == Some("east")));
         }
         cluster.members.wipe(0)?;
         let mut ports = vec![1, 2, 3, 4];
@@ -178,7 +172,7 @@ fn a_client_that_knows_one_member_continues_at_the_others() {
 
 fn wait_for_ports(watch: &InstanceWatch, expected: &[u16]) -> Result<()> {
     eventually(TIMEOUT, || {
-        let ports: Vec<_> = watch.current().iter().map(|instance| instance.port).collect();
+        let ports: Vec<_> = watch.current().iter().map(ServiceInstance::port).collect();
         ensure!(ports == expected, "{ports:?} instead of {expected:?}");
         Ok(())
     })

@@ -440,7 +440,7 @@ fn renew(at: FrontendPorts, port: u16) -> Result<()> {
 
 fn register_session(at: FrontendPorts, port: u16, timeout_ms: i32) -> Result<RawClient> {
     let mut client = RawClient::connect(at.zookeeper, timeout_ms)?;
-    let data = ServiceInstance::new("shop", "127.0.0.1", port).to_plain_json("id", 1);
+    let data = orana_wire::discovery::ServiceInstance::new("shop", "127.0.0.1", port).to_plain_json("id", 1);
     ensure!(
         client
             .call(&create(

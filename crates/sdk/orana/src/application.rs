@@ -9,17 +9,17 @@ use arc_swap::ArcSwap;
 use orana_core::ServiceUrl;
 use orana_discovery::backend::RegistryBackend;
 use orana_discovery::config_center::{ConfigCenter, ConfigCenterFactory};
-use orana_discovery::discovery::{InstanceRegistration, InstanceWatch, PlainServices};
+use orana_discovery::discovery::PlainServices;
 use orana_discovery::{Registry, RegistryError, RegistryErrorKind, RegistryFactory, multiple};
 use orana_routing::configurator::ServiceSide;
 use orana_routing::filter::{CustomFilter, FilterContext};
 use orana_rpc::ServiceDefinition;
-use orana_wire::discovery::ServiceInstance;
 
 use crate::config::{Configuration, EndpointConfig, Layers, Settings};
 use crate::consumer::Consumer;
 use crate::extension::{Filter, custom_filter};
 use crate::governance::RuleObserver;
+use crate::instance::{InstanceRegistration, InstanceWatch, ServiceInstance};
 use crate::monitor::{self, MonitorLink};
 use crate::provider::ProviderBuilder;
 use crate::register_mode::{self, RegisterMode, is_application_registry};
@@ -304,10 +304,9 @@ impl Application {
     pub async fn instances(&self, service: &str) -> Result<InstanceWatch, SetupError> {
         let registries = self.registries_with("subscribe")?;
         let registry = registries.first().ok_or_else(|| no_registry(service))?;
-        self.plain_services
-            .watch(registry, service)
-            .await
-            .map_err(|error| registry_error(service, error))
+        let lists = self.plain_services.watch(registry, service).await;
+        let lists = lists.map_err(|error| registry_error(service, error))?;
+        Ok(InstanceWatch::new(service, lists))
     }
 
     /// Registers an instance of a plain service in all registries without `register=false`, until the result
@@ -316,13 +315,19 @@ impl Application {
     /// # Errors
     /// There is no such registry, or one of them is unreachable or refuses the instance.
     pub async fn register_instance(&self, instance: &ServiceInstance) -> Result<InstanceRegistration, SetupError> {
-        let registries = self.registries_with("register")?;
-        if registries.is_empty() {
-            return Err(no_registry(&instance.application));
-        }
+        let registries = self.registries_for_instance(instance.service())?;
         PlainServices::register(&registries, instance)
             .await
-            .map_err(|error| registry_error(&instance.application, error))
+            .map_err(|error| registry_error(instance.service(), error))
+    }
+
+    /// The registries in which an instance of a plain service registers: at least one.
+    pub(crate) fn registries_for_instance(&self, service: &str) -> SetupResult<Vec<ServiceUrl>> {
+        let registries = self.registries_with("register")?;
+        if registries.is_empty() {
+            return Err(no_registry(service));
+        }
+        Ok(registries)
     }
 
     /// The addresses of the default registries in which `flag` is not switched off.

@@ -107,7 +107,7 @@ fn pushes_deltas_and_long_polls_follow_provisional_changes() {
             events.wait_for(|list| has_instances(list, expected.len()))?;
             for (registry, _, watch) in &watches {
                 eventually(PATIENCE, || {
-                    let ports: BTreeSet<u16> = watch.current().iter().map(|instance| instance.port).collect();
+                    let ports: BTreeSet<u16> = watch.current().iter().map(|instance| instance.port()).collect();
                     ensure!(ports == expected, "{registry} has {ports:?} instead of {expected:?}");
                     Ok(())
                 })?;

@@ -70,8 +70,7 @@ impl PlainClients {
         let listener = TcpListener::bind((host, 0)).await.map_err(failure)?;
         let port = listener.local_addr().map_err(failure)?.port();
         self.http_servers.spawn(answer_requests(listener));
-        let mut instance = ServiceInstance::new(name, &host.to_string(), port);
-        instance.metadata.insert("zone".to_owned(), zone.to_owned());
+        let instance = ServiceInstance::new(name, &host.to_string(), port).with_zone(zone);
         let application = Application::new(name).registry(registry)?;
         let registration = with_restarts(|| application.register_instance(&instance)).await?;
         self.registrations.push(registration);

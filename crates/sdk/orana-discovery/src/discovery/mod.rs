@@ -34,6 +34,7 @@ mod published_documents;
 mod publisher;
 #[cfg(feature = "redis")]
 mod redis;
+mod service_instance;
 mod source_watcher;
 pub(crate) mod spring_metadata;
 #[cfg(test)]
@@ -47,6 +48,7 @@ pub use instance_store::{InstanceList, InstanceStore, InstanceStream, NameStream
 pub use memory::{MemoryDiscovery, MemoryDiscoveryClient};
 pub use metadata_report::{MappingRecord, MetadataReport};
 pub use metadata_service::MetadataService;
-pub use plain_services::{InstanceRegistration, InstanceWatch, PlainServices};
+pub use plain_services::{InstanceRegistration, PlainServices};
 pub(crate) use product::ENTRY;
 pub use product::{SCHEME, application_registry, check_metadata_report};
+pub use service_instance::ServiceInstance;

@@ -6,19 +6,22 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use orana_core::ServiceUrl;
-use orana_wire::discovery::ServiceInstance;
+use orana_wire::discovery::ServiceInstance as InstanceRecord;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::instance_store::{InstanceStore, InstanceStream};
 use super::product::connect_plain;
+use super::service_instance::ServiceInstance;
 use crate::backend::ConnectionStatus;
 use crate::backend::reconnect_loop::with_jitter;
-use crate::error::RegistryError;
+use crate::error::{RegistryError, RegistryErrorKind};
 use crate::weak_cache::{IsOpen, WeakCache};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// How long the end of a registration waits for the registry to remove the instance.
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the last list replaces an empty one after an outage. The registry may have lost its data, and the
 /// instances need time to register again.
 const RECOVERY_GRACE: Duration = Duration::from_secs(60);
@@ -32,12 +35,7 @@ pub struct PlainServices {
 struct SharedStore(Arc<dyn InstanceStore>);
 
 /// The instances that can be called, ordered by address.
-type HealthyInstances = Arc<[Arc<ServiceInstance>]>;
-
-/// The live list of a service. It keeps its last content while the registry is unreachable. The watch ends
-/// with the last clone.
-#[derive(Clone, Debug)]
-pub struct InstanceWatch(watch::Receiver<HealthyInstances>);
+type HealthyInstances = Arc<[ServiceInstance]>;
 
 /// Keeps an instance registered until it is dropped.
 #[derive(Debug)]
@@ -54,17 +52,22 @@ impl IsOpen for SharedStore {
 }
 
 impl PlainServices {
-    /// Follows the instances of a service, whether it exists or not. Returns when the first list is known.
+    /// Follows the instances of a service, whether it exists or not. Returns when the first list is known. The
+    /// channel keeps its last list while the registry is unreachable. The watch ends with the last receiver.
     ///
     /// # Errors
     /// The registry is unreachable, refuses the name, or has no plain services.
-    pub async fn watch(&self, registry: &ServiceUrl, service: &str) -> Result<InstanceWatch, RegistryError> {
+    pub async fn watch(
+        &self,
+        registry: &ServiceUrl,
+        service: &str,
+    ) -> Result<watch::Receiver<HealthyInstances>, RegistryError> {
         let store = self
             .stores
             .get_or_create(registry, || connect_plain(registry).map(SharedStore).map(Arc::new))?;
         let mut lists = store.0.watch(service).await?;
         let first = lists.next().await.unwrap_or_default();
-        let (sender, receiver) = watch::channel(first.instances.as_slice().into());
+        let (sender, receiver) = watch::channel(to_instances(&first.instances));
         let service = service.to_owned();
         tokio::spawn(async move {
             tokio::select! {
@@ -72,7 +75,7 @@ impl PlainServices {
                 () = sender.closed() => {}
             }
         });
-        Ok(InstanceWatch(receiver))
+        Ok(receiver)
     }
 
     /// Registers an instance in each registry, with a session of its own: Nacos keeps one instance of a
@@ -86,7 +89,9 @@ impl PlainServices {
     ) -> Result<InstanceRegistration, RegistryError> {
         let mut tasks = Vec::new();
         for registry in registries {
-            let (store, instance) = (connect_plain(registry)?, instance.clone());
+            let invalid = |reason| RegistryError::new(RegistryErrorKind::Invalid, registry.address(), reason);
+            let instance = instance.to_record().map_err(invalid)?;
+            let store = connect_plain(registry)?;
             store.put(&instance).await?;
             let (stop, stopped) = oneshot::channel();
             let task = tokio::spawn(async move {
@@ -94,27 +99,19 @@ impl PlainServices {
                     () = keep_registered(&*store, &instance) => {}
                     _ = stopped => {}
                 }
+                // A registry may take a closed connection for an accident, and keep the instance for a while.
+                if !matches!(timeout(REMOVE_TIMEOUT, store.remove(&instance)).await, Ok(Ok(()))) {
+                    tracing::warn!(
+                        service = instance.application,
+                        address = instance.address(),
+                        "cannot unregister the instance; it expires with its session"
+                    );
+                }
                 store.close().await;
             });
             tasks.push((stop, task));
         }
         Ok(InstanceRegistration { tasks })
-    }
-}
-
-impl InstanceWatch {
-    /// The instances that can be called now, ordered by address.
-    pub fn current(&self) -> Arc<[Arc<ServiceInstance>]> {
-        self.0.borrow().clone()
-    }
-
-    /// Waits for a list that this method has not returned yet. A slow reader gets only the newest one.
-    pub async fn changed(&mut self) -> Arc<[Arc<ServiceInstance>]> {
-        if self.0.changed().await.is_err() {
-            // The runtime of the watch has stopped, so the list never changes again.
-            std::future::pending::<()>().await;
-        }
-        self.0.borrow_and_update().clone()
     }
 }
 
@@ -126,15 +123,20 @@ impl InstanceRegistration {
     }
 }
 
+fn to_instances(records: &[Arc<InstanceRecord>]) -> HealthyInstances {
+    records.iter().cloned().map(ServiceInstance::from_record).collect()
+}
+
 async fn follow(
     store: &SharedStore,
     service: &str,
     mut lists: InstanceStream,
     sender: &watch::Sender<HealthyInstances>,
 ) {
-    let publish = |instances: &[Arc<ServiceInstance>]| {
-        if **sender.borrow() != *instances {
-            sender.send_replace(instances.into());
+    let publish = |records: &[Arc<InstanceRecord>]| {
+        let instances = to_instances(records);
+        if *sender.borrow() != instances {
+            sender.send_replace(instances);
         }
     };
     loop {
@@ -164,7 +166,7 @@ async fn follow(
 }
 
 /// Registers the instance again in each later session.
-async fn keep_registered(store: &dyn InstanceStore, instance: &ServiceInstance) {
+async fn keep_registered(store: &dyn InstanceStore, instance: &InstanceRecord) {
     let mut status = store.connection_status();
     let mut registered_in = status.borrow().clone();
     loop {

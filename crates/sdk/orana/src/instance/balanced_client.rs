@@ -1,0 +1,227 @@
+//! Sends each HTTP or gRPC request to the instance that the weights choose. The client is the program's own.
+
+use std::collections::{HashMap, HashSet};
+use std::convert::Infallible;
+use std::fmt;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use http::header::CONTENT_TYPE;
+use http::uri::PathAndQuery;
+use http::{Request, Uri};
+use orana_core::BoxFuture;
+use parking_lot::Mutex;
+use tower::{BoxError, Service, ServiceExt};
+
+use super::{InstanceWatch, ServiceInstance};
+use crate::Error;
+
+/// A client for all instances of a service. [`InstanceWatch::balance`] and [`InstanceWatch::balance_with`] create
+/// it. Cheap to clone; the clones share their connections.
+///
+/// Each request goes to the instance that [`InstanceWatch::choose`] returns. The client replaces the scheme, the
+/// host and the port of its URI, so `/items` and `http://shop/items` mean the same. A gRPC request goes to the
+/// [gRPC port](ServiceInstance::grpc_url).
+///
+/// The service is always ready: a request waits for the client of its own instance. Without an instance, it fails
+/// at once with the [`Error`] of `choose`. A failed request is not sent again.
+pub struct BalancedClient<S> {
+    instances: InstanceWatch,
+    clients: Arc<Mutex<ClientPool<S>>>,
+}
+
+type ConnectFn<S> = dyn FnMut(&ServiceInstance) -> Result<S, BoxError> + Send;
+
+/// The client of each instance that has had a request.
+struct ClientPool<S> {
+    connect: Box<ConnectFn<S>>,
+    clients: HashMap<ClientKey, S>,
+    /// The list to which `clients` belong.
+    list: Arc<[ServiceInstance]>,
+}
+
+/// What a client depends on. It keeps its connections when the weight or other metadata change.
+#[derive(PartialEq, Eq, Hash)]
+struct ClientKey {
+    url: String,
+    grpc_url: String,
+}
+
+impl InstanceWatch {
+    /// Balances the requests of a client that can reach any address, such as the pooled client of hyper-util.
+    pub fn balance<S: Clone + Send + 'static>(&self, client: S) -> BalancedClient<S> {
+        self.balance_with(move |_| Ok::<S, Infallible>(client.clone()))
+    }
+
+    /// Balances over one client for each instance, such as a `Channel` of tonic.
+    ///
+    /// `connect` runs at the first request for an instance, and must not block. Its error fails that request. The
+    /// first request after an instance has left the list drops its client.
+    pub fn balance_with<S, E>(
+        &self,
+        mut connect: impl FnMut(&ServiceInstance) -> Result<S, E> + Send + 'static,
+    ) -> BalancedClient<S>
+    where
+        E: Into<BoxError>,
+    {
+        let pool = ClientPool {
+            connect: Box::new(move |instance: &ServiceInstance| connect(instance).map_err(Into::into)),
+            clients: HashMap::new(),
+            list: self.current(),
+        };
+        BalancedClient {
+            instances: self.clone(),
+            clients: Arc::new(Mutex::new(pool)),
+        }
+    }
+}
+
+impl<S: Clone> BalancedClient<S> {
+    /// Addresses the request to an instance, and returns the client of that instance.
+    fn route<B>(&self, request: &mut Request<B>) -> Result<S, BoxError> {
+        let content_type = request.headers().get(CONTENT_TYPE);
+        let is_grpc = content_type.is_some_and(|text| text.as_bytes().starts_with(b"application/grpc"));
+        let mut pool = self.clients.lock();
+        let list = self.instances.current();
+        pool.follow(&list);
+        let chosen = self.instances.choose_from(&list);
+        let instance = chosen.map_err(|error| if is_grpc { unavailable(error) } else { error })?;
+        let key = ClientKey::of(instance);
+        let origin = if is_grpc { &key.grpc_url } else { &key.url };
+        *request.uri_mut() = with_origin(request.uri(), origin).map_err(|error| {
+            format!(
+                "cannot send a request to `{origin}` of `{}`: {error}",
+                instance.service()
+            )
+        })?;
+        pool.client(key, instance)
+    }
+}
+
+impl<S, B> Service<Request<B>> for BalancedClient<S>
+where
+    S: Service<Request<B>, Error: Into<BoxError>, Future: Send> + Clone + Send + 'static,
+    B: Send + 'static,
+{
+    type Response = S::Response;
+    type Error = BoxError;
+    type Future = BoxFuture<'static, Result<S::Response, BoxError>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, mut request: Request<B>) -> Self::Future {
+        let client = self.route(&mut request);
+        Box::pin(async move {
+            let client = client?;
+            client.oneshot(request).await.map_err(Into::into)
+        })
+    }
+}
+
+impl<S> Clone for BalancedClient<S> {
+    fn clone(&self) -> BalancedClient<S> {
+        BalancedClient {
+            instances: self.instances.clone(),
+            clients: Arc::clone(&self.clients),
+        }
+    }
+}
+
+impl<S> fmt::Debug for BalancedClient<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("BalancedClient").field(&self.instances).finish()
+    }
+}
+
+impl<S: Clone> ClientPool<S> {
+    /// Drops the clients of instances that have left.
+    fn follow(&mut self, list: &Arc<[ServiceInstance]>) {
+        if Arc::ptr_eq(&self.list, list) {
+            return;
+        }
+        let listed: HashSet<ClientKey> = list.iter().map(ClientKey::of).collect();
+        self.clients.retain(|key, _| listed.contains(key));
+        self.list = Arc::clone(list);
+    }
+
+    fn client(&mut self, key: ClientKey, instance: &ServiceInstance) -> Result<S, BoxError> {
+        if let Some(client) = self.clients.get(&key) {
+            return Ok(client.clone());
+        }
+        let client = (self.connect)(instance)?;
+        self.clients.insert(key, client.clone());
+        Ok(client)
+    }
+}
+
+impl ClientKey {
+    fn of(instance: &ServiceInstance) -> ClientKey {
+        ClientKey {
+            url: instance.url(),
+            grpc_url: instance.grpc_url(),
+        }
+    }
+}
+
+/// Keeps the path and the query of `uri`.
+fn with_origin(uri: &Uri, origin: &str) -> Result<Uri, http::Error> {
+    let mut parts = origin.parse::<Uri>()?.into_parts();
+    let path = uri.path_and_query().cloned();
+    parts.path_and_query = Some(path.unwrap_or_else(|| PathAndQuery::from_static("/")));
+    Ok(Uri::from_parts(parts)?)
+}
+
+/// tonic looks for a status among the sources of an error, and reports `Unknown` without one.
+fn unavailable(error: Error) -> Error {
+    #[cfg(feature = "tonic")]
+    let error = error.clone().with_source(tonic::Status::unavailable(error.to_string()));
+    error
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use tokio::sync::watch;
+
+    use super::*;
+
+    fn list_of(instance: ServiceInstance) -> Arc<[ServiceInstance]> {
+        Arc::new([instance])
+    }
+
+    #[test]
+    fn a_request_gets_the_origin_for_its_protocol() {
+        let instance = ServiceInstance::new("shop", "::1", 443).with_secure(true);
+        let (_lists, receiver) = watch::channel(list_of(instance.with_grpc_port(9090)));
+        let client = InstanceWatch::new("shop", receiver).balance(());
+        for (uri, content_type, expected) in [
+            ("/a?b=c", "text/plain", "https://[::1]:443/a?b=c"),
+            ("http://shop", "text/plain", "https://[::1]:443/"),
+            ("/p.Echo/One", "application/grpc+proto", "https://[::1]:9090/p.Echo/One"),
+        ] {
+            let mut request = Request::post(uri).header(CONTENT_TYPE, content_type).body(()).unwrap();
+            client.route(&mut request).unwrap();
+            assert_eq!(request.uri().to_string(), expected);
+        }
+    }
+
+    #[test]
+    fn a_client_outlasts_a_change_of_weight_and_ends_with_its_instance() {
+        let first = ServiceInstance::new("shop", "h", 1);
+        let (lists, receiver) = watch::channel(list_of(first.clone()));
+        let connects = AtomicUsize::new(0);
+        let connect =
+            move |_: &ServiceInstance| Ok::<_, Infallible>(Arc::new(connects.fetch_add(1, Ordering::Relaxed)));
+        let client = InstanceWatch::new("shop", receiver).balance_with(connect);
+        let route = || client.route(&mut Request::new(())).unwrap();
+
+        let of_first = route();
+        lists.send_replace(list_of(first.with_weight(2.0)));
+        assert_eq!(*route(), 0);
+        lists.send_replace(list_of(ServiceInstance::new("shop", "h", 2)));
+        assert_eq!((*route(), Arc::strong_count(&of_first)), (1, 1));
+    }
+}
