@@ -13,6 +13,7 @@ mod install;
 mod manual;
 mod package;
 mod paths;
+mod sdk_api;
 mod tiers;
 
 use std::process::ExitCode;
@@ -54,6 +55,8 @@ enum Task {
     },
     /// Check the dependencies between crates and between front-ends
     Arrows,
+    /// Write the snapshot of the SDK's public API, which tier 1 compares with the sources
+    Api,
     /// Check the manual, and build it with mdBook into target/manual
     Manual,
     /// Compile the SDK with each of its features alone
@@ -98,6 +101,7 @@ fn run(task: Task) -> Result<ExitCode> {
             }
         }
         Task::Arrows => arrows::check()?,
+        Task::Api => sdk_api::write_snapshot()?,
         Task::Manual => manual::build()?,
         Task::Features => dependencies::check_features()?,
         Task::Deny => dependencies::check_policy()?,
