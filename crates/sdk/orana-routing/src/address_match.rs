@@ -74,6 +74,14 @@ impl AddressPattern {
         parse_address(host, port).unwrap_or(AddressPattern::Invalid)
     }
 
+    /// Returns a remark for the author of a rule if `text` is no expression.
+    pub(crate) fn problem(text: &str) -> Option<String> {
+        (AddressPattern::new(text) == AddressPattern::Invalid).then(|| {
+            let shown: String = text.chars().take(60).collect();
+            format!("`{shown}` is no IP address, range or network; Rust programs match no IP address with it")
+        })
+    }
+
     /// Returns true if the expression matches `address`.
     pub(crate) fn matches(&self, address: &ParsedAddress) -> bool {
         let at = |port: &Option<u16>| port.is_none_or(|port| port == address.port);

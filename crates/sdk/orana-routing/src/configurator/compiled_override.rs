@@ -92,7 +92,12 @@ impl CompiledOverride {
     pub(super) fn problems(&self, check: SettingCheck) -> impl Iterator<Item = RuleError> {
         let invalid_match = self.match_block.as_ref().and_then(MatchBlock::problem);
         let without_effect = self.parameters.iter().filter_map(move |(key, value)| check(key, value));
-        let reasons = invalid_match.map(Into::into).into_iter().chain(without_effect);
+        let invalid_address = self.match_block.as_ref().and_then(MatchBlock::address_problem);
+        let reasons = invalid_match
+            .map(Into::into)
+            .into_iter()
+            .chain(invalid_address)
+            .chain(without_effect);
         reasons.map(|reason: String| RuleError::new(self.location.clone(), reason))
     }
 }

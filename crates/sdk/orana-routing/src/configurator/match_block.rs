@@ -55,6 +55,17 @@ impl MatchBlock {
             .find_map(TextPattern::problem)
     }
 
+    /// Returns a remark if an address expression is invalid. It is still compared as a text.
+    pub(super) fn address_problem(&self) -> Option<String> {
+        let mut matchers = self.address.iter().chain(&self.provider_address);
+        matchers.find_map(|matcher| {
+            matcher
+                .expression
+                .as_ref()
+                .and_then(|_| AddressPattern::problem(&matcher.text))
+        })
+    }
+
     /// Checks all conditions. `host` is the address that the condition `address` is compared with.
     pub(super) fn check<R: MismatchReason>(&self, overlay: &UrlOverlay<'_>, host: &str) -> Result<(), R> {
         let url = overlay.original();

@@ -73,6 +73,18 @@ impl TagRouter {
         rule.tags.iter().find_map(check)
     }
 
+    /// Returns the first address of each tag that matches no provider here. The rest of the rule applies.
+    pub fn unmatched_addresses(rule: &TagRule) -> Vec<RuleError> {
+        let check = |tag: &Tag| {
+            let TagSource::Addresses(addresses) = &tag.source else {
+                return None;
+            };
+            let reason = addresses.iter().find_map(|text| AddressPattern::problem(text))?;
+            Some(RuleError::new(tag.location.clone(), reason))
+        };
+        rule.tags.iter().filter_map(check).collect()
+    }
+
     fn route_tagged<'l>(
         &self,
         tag: &str,

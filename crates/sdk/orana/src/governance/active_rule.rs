@@ -57,7 +57,7 @@ impl<T> ActiveRule<T> {
                 let mut notes: Vec<String> = parsed.remarks.iter().map(ToString::to_string).collect();
                 match parsed.outcome {
                     RuleOutcome::Rule(rule) => self.rule = Some(rule),
-                    RuleOutcome::KeepPrevious(why) => notes.push(format!("{why}{stays}")),
+                    RuleOutcome::KeepPrevious(why) => notes.push(why.to_string()),
                     RuleOutcome::Unsupported(what) => notes.push(what.to_string()),
                 }
                 notes

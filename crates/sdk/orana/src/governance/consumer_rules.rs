@@ -10,7 +10,7 @@ use orana_core::{Category, ServiceUrl};
 use orana_routing::configurator::{OverrideContext, ServiceSide};
 use orana_routing::router::{ConditionRouter, InactiveRule, MockSelector, RouterChain, TagRouter};
 use orana_routing::{Configurator, GovernanceRules, Router};
-use orana_wire::rule::{self, ParsedRule};
+use orana_wire::rule::{self, ParsedRule, RuleRemark};
 
 use super::active_overrides::ActiveOverrides;
 use super::active_rule::{ActiveRule, ActiveRules};
@@ -167,12 +167,22 @@ impl ConsumerRules {
     }
 }
 
-/// Refuses tag rules whose patterns are invalid, which parsing alone does not detect.
-pub(super) fn check_tag_patterns(parsed: ParsedRule<TagRule>) -> Result<ParsedRule<TagRule>, RuleError> {
-    match parsed.rule().and_then(TagRouter::problem) {
-        Some(problem) => Err(problem),
-        None => Ok(parsed),
+/// Refuses tag rules whose patterns are invalid, which parsing alone does not detect. Adds remarks on addresses
+/// that match nothing.
+pub(super) fn check_tag_patterns(mut parsed: ParsedRule<TagRule>) -> Result<ParsedRule<TagRule>, RuleError> {
+    if let Some(problem) = parsed.rule().and_then(TagRouter::problem) {
+        return Err(problem);
     }
+    let unmatched = parsed.rule().map(TagRouter::unmatched_addresses).unwrap_or_default();
+    let remarks = unmatched
+        .into_iter()
+        .take(rule::limits::REMARKS)
+        .map(|problem| RuleRemark {
+            text: problem.reason,
+            location: problem.location,
+        });
+    parsed.remarks.extend(remarks);
+    Ok(parsed)
 }
 
 /// Adds routers without effect, so that explanations list these rules.

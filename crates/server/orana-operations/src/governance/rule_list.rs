@@ -18,7 +18,7 @@ use crate::{OperationResult, Operations};
 
 /// `services` is the number of registered services that the rule concerns.
 fn state_of(key: &str, text: &str, services: usize) -> RuleState {
-    if validation::check(key, "", text).is_err() {
+    if validation::is_invalid_rule(key, text) {
         RuleState::Invalid
     } else if RuleValue::parse(text).is_disabled() {
         RuleState::Disabled
@@ -29,9 +29,23 @@ fn state_of(key: &str, text: &str, services: usize) -> RuleState {
     }
 }
 
+/// The services with processes that an application or the name of a service stands for.
+#[derive(Default)]
+struct SubjectCounts {
+    all: usize,
+    provided: usize,
+}
+
+impl SubjectCounts {
+    /// Consumers read tags only under the name of the providing application.
+    fn of_kind(&self, kind: &str) -> usize {
+        if kind == "tag-router" { self.provided } else { self.all }
+    }
+}
+
 /// The number of services with processes, by namespace and by the subjects whose rules concern them.
-fn count_by_subject(services: &[Arc<Service>]) -> HashMap<(&str, String), usize> {
-    let mut counts = HashMap::new();
+fn count_by_subject(services: &[Arc<Service>]) -> HashMap<(&str, String), SubjectCounts> {
+    let mut counts: HashMap<_, SubjectCounts> = HashMap::new();
     for service in services {
         if service.provider_count() == 0 && service.registered_consumers.is_empty() {
             continue;
@@ -43,7 +57,10 @@ fn count_by_subject(services: &[Arc<Service>]) -> HashMap<(&str, String), usize>
             .collect();
         subjects.insert(service.id.short_name().into_owned());
         for subject in subjects {
-            *counts.entry((&*service.id.namespace, subject)).or_default() += 1;
+            let is_provider = service.provided_by.contains(subject.as_str());
+            let of_subject = counts.entry((&*service.id.namespace, subject)).or_default();
+            of_subject.all += 1;
+            of_subject.provided += usize::from(is_provider);
         }
     }
     counts
@@ -64,10 +81,8 @@ pub(crate) fn summarize_rules(
         let key = rule.id.dubbo_key();
         let (subject, kind) = rule_subject_of(&key);
         let counts = counts.get_or_insert_with(|| count_by_subject(services));
-        let concerned = counts
-            .get(&(&*rule.id.namespace, subject.to_owned()))
-            .copied()
-            .unwrap_or_default();
+        let of_subject = counts.get(&(&*rule.id.namespace, subject.to_owned()));
+        let concerned = of_subject.map_or(0, |counts| counts.of_kind(kind));
         rows.push(RuleSummary {
             config: summarize_config(&book.state, &rule.id, caller),
             kind: kind.to_owned(),

@@ -59,8 +59,10 @@ impl RuleValue {
         self.get(key).text() == Some(text)
     }
 
+    /// As in Dubbo, any value of `enabled` other than `true` is false.
     pub(crate) fn is_disabled(&self) -> bool {
-        self.says("enabled", "false")
+        let enabled = self.get("enabled").text();
+        enabled.is_some_and(|text| !text.eq_ignore_ascii_case("true"))
     }
 
     pub(super) fn items(&self) -> &[RuleValue] {

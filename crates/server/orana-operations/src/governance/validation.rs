@@ -2,18 +2,29 @@
 
 use orana_api::{Message, Problem, ProblemCode, TextError, message};
 use orana_catalog::{ConfigId, Version};
-use orana_core::rule::RuleError;
+use orana_core::rule::{OverrideRule, RuleError, TagRule};
+use orana_routing::cluster::check_setting;
+use orana_routing::configurator::Configurators;
+use orana_routing::router::TagRouter;
 use orana_wire::rule::{self, ParsedRule, RuleOutcome};
 
 use super::{rule_subject_of, syntax};
 use crate::OperationResult;
 
-fn remarks<T>(parsed: Result<ParsedRule<T>, RuleError>) -> Result<Vec<Message>, TextError> {
+/// `problems` finds what only shows when a program compiles the rule.
+fn remarks<T>(
+    parsed: Result<ParsedRule<T>, RuleError>,
+    problems: fn(&T) -> Vec<String>,
+) -> Result<Vec<Message>, TextError> {
     let parsed = parsed.map_err(|error| TextError {
         line: error.location.line,
         column: error.location.column,
         message: error.reason.to_string(),
     })?;
+    let mut problems = parsed.rule().map(problems).unwrap_or_default();
+    // An item becomes one override for each of its addresses.
+    problems.dedup();
+    problems.truncate(rule::limits::REMARKS);
     let unsupported = match parsed.outcome {
         RuleOutcome::KeepPrevious(remark) | RuleOutcome::Unsupported(remark) => Some(remark),
         RuleOutcome::Rule(_) => None,
@@ -22,8 +33,40 @@ fn remarks<T>(parsed: Result<ParsedRule<T>, RuleError>) -> Result<Vec<Message>, 
         .remarks
         .iter()
         .chain(&unsupported)
-        .map(|remark| remark.to_string().into())
+        .map(ToString::to_string)
+        .chain(problems)
+        .map(Message::from)
         .collect())
+}
+
+fn override_problems(rule: &OverrideRule) -> Vec<String> {
+    let mut configurators = Configurators::default();
+    configurators.add_layer([rule]);
+    configurators
+        .problems(check_setting)
+        .iter()
+        .map(ToString::to_string)
+        .collect()
+}
+
+/// An invalid pattern is no error here, because Java's regular expressions have further forms.
+fn tag_problems(rule: &TagRule) -> Vec<String> {
+    let refusal = TagRouter::problem(rule).map(|problem| format!("{problem}; Rust consumers refuse the whole rule"));
+    let unmatched = TagRouter::unmatched_addresses(rule);
+    refusal
+        .into_iter()
+        .chain(unmatched.iter().map(ToString::to_string))
+        .collect()
+}
+
+/// Whether Dubbo would refuse the text of a rule.
+pub(super) fn is_invalid_rule(key: &str, text: &str) -> bool {
+    match rule_subject_of(key).1 {
+        // Lists of rules ask this, and need no compiled patterns.
+        "configurators" => rule::parse_override_rule(key, text).is_err(),
+        "tag-router" => rule::parse_tag_rule(key, text).is_err(),
+        _ => check(key, "", text).is_err(),
+    }
 }
 
 /// The format decides. Without one, the end of the key does.
@@ -55,10 +98,10 @@ fn warn(syntax: &str, checked: Result<(), TextError>) -> Vec<Message> {
 pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<Message>> {
     let (_, kind) = rule_subject_of(key);
     let checked = match (kind, syntax_of(key, format)) {
-        ("configurators", _) => remarks(rule::parse_override_rule(key, text)),
-        ("condition-router", _) => remarks(rule::parse_condition_rule(key, text)),
-        ("tag-router", _) => remarks(rule::parse_tag_rule(key, text)),
-        ("migration", _) => remarks(rule::parse_migration_rule(key, text)),
+        ("configurators", _) => remarks(rule::parse_override_rule(key, text), override_problems),
+        ("condition-router", _) => remarks(rule::parse_condition_rule(key, text), |_| Vec::new()),
+        ("tag-router", _) => remarks(rule::parse_tag_rule(key, text), tag_problems),
+        ("migration", _) => remarks(rule::parse_migration_rule(key, text), |_| Vec::new()),
         (_, "json") => syntax::check_json(text).map(|()| Vec::new()),
         (_, "yaml" | "xml" | "toml") if text.len() > syntax::MAX_CHECKED_BYTES => Ok(vec![message!(
             "syntax-not-checked",
@@ -97,6 +140,30 @@ mod tests {
     fn rules_and_json_must_be_valid_and_yaml_only_gets_a_warning() {
         for (key, format, text, warnings) in [
             ("web.condition-router", "", "conditions: [", None),
+            (
+                "web.tag-router",
+                "",
+                "tags: [{name: a, addresses: [10.0.0.0/8]}]",
+                Some(0),
+            ),
+            (
+                "web.tag-router",
+                "",
+                "tags: [{name: a, addresses: ['10.0.*']}]",
+                Some(1),
+            ),
+            (
+                "web.tag-router",
+                "",
+                "{configVersion: v3.0, tags: [{name: a, match: [{key: k, value: {regex: '('}}]}]}",
+                Some(1),
+            ),
+            (
+                "a::.configurators",
+                "",
+                "{key: a, configs: [{side: consumer, parameters: {timeout: 3s}}]}",
+                Some(1),
+            ),
             ("a.json", "", "{", None),
             ("a", "json", "{", None),
             ("a.json", "", "{}", Some(0)),

@@ -1,10 +1,12 @@
 //! Documents with conditions, `….condition-router` (`ConditionRuleParser`, `ConditionRouterRule`,
 //! `MultiDestConditionRouterRule`). `clauses.rs` parses the conditions themselves.
 
-use orana_core::rule::{Condition, ConditionRule, ProviderSelection, RuleError, WeightedDestination};
+use orana_core::rule::{
+    Condition, ConditionRule, MatchClause, MatchKey, ProviderSelection, RuleError, ValuePattern, WeightedDestination,
+};
 
 use super::clauses::{self, ClauseSide, ConditionDialect, is_blank};
-use super::document::{HEADER_KEYS, RouterHeader, RuleDocument};
+use super::document::{HEADER_KEYS, RouterHeader, RuleDocument, truncate};
 use super::yaml::{YamlNode, YamlValue};
 use super::{ParsedRule, RuleOutcome, RuleRemark, limits};
 
@@ -52,10 +54,12 @@ fn parse_outcome(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<Rul
         }))
     };
     if items.is_empty() {
-        return keep("`conditions` is empty; the previous conditions stay in force until the document is deleted");
+        return keep(
+            "`conditions` is empty; running programs keep their previous conditions until the document is deleted",
+        );
     }
     if !header.valid {
-        return keep("`valid` is false; the previous conditions stay in force until the document is deleted");
+        return keep("`valid` is false; running programs keep their previous conditions until the document is deleted");
     }
     let conditions = match (several, header.enabled) {
         (true, _) => items
@@ -84,7 +88,7 @@ fn build_rule(document: &RuleDocument<'_>, header: RouterHeader, conditions: Vec
 }
 
 /// Parses a condition in the form of a string.
-fn parse_string_condition(document: &RuleDocument<'_>, item: &YamlNode) -> Result<Condition, RuleError> {
+fn parse_string_condition(document: &mut RuleDocument<'_>, item: &YamlNode) -> Result<Condition, RuleError> {
     if let YamlValue::Mapping(_) = item.value {
         return Err(document.error(item, "a condition is a mapping; this requires `configVersion: v3.1`"));
     }
@@ -95,6 +99,10 @@ fn parse_string_condition(document: &RuleDocument<'_>, item: &YamlNode) -> Resul
             error.reason,
         )
     })?;
+    remark_clauses(document, item, &when, ClauseSide::When);
+    if let ProviderSelection::Matching(clauses) = &then {
+        remark_clauses(document, item, clauses, ClauseSide::Then);
+    }
     Ok(Condition {
         location: document.at(item.at),
         text: text.trim().into(),
@@ -142,7 +150,16 @@ fn parse_destination(document: &mut RuleDocument<'_>, to: &YamlNode) -> Result<W
     document.expect_mapping(to)?;
     document.remark_unknown_keys(to, &[&["match", "weight"]]);
     let weight = match to.get("weight").filter(|weight| !weight.is_null()) {
-        Some(weight) => document.integer(weight, "weight")?,
+        Some(node) => {
+            let weight = document.integer(node, "weight")?;
+            if weight < 1 {
+                let text = format!(
+                    "`weight: {weight}` counts as {DEFAULT_WEIGHT}, as in Dubbo; remove the destination instead"
+                );
+                document.remark(node.at, text);
+            }
+            weight
+        }
         None => 0,
     };
     let (text, clauses) = parse_match(document, to, ClauseSide::Then)?;
@@ -158,10 +175,10 @@ fn parse_destination(document: &mut RuleDocument<'_>, to: &YamlNode) -> Result<W
 
 /// The text of `match` and its clauses. Without clauses, everything matches.
 fn parse_match(
-    document: &RuleDocument<'_>,
+    document: &mut RuleDocument<'_>,
     node: &YamlNode,
     side: ClauseSide,
-) -> Result<(String, Vec<orana_core::rule::MatchClause>), RuleError> {
+) -> Result<(String, Vec<MatchClause>), RuleError> {
     let Some(node) = node.get("match").filter(|node| !node.is_null()) else {
         return Ok((String::new(), Vec::new()));
     };
@@ -171,6 +188,12 @@ fn parse_match(
         // This is intended: Dubbo treats a destination `false` as one without conditions.
         ClauseSide::Then => "false",
     };
+    if side == ClauseSide::Then && &*text == always {
+        document.remark(
+            node.at,
+            "the destination `false` selects all providers, as in Dubbo".into(),
+        );
+    }
     if is_blank(&text) || &*text == always {
         return Ok((text.trim().to_owned(), Vec::new()));
     }
@@ -188,7 +211,39 @@ fn parse_match(
             error.reason,
         )
     })?;
+    remark_clauses(document, node, &clauses, side);
     Ok((text.trim().to_owned(), clauses))
+}
+
+/// Adds a remark for each clause that Dubbo accepts, but that does not compare what it names.
+fn remark_clauses(document: &mut RuleDocument<'_>, node: &YamlNode, clauses: &[MatchClause], side: ClauseSide) {
+    for clause in clauses {
+        let of_key = match &clause.key {
+            MatchKey::Argument(_) | MatchKey::Attachment(_) if side == ClauseSide::Then => {
+                Some("`arguments` and `attachments` cannot select providers; they belong in front of `=>` or in `from`")
+            }
+            MatchKey::Argument(None) => Some("an argument without a position is never found; write `arguments[0]`"),
+            MatchKey::Attachment(None) => {
+                Some("an attachment is found only as `attachments[name]`, with no dot in the name")
+            }
+            _ if clause.matches.is_empty() && clause.mismatches.is_empty() => {
+                Some("a key without a value is never satisfied; a value cannot contain a space")
+            }
+            _ => None,
+        };
+        let values = clause.matches.iter().chain(&clause.mismatches);
+        let of_values = values.filter_map(|value| match value {
+            ValuePattern::InvalidRange(text) => Some(format!("`{}` is no range; write `1~9` or `~9`", truncate(text))),
+            ValuePattern::Glob(text) if text.matches('*').count() > 1 => Some(format!(
+                "only the last `*` of `{}` is a wildcard, as in Dubbo",
+                truncate(text)
+            )),
+            _ => None,
+        });
+        for text in of_key.map(str::to_owned).into_iter().chain(of_values) {
+            document.remark(node.at, text);
+        }
+    }
 }
 
 /// The condition on one line, for display.

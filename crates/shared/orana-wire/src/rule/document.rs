@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use orana_core::ServiceKey;
 use orana_core::rule::{RuleError, RuleLocation, RuleScope};
 
 use super::yaml::{self, TextPosition, YamlNode, YamlScalar, YamlValue};
@@ -137,7 +138,7 @@ impl<'a> RuleDocument<'a> {
         };
         // A value that Java cannot convert is an error even if it is not used.
         self.text_at(root, "rawRule")?;
-        self.text_at(root, "key")?;
+        self.remark_other_key(root)?;
         flag(self, "runtime", true)?;
         flag(self, "dynamic", false)?;
         Ok(RouterHeader {
@@ -146,11 +147,45 @@ impl<'a> RuleDocument<'a> {
             force: flag(self, "force", false)?,
             enabled: flag(self, "enabled", true)?,
             valid: flag(self, "valid", true)?,
-            priority: match root.get("priority").filter(|node| !node.is_null()) {
-                Some(node) => self.integer(node, "priority")?,
-                None => 0,
-            },
+            priority: self.priority(root)?,
         })
+    }
+
+    /// Dubbo reads `priority`, and then runs its routers in a fixed order.
+    fn priority(&mut self, root: &YamlNode) -> Result<i32, RuleError> {
+        let Some(node) = root.get("priority").filter(|node| !node.is_null()) else {
+            return Ok(0);
+        };
+        let priority = self.integer(node, "priority")?;
+        // Consoles write 0 into every document.
+        if priority != 0 {
+            let text = "`priority` is ignored, as in Dubbo: tags apply first, then the conditions of the service, of \
+                        the providing and of the calling application, each in the order of their document";
+            self.remark(node.at, text.into());
+        }
+        Ok(priority)
+    }
+
+    /// Only the name under which a router's document is stored decides where it applies.
+    fn remark_other_key(&mut self, root: &YamlNode) -> Result<(), RuleError> {
+        let (Some(key), Some(node)) = (self.text_at(root, "key")?, root.get("key")) else {
+            return Ok(());
+        };
+        let stored = self.location.key.rsplit_once('.');
+        let Some((subject, _)) = stored.filter(|(_, kind)| kind.ends_with("-router")) else {
+            return Ok(());
+        };
+        // Consoles write the group and the version of a service in several ways, such as `group*interface`.
+        let named = ServiceKey::parse(&key);
+        if named.interface().rsplit('*').next() != Some(ServiceKey::parse(subject).interface()) {
+            let text = format!(
+                "`key` is `{}` and is ignored; the rule applies to `{}`, under whose name it is stored",
+                truncate(&key),
+                truncate(subject)
+            );
+            self.remark(node.at, text);
+        }
+        Ok(())
     }
 
     /// The scope of the document. An unknown scope is ignored with a remark.

@@ -122,6 +122,12 @@ pub(super) fn parse_address_match(
     let cidr = document.java_text_at(node, "cird")?.map(AddressMatch::Cidr);
     let wildcard = document.java_text_at(node, "wildcard")?.map(AddressMatch::Wildcard);
     let exact = document.java_text_at(node, "exact")?.map(AddressMatch::Exact);
+    let mut present = ["cird", "wildcard", "exact"]
+        .into_iter()
+        .filter(|name| node.get(name).is_some_and(|value| !value.is_null()));
+    if let (Some(first), Some(second)) = (present.next(), present.next()) {
+        document.remark(node.at, format!("`{second}` is ignored because `{first}` is present"));
+    }
     match cidr.or(wildcard).or(exact) {
         Some(address) => Ok(Some(address)),
         None => Err(document.error(

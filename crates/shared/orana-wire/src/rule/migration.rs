@@ -86,6 +86,12 @@ fn parse_settings(document: &mut RuleDocument<'_>, node: &YamlNode) -> Result<Mi
             _ => return Err(wrong(document, "proportion", &text, "a number from `0` to `100`")),
         },
     };
+    if let Some(delay) = node.get("delay").filter(|delay| !delay.is_null()) {
+        document.remark(
+            delay.at,
+            "Rust consumers ignore `delay`; they change their step at once".into(),
+        );
+    }
     Ok(MigrationSettings {
         step,
         threshold,
@@ -107,7 +113,7 @@ mod tests {
     #[test]
     fn services_and_applications_have_their_own_settings() {
         let parsed = rule(
-            "key: shop\nstep: FORCE_APPLICATION\nthreshold: 1.0\nproportion: 60\ndelay: 60\nforce: false\n\
+            "key: shop\nstep: FORCE_APPLICATION\nthreshold: 1.0\nproportion: 60\nforce: false\n\
              interfaces:\n  - serviceKey: org.example.Greeter:1.0.0\n    step: force_interface\n\
              applications:\n  - serviceKey: stock\n    threshold: -1\n",
         );

@@ -23,6 +23,8 @@ pub mod yaml;
 
 #[cfg(test)]
 mod pitfall_tests;
+#[cfg(test)]
+mod remark_tests;
 
 use std::fmt;
 

@@ -7,13 +7,14 @@
 
 mod expand;
 mod override_url;
+mod remarks;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
+use orana_core::ServiceUrl;
 use orana_core::rule::{OverrideMatch, OverrideRule, RuleError, RuleScope};
-use orana_core::{ServiceKey, ServiceUrl};
 
 use super::document::{RuleDocument, truncate};
 use super::yaml::{YamlNode, YamlScalar, YamlValue};
@@ -134,13 +135,14 @@ fn parse_configs(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<Rul
         let node = root.get("configs").unwrap_or(root);
         return Ok(RuleOutcome::KeepPrevious(RuleRemark {
             location: document.at(node.at),
-            text: "`configs` is empty; the previous rule stays in force until the document is deleted".into(),
+            text: "`configs` is empty; running programs keep their previous rule until the document is deleted".into(),
         }));
     }
     let mut overrides = Vec::new();
     let mut bytes = 0;
     for node in items {
         let item = parse_item(document, node, &config)?;
+        remarks::remark_item(document, node, &config, &item);
         expand::expand_item(document, node, &config, &item, &mut overrides, &mut bytes)?;
     }
     Ok(RuleOutcome::Rule(OverrideRule {
@@ -161,37 +163,13 @@ fn parse_header(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<Over
         };
         return Err(document.error(root, format!("`key` is missing; {wanted}")));
     };
-    remark_unused_key(document, root, scope, &key);
+    remarks::remark_key(document, root, scope, &key);
     Ok(OverrideHeader {
         version: version.unwrap_or_else(|| "null".into()),
         scope,
         key,
         enabled,
     })
-}
-
-/// Adds a remark if `key` does not belong to the document that contains it. Such a rule has no effect.
-fn remark_unused_key(document: &mut RuleDocument<'_>, root: &YamlNode, scope: RuleScope, key: &str) {
-    let stored = document.location.key.clone();
-    let (Some(subject), Some(node)) = (stored.strip_suffix(KEY_SUFFIX), root.get("key")) else {
-        return;
-    };
-    let wanted = match scope {
-        RuleScope::Application => key.to_owned(),
-        RuleScope::Service => {
-            let key = ServiceKey::parse(key);
-            let part = |part: Option<&str>| part.unwrap_or_default().to_owned();
-            format!("{}:{}:{}", key.interface(), part(key.version()), part(key.group()))
-        }
-    };
-    if subject != wanted {
-        let text = format!(
-            "`key` is `{}`, whose rules are read from `{}{KEY_SUFFIX}`; this document has no effect",
-            truncate(key),
-            truncate(&wanted)
-        );
-        document.remark(node.at, text);
-    }
 }
 
 const ITEM_KEYS: [&str; 9] = [
@@ -214,7 +192,9 @@ fn parse_item(
     document.expect_mapping(node)?;
     document.remark_unknown_keys(node, &[&ITEM_KEYS]);
     let side = document.text_at(node, "side")?;
-    if !matches!(side.as_deref(), Some("consumer" | "provider")) && !config.version.is_empty() {
+    // A parameter `side` replaces the side of the item in its URLs.
+    let has_side_parameter = node.get("parameters").is_some_and(|node| node.get("side").is_some());
+    if !matches!(side.as_deref(), Some("consumer" | "provider")) && !has_side_parameter && !config.version.is_empty() {
         document.remark(
             node.at,
             "without `side: consumer` or `side: provider` the item has no effect".into(),
@@ -229,6 +209,10 @@ fn parse_item(
             !config.enabled, config.enabled
         );
         document.remark(node.at, text);
+    }
+    if !general && !config.enabled && own == Some(true) {
+        let text = "an item with a `type` and `enabled: true` applies although the document is disabled, as in Dubbo";
+        document.remark(node.at, text.into());
     }
     let counts = if general { Some(config.enabled) } else { own };
     let enabled = match counts {
@@ -302,6 +286,7 @@ fn parse_override_match(
     }
     document.expect_mapping(node)?;
     document.remark_unknown_keys(node, &[&["address", "providerAddress", "service", "app", "param"]]);
+    remarks::remark_provider_network(document, node);
     Ok(Some(OverrideMatch {
         address: matching::parse_address_match(document, node, "address")?,
         provider_address: matching::parse_address_match(document, node, "providerAddress")?,

@@ -108,7 +108,7 @@ fn numbers_and_booleans_may_be_texts() {
     let parsed = parse_condition_rule("a::.condition-router", text).unwrap();
     let rule = parsed.rule().unwrap();
     assert_eq!((rule.priority, rule.force, rule.enabled), (5, true, true));
-    assert_eq!(parsed.remarks, []);
+    assert_eq!(parsed.remarks.len(), 1, "only `priority` is ignored");
 }
 
 #[test]

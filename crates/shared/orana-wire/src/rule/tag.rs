@@ -71,7 +71,7 @@ fn parse_tag(document: &mut RuleDocument<'_>, item: &YamlNode, by_match: bool) -
         (true, Some(matches)) => TagSource::Match(matches),
         (true, None) => {
             let text = format!(
-                "no provider has the tag `{}`: it has neither `addresses` nor a valid `match`",
+                "the rule gives no provider the tag `{}`: it has neither `addresses` nor a valid `match`",
                 truncate(&name)
             );
             document.remark(item.at, text);

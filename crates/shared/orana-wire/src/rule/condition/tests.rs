@@ -119,7 +119,7 @@ fn a_document_of_dubbo_admin_needs_no_config_version() {
         rule.conditions[1].then,
         ProviderSelection::Matching(vec![clause(MatchKey::Host, &[], &[glob("10.0.0.1"), glob("10.0.0.2")])])
     );
-    assert_eq!(parsed(text).remarks, []);
+    assert_eq!(parsed(text).remarks.len(), 1, "only `priority` is ignored");
 }
 
 #[test]

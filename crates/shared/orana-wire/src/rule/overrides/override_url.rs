@@ -33,6 +33,11 @@ pub(super) fn is_unsafe(key: &str) -> bool {
     UNSAFE_KEYS.contains(&key)
 }
 
+/// Whether a key describes the override, and is never set.
+pub(super) fn is_control_key(key: &str) -> bool {
+    CONTROL_KEYS.contains(&key)
+}
+
 /// Whether the URL has any parameter except `anyhost`, which is added automatically.
 pub(in crate::rule) fn has_parameters(url: &ServiceUrl) -> bool {
     url.parameters().any(|(key, _)| key != "anyhost")
@@ -70,7 +75,7 @@ pub(in crate::rule) fn parse_override_url(
         match key.strip_prefix('~') {
             Some(_) if by_match => {}
             Some(key) => conditions.push(arc((key, value))),
-            None if CONTROL_KEYS.contains(&key) || is_unsafe(key) => {}
+            None if is_control_key(key) || is_unsafe(key) => {}
             None => parameters.push(arc((key, value))),
         }
     }

@@ -203,7 +203,7 @@ fn a_key_of_another_document_causes_a_remark() {
     assert_eq!(
         remarks(&text("g1/com.foo.Bar:1.0.0")),
         [format!(
-            "{KEY} line 1: `key` is `g1/com.foo.Bar:1.0.0`, whose rules are read from `com.foo.Bar:1.0.0:g1.configurators`; this document has no effect"
+            "{KEY} line 1: `key` is `g1/com.foo.Bar:1.0.0`, but this document is read for the service `com.foo.Bar`, so it has no effect"
         )]
     );
     assert_eq!(remarks(&text("com.foo.Bar:1.0.0:g1")).len(), 1);

@@ -31,7 +31,7 @@ fn addresses(list: &[&str]) -> TagSource {
 
 #[test]
 fn a_document_of_dubbo_admin_needs_no_config_version() {
-    let text = "enabled: true\nforce: false\nkey: shop\npriority: 1\nruntime: true\ntags:\n- addresses: ['10.0.0.1:20880', 10.0.0.2, 10.1.0.0/16]\n  name: gray\n- {name: blue, addresses: [\"0.0.0.0:20881\"]}\n";
+    let text = "enabled: true\nforce: false\nkey: shop\npriority: 0\nruntime: true\ntags:\n- addresses: ['10.0.0.1:20880', 10.0.0.2, 10.1.0.0/16]\n  name: gray\n- {name: blue, addresses: [\"0.0.0.0:20881\"]}\n";
     let rule = rule(text);
     assert_eq!((rule.enabled, rule.force), (true, false));
     assert_eq!(rule.tags.len(), 2);
@@ -127,7 +127,7 @@ fn a_document_without_valid_tags_is_a_rule_without_tags() {
     ] {
         assert_eq!(rule(text).tags, [], "{text}");
     }
-    assert!(remarks("tags: [{name: a}]")[0].contains("no provider has the tag `a`"));
+    assert!(remarks("tags: [{name: a}]")[0].contains("gives no provider the tag `a`"));
 }
 
 #[test]
