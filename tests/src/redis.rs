@@ -1,18 +1,10 @@
 //! A Redis server from the Debian package, on loopback, with its own settings. Tests can also send
 //! commands to it directly.
 
-use std::{
-    fs,
-    io::{Read, Write},
-    net::{Ipv4Addr, TcpStream},
-    path::PathBuf,
-    process::Command,
-    time::Duration,
-};
+use std::{fs, path::PathBuf, process::Command, time::Duration};
 
-use anyhow::{Context, Result, bail};
-use bytes::BytesMut;
-use orana_wire::redis::{self, RedisReply, ReplyDecoder, ReplyLimits};
+use anyhow::{Context, Result, ensure};
+use redis::{Cmd, ConnectionLike, Value, cmd};
 
 use crate::{
     TestScenario,
@@ -27,6 +19,9 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Limit for a reply.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The number of slots in a cluster.
+const SLOTS: usize = 16_384;
+
 /// A server. Dropping it kills it.
 #[derive(Debug)]
 pub struct RedisProcess {
@@ -35,6 +30,7 @@ pub struct RedisProcess {
     log: LogFile,
     settings: String,
     password: Option<String>,
+    is_sentinel: bool,
     process: Option<ChildProcess>,
 }
 
@@ -58,16 +54,78 @@ impl RedisProcess {
         settings: &str,
         password: Option<&str>,
     ) -> Result<RedisProcess> {
-        let mut redis = RedisProcess {
+        let mut redis = RedisProcess::new(scenario, name, settings)?;
+        redis.password = password.map(str::to_owned);
+        RestartableServer::start(&mut redis)?;
+        Ok(redis)
+    }
+
+    /// Starts a sentinel with these lines in its configuration file. [`RedisProcess::request`] uses `password`.
+    pub fn start_sentinel(
+        scenario: &TestScenario,
+        name: &str,
+        settings: &str,
+        password: Option<&str>,
+    ) -> Result<RedisProcess> {
+        let mut sentinel = RedisProcess::new(scenario, name, settings)?;
+        sentinel.password = password.map(str::to_owned);
+        sentinel.is_sentinel = true;
+        RestartableServer::start(&mut sentinel)?;
+        Ok(sentinel)
+    }
+
+    /// Starts a cluster of durable masters, one for each of `settings`, with equal shares of the slots.
+    pub fn start_cluster(scenario: &TestScenario, settings: &[impl AsRef<str>]) -> Result<Vec<RedisProcess>> {
+        let masters = settings.len();
+        let mut nodes: Vec<RedisProcess> = Vec::new();
+        for (index, settings) in settings.iter().enumerate() {
+            let node = RedisProcess::start_node(scenario, &format!("node-{index}"), settings.as_ref(), nodes.first())?;
+            let slots = [index * SLOTS / masters, (index + 1) * SLOTS / masters - 1];
+            node.request_all(&[cmd("CLUSTER").arg("ADDSLOTSRANGE").arg(&slots[..]).take()])?;
+            nodes.push(node);
+        }
+        for node in &nodes {
+            node.wait_for_cluster()?;
+        }
+        Ok(nodes)
+    }
+
+    /// Starts a node of a cluster without slots, and introduces it to `member`.
+    pub fn start_node(
+        scenario: &TestScenario,
+        name: &str,
+        settings: &str,
+        member: Option<&RedisProcess>,
+    ) -> Result<RedisProcess> {
+        let bus_port = scenario.reserve_port()?;
+        let settings = format!("cluster-enabled yes\ncluster-port {bus_port}\n{settings}");
+        let node = RedisProcess::start_durable(scenario, name, &settings)?;
+        if let Some(member) = member {
+            let ports = [node.port, bus_port];
+            member.request_all(&[cmd("CLUSTER").arg("MEET").arg("127.0.0.1").arg(&ports[..]).take()])?;
+        }
+        Ok(node)
+    }
+
+    /// Waits until this node knows a master for each slot, and serves its own.
+    pub fn wait_for_cluster(&self) -> Result<()> {
+        eventually(START_TIMEOUT, || {
+            let report = self.text("CLUSTER", ["INFO"])?;
+            ensure!(report.contains("cluster_state:ok"), "{report}");
+            Ok(())
+        })
+    }
+
+    fn new(scenario: &TestScenario, name: &str, settings: &str) -> Result<RedisProcess> {
+        Ok(RedisProcess {
             port: scenario.reserve_port()?,
             home: scenario.dir().join(name),
             log: LogFile::new(scenario.dir().join(format!("{name}.log"))),
             settings: settings.to_owned(),
-            password: password.map(str::to_owned),
+            password: None,
+            is_sentinel: false,
             process: None,
-        };
-        RestartableServer::start(&mut redis)?;
-        Ok(redis)
+        })
     }
 
     /// `HOST:PORT`.
@@ -81,57 +139,34 @@ impl RedisProcess {
     }
 
     /// Sends one command on a new connection.
-    pub fn request<A: AsRef<[u8]>>(
-        &self,
-        name: &'static str,
-        arguments: impl IntoIterator<Item = A>,
-    ) -> Result<RedisReply> {
-        let mut replies = self.request_all(&[redis::RedisCommand::new(name).with_all(arguments)])?;
-        replies.pop().context("no reply")
+    pub fn request<A: AsRef<[u8]>>(&self, name: &str, arguments: impl IntoIterator<Item = A>) -> Result<Value> {
+        let mut command = cmd(name);
+        for argument in arguments {
+            command.arg(argument.as_ref());
+        }
+        self.request_all(&[command])?.pop().context("no reply")
+    }
+
+    /// Sends one command whose reply is a text.
+    pub fn text<A: AsRef<[u8]>>(&self, name: &str, arguments: impl IntoIterator<Item = A>) -> Result<String> {
+        Ok(redis::from_redis_value(self.request(name, arguments)?)?)
     }
 
     /// Sends several commands on a new connection. Fails if the server replies with an error.
-    pub fn request_all(&self, commands: &[redis::RedisCommand]) -> Result<Vec<RedisReply>> {
-        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))?;
-        stream.set_read_timeout(Some(REPLY_TIMEOUT))?;
-        let mut out = BytesMut::new();
+    pub fn request_all(&self, commands: &[Cmd]) -> Result<Vec<Value>> {
+        let mut connection = redis::Client::open(("127.0.0.1", self.port))?.get_connection()?;
+        connection.set_read_timeout(Some(REPLY_TIMEOUT))?;
         if let Some(password) = &self.password {
-            redis::RedisCommand::new("AUTH").with(password).encode(&mut out);
+            cmd("AUTH").arg(password).exec(&mut connection)?;
         }
-        let silent = usize::from(self.password.is_some());
-        commands.iter().for_each(|command| command.encode(&mut out));
-        stream.write_all(&out)?;
-        let mut decoder = ReplyDecoder::new(ReplyLimits::default());
-        let mut input = BytesMut::new();
-        let mut replies = Vec::new();
-        let mut chunk = [0; 4096];
-        while replies.len() < silent + commands.len() {
-            match decoder.next(&mut input)? {
-                Some(RedisReply::Error(output)) => bail!("{output}"),
-                Some(reply) => replies.push(reply),
-                None => match stream.read(&mut chunk)? {
-                    0 => bail!("the server has closed the connection"),
-                    read => input.extend_from_slice(&chunk[..read]),
-                },
-            }
-        }
-        replies.drain(..silent);
-        Ok(replies)
+        let packed: Vec<u8> = commands.iter().flat_map(Cmd::get_packed_command).collect();
+        let replies = connection.req_packed_commands(&packed, 0, commands.len())?;
+        replies.into_iter().map(|reply| Ok(reply.extract_error()?)).collect()
     }
 
     /// Fields and values of a hash.
     pub fn hash(&self, key: &str) -> Result<Vec<(String, String)>> {
-        let RedisReply::Array(fields) = self.request("HGETALL", [key])? else {
-            bail!("`{key}` is not a hash");
-        };
-        let text = |reply: &RedisReply| match reply {
-            RedisReply::Text(text) => Ok(String::from_utf8(text.to_vec())?),
-            other => bail!("{other:?} is not text"),
-        };
-        fields
-            .chunks_exact(2)
-            .map(|pair| Ok((text(&pair[0])?, text(&pair[1])?)))
-            .collect()
+        Ok(redis::from_redis_value(self.request("HGETALL", [key])?)?)
     }
 
     /// How often a command was called.
@@ -148,10 +183,7 @@ impl RedisProcess {
     }
 
     fn line(&self, name: &str) -> Result<String> {
-        let RedisReply::Text(report) = self.request("INFO", ["everything"])? else {
-            bail!("`INFO` did not return text");
-        };
-        let report = String::from_utf8(report.to_vec())?;
+        let report = self.text("INFO", ["everything"])?;
         let line = report
             .lines()
             .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
@@ -183,6 +215,9 @@ impl RestartableServer for RedisProcess {
         )?;
         let mut command = Command::new("redis-server");
         command.arg(&file).current_dir(&self.home);
+        if self.is_sentinel {
+            command.arg("--sentinel");
+        }
         command.stdout(self.log.open()?).stderr(self.log.open()?);
         self.process = Some(ChildProcess::start(&mut command, "redis-server")?);
         eventually(START_TIMEOUT, || self.request("PING", [""; 0]).map(drop))

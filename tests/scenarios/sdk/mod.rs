@@ -21,6 +21,7 @@ mod registry_nacos;
 mod registry_nodes;
 mod registry_orana;
 mod registry_redis;
+mod registry_redis_deployments;
 mod registry_redis_java;
 mod registry_simple;
 mod registry_tls;

@@ -23,7 +23,7 @@ use orana_tests::{
     tcp_proxy::TcpProxy,
     tier,
 };
-use orana_wire::redis::{RedisCommand, RedisReply};
+use redis::{Value, cmd};
 use tokio::runtime::Runtime;
 
 /// Lifetime of a registration that is not renewed.
@@ -34,27 +34,38 @@ const SLACK: Duration = Duration::from_secs(2);
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-const SERVICE: &str = "com.example.redis.Greeter";
+pub(super) const SERVICE: &str = "com.example.redis.Greeter";
+
+/// The account of the contract suite.
+pub(super) const SUITE_USERS: &str = "user ann on >secret ~/owned/* ~orana:* &/owned/* +@all\n";
 
 #[tier(peers, endurance)]
 fn the_back_end_passes_the_contract_suite() {
     run_scenario("redis-suite", 0, |scenario| {
-        let users = "user ann on >secret ~/owned/* ~orana:* &/owned/* +@all\n";
-        let server = ServerUnderTest(SharedServer::new(RedisProcess::start_durable(
-            scenario, "redis", users,
-        )?));
-        let mut failures = Vec::new();
-        for scenario in suite::selected_scenarios() {
-            // A runtime for each scenario isolates its clients.
-            let outcome = runtime()?.block_on(scenario.run(&server));
-            eprintln!("    {}: {outcome}", scenario.name);
-            if !matches!(outcome, ScenarioResult::Passed(_)) {
-                failures.push(format!("{}: {outcome}", scenario.name));
-            }
-        }
-        ensure!(failures.is_empty(), "{}", failures.join("\n"));
-        Ok(())
+        let redis = RedisProcess::start_durable(scenario, "redis", SUITE_USERS)?;
+        run_suite(redis.port(), vec![redis], "")
     });
+}
+
+/// Runs the contract suite with clients that connect to `port` and have these parameters. Several servers are a
+/// cluster.
+pub(super) fn run_suite(port: u16, servers: Vec<RedisProcess>, parameters: &str) -> Result<()> {
+    let server = ServerUnderTest {
+        servers: servers.into_iter().map(SharedServer::new).collect(),
+        port,
+        parameters: parameters.to_owned(),
+    };
+    let mut failures = Vec::new();
+    for scenario in suite::selected_scenarios() {
+        // A runtime for each scenario isolates its clients.
+        let outcome = runtime()?.block_on(scenario.run(&server));
+        eprintln!("    {}: {outcome}", scenario.name);
+        if !matches!(outcome, ScenarioResult::Passed(_)) {
+            failures.push(format!("{}: {outcome}", scenario.name));
+        }
+    }
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
 }
 
 /// Applications publish their services in Redis and find each other through it. Those that publish at the
@@ -63,46 +74,51 @@ fn the_back_end_passes_the_contract_suite() {
 fn redis_stores_the_metadata_of_applications() {
     run_scenario("redis-metadata", 0, |scenario| {
         let redis = RedisProcess::start(scenario, "redis")?;
-        runtime()?.block_on(async {
-            let application = |name: &str| {
-                let registry = "memory://redis-metadata?register-mode=instance";
-                let application = Application::new(name).registry(registry).unwrap();
-                let application = application
-                    .metadata_report(&format!("redis://{}", redis.address()))
-                    .unwrap();
-                application.parameter("metadata-type", "remote")
-            };
-            let consumer = application("consumer");
-            let greeter = consumer.consumer().refer::<GreeterClient>().check(false).await?;
-            let names = ["a", "b", "c", "d", "e"];
-            let applications = names.map(application);
-            let starts = applications.iter().map(|application| {
-                let provider = application.provider().listen("127.0.0.1:0");
-                provider.export(GreeterService::new(Polite)).start()
-            });
-            let providers = try_join_all(starts).await?;
-            let mut expected: Vec<_> = providers
-                .iter()
-                .map(|provider| provider.address().to_string())
-                .collect();
-            expected.sort();
-            let start = Instant::now();
-            loop {
-                let mut known = greeter.reference().addresses();
-                known.sort();
-                if known == expected {
-                    break;
-                }
-                ensure!(start.elapsed() < WAIT_TIMEOUT, "{known:?} instead of {expected:?}");
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-            ensure!(greeter.greet("Ada".into()).await? == "Hello Ada", "unexpected reply");
-            let mapping = redis.hash("dubbo:mapping")?;
-            let (_, mapped) = mapping.first().context("a mapping")?;
-            ensure!(mapped.split(',').count() == names.len(), "the mapping is `{mapped}`");
-            Ok(())
-        })
+        check_metadata_report("single", &format!("redis://{}", redis.address()))?;
+        let mapping = redis.hash("dubbo:mapping")?;
+        let (_, mapped) = mapping.first().context("a mapping")?;
+        ensure!(mapped.split(',').count() == 5, "the mapping is `{mapped}`");
+        Ok(())
     });
+}
+
+/// A consumer finds five applications that start together with the metadata report `url`. `case` separates the
+/// tests of one process.
+pub(super) fn check_metadata_report(case: &str, url: &str) -> Result<()> {
+    runtime()?.block_on(async {
+        let application = |name: &str| {
+            let registry = format!("memory://redis-metadata-{case}?register-mode=instance");
+            let application = Application::new(name).registry(&registry).unwrap();
+            let application = application.metadata_report(url).unwrap();
+            application.parameter("metadata-type", "remote")
+        };
+        let consumer = application("consumer");
+        let greeter = consumer.consumer().refer::<GreeterClient>().check(false).await?;
+        let names = ["a", "b", "c", "d", "e"];
+        let applications = names.map(application);
+        let starts = applications.iter().map(|application| {
+            let provider = application.provider().listen("127.0.0.1:0");
+            provider.export(GreeterService::new(Polite)).start()
+        });
+        let providers = try_join_all(starts).await?;
+        let mut expected: Vec<_> = providers
+            .iter()
+            .map(|provider| provider.address().to_string())
+            .collect();
+        expected.sort();
+        let start = Instant::now();
+        loop {
+            let mut known = greeter.reference().addresses();
+            known.sort();
+            if known == expected {
+                break;
+            }
+            ensure!(start.elapsed() < WAIT_TIMEOUT, "{known:?} instead of {expected:?}");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        ensure!(greeter.greet("Ada".into()).await? == "Hello Ada", "unexpected reply");
+        Ok(())
+    })
 }
 
 #[orana::service(interface = "com.example.redis.Greeter")]
@@ -144,10 +160,11 @@ fn invalid_data_is_skipped() {
         redis.request("SET", ["/dubbo/strange", "x"])?;
         let many: Vec<_> = (0..3000)
             .map(|nth| {
-                RedisCommand::new("HSET")
-                    .with(format!("/dubbo/com.example.redis.many.S{nth}/providers"))
-                    .with(format!("dubbo://127.0.0.1:9/com.example.redis.many.S{nth}"))
-                    .with(&distant_expiry)
+                cmd("HSET")
+                    .arg(format!("/dubbo/com.example.redis.many.S{nth}/providers"))
+                    .arg(format!("dubbo://127.0.0.1:9/com.example.redis.many.S{nth}"))
+                    .arg(&distant_expiry)
+                    .take()
             })
             .collect();
         redis.request_all(&many)?;
@@ -226,16 +243,16 @@ fn passwords_databases_and_groups_are_used_and_a_wrong_password_causes_no_retry_
             runtime.block_on(backend.register(&parse_url(&provider(1, ""))?))?;
             let place = format!("/a/b/{SERVICE}/providers");
             let found = redis.request_all(&[
-                RedisCommand::new("SELECT").with(database.to_string()),
-                RedisCommand::new("HLEN").with(&place),
+                cmd("SELECT").arg(database.to_string()).take(),
+                cmd("HLEN").arg(&place).take(),
             ])?;
-            ensure!(found.last() == Some(&RedisReply::Number(1)), "{login}: {found:?}");
+            ensure!(found.last() == Some(&Value::Int(1)), "{login}: {found:?}");
             runtime.block_on(backend.close());
             let left = redis.request_all(&[
-                RedisCommand::new("SELECT").with(database.to_string()),
-                RedisCommand::new("EXISTS").with(&place),
+                cmd("SELECT").arg(database.to_string()).take(),
+                cmd("EXISTS").arg(&place).take(),
             ])?;
-            ensure!(left.last() == Some(&RedisReply::Number(0)), "{login}: {left:?}");
+            ensure!(left.last() == Some(&Value::Int(0)), "{login}: {left:?}");
         }
         for login in [
             "",
@@ -327,8 +344,8 @@ fn a_server_that_comes_back_empty_is_a_new_session() {
         }
         let mut reader = SubscriptionReader::new(runtime.block_on(backend.watch(&all_categories(SERVICE)?))?);
         let removal = [
-            RedisCommand::new("HDEL").with(key("providers")).with(provider(1, "")),
-            RedisCommand::new("PUBLISH").with(key("providers")).with("unregister"),
+            cmd("HDEL").arg(key("providers")).arg(provider(1, "")).take(),
+            cmd("PUBLISH").arg(key("providers")).arg("unregister").take(),
         ];
         let gone = eventually(WAIT_TIMEOUT, || {
             redis.request_all(&removal)?;
@@ -359,10 +376,10 @@ fn one_of_many_consoles_removes_long_expired_registrations() {
             let watching = runtime.block_on(backend.watch(&all_services()?))?;
             consoles.push((backend, watching));
         }
-        let RedisReply::Array(time) = redis.request("TIME", [""; 0])? else {
+        let Value::Array(time) = redis.request("TIME", [""; 0])? else {
             anyhow::bail!("no time")
         };
-        let Some(RedisReply::Text(seconds)) = time.first() else {
+        let Some(Value::BulkString(seconds)) = time.first() else {
             anyhow::bail!("no time")
         };
         let now: i64 = std::str::from_utf8(seconds)?.parse::<i64>()? * 1000;
@@ -422,9 +439,7 @@ fn one_of_many_consoles_removes_long_expired_registrations() {
             "{searches} searches in {tries} tries"
         );
         // Below the root there is no key that Java would take for a service.
-        ensure!(
-            redis.request("KEYS", ["/dubbo/*"])? == RedisReply::Array(vec![RedisReply::Text(key("providers").into())])
-        );
+        ensure!(redis.request("KEYS", ["/dubbo/*"])? == Value::Array(vec![Value::BulkString(key("providers").into())]));
         for (backend, _watching) in &consoles {
             runtime.block_on(backend.close());
         }
@@ -520,13 +535,6 @@ fn failover_uses_the_next_server_and_replicate_registers_at_all_servers() {
 fn unsupported_servers_are_refused_with_a_clear_error() {
     let runtime = runtime().unwrap();
     let _entered = runtime.enter();
-    for client in ["sentinel", "cluster"] {
-        let Err(error) = connect(&format!("redis://127.0.0.1:1?redis-client={client}")) else {
-            panic!("`{client}` is accepted")
-        };
-        assert_eq!(error.kind(), RegistryErrorKind::Unsupported);
-        assert!(error.to_string().contains(client), "{error}");
-    }
     // Other servers on this port are detected, and retries have a growing delay.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -552,7 +560,11 @@ fn unsupported_servers_are_refused_with_a_clear_error() {
 }
 
 /// The server under test for the contract suite.
-struct ServerUnderTest(SharedServer<RedisProcess>);
+struct ServerUnderTest {
+    servers: Vec<SharedServer<RedisProcess>>,
+    port: u16,
+    parameters: String,
+}
 
 /// A client behind a proxy.
 struct ProxiedClient {
@@ -562,16 +574,17 @@ struct ProxiedClient {
 
 impl RegistryUnderTest for ServerUnderTest {
     fn connect(&self, login: TestLogin) -> Result<Arc<dyn RegistryTestClient>, RegistryError> {
-        let proxy = self.0.proxy().expect("a proxy");
+        let proxy = TcpProxy::new(self.port).expect("a proxy");
         let (user, group) = match login {
             TestLogin::Anonymous => ("", "dubbo"),
             TestLogin::Owner => ("ann:secret@", "owned"),
             TestLogin::WrongCredentials => ("ann:guess@", "owned"),
         };
         let backend = connect(&format!(
-            "redis://{user}{}?group={group}&{}",
+            "redis://{user}{}?group={group}&{}{}",
             proxy.address(),
-            session()
+            session(),
+            self.parameters
         ))?;
         Ok(Arc::new(ProxiedClient { backend, proxy }))
     }
@@ -589,14 +602,26 @@ impl RegistryUnderTest for ServerUnderTest {
     }
 
     fn restart(&self) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { self.0.restart() })
+        Box::pin(async {
+            self.servers.iter().try_for_each(SharedServer::restart)?;
+            if self.servers.len() > 1 {
+                for server in &self.servers {
+                    let ready = tokio::task::block_in_place(|| server.with_server(RedisProcess::wait_for_cluster));
+                    ready.map_err(|error| format!("{error:#}"))?;
+                }
+            }
+            Ok(())
+        })
     }
 
     /// Deletes all data while connections stay open.
     fn delete_all_data(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async {
-            let wiped = self.0.with_server(|redis| redis.request("FLUSHALL", [""; 0]));
-            wiped.map(drop).map_err(|error| format!("{error:#}"))
+            for server in &self.servers {
+                let wiped = server.with_server(|redis| redis.request("FLUSHALL", [""; 0]));
+                wiped.map_err(|error| format!("{error:#}"))?;
+            }
+            Ok(())
         })
     }
 }
@@ -629,13 +654,13 @@ impl RegistryTestClient for ProxiedClient {
 }
 
 /// The state of a subscription.
-struct SubscriptionReader {
+pub(super) struct SubscriptionReader {
     watching: SnapshotReceiver,
     known: Option<ServiceSnapshot>,
 }
 
 impl SubscriptionReader {
-    fn new(watching: SnapshotReceiver) -> SubscriptionReader {
+    pub(super) fn new(watching: SnapshotReceiver) -> SubscriptionReader {
         let mut reader = SubscriptionReader { watching, known: None };
         reader.catch_up();
         reader
@@ -662,7 +687,7 @@ impl SubscriptionReader {
         ports
     }
 
-    fn wait_for_providers(&mut self, runtime: &Runtime, wanted: &[u16], timeout: Duration) -> Result<()> {
+    pub(super) fn wait_for_providers(&mut self, runtime: &Runtime, wanted: &[u16], timeout: Duration) -> Result<()> {
         let reached = async {
             while self.ports() != wanted {
                 let next = self.watching.recv().await.context("the watch ended")?;
@@ -681,37 +706,37 @@ impl SubscriptionReader {
     }
 }
 
-fn key(category: &str) -> String {
+pub(super) fn key(category: &str) -> String {
     format!("/dubbo/{SERVICE}/{category}")
 }
 
-fn provider(port: u16, more: &str) -> String {
+pub(super) fn provider(port: u16, more: &str) -> String {
     parse_url(&format!("dubbo://127.0.0.1:{port}/{SERVICE}?interface={SERVICE}{more}"))
         .expect("a URL")
         .full_text()
 }
 
-fn parse_url(text: &str) -> Result<ServiceUrl> {
+pub(super) fn parse_url(text: &str) -> Result<ServiceUrl> {
     Ok(ServiceUrl::parse(text)?)
 }
 
-fn all_categories(interface: &str) -> Result<ServiceQuery> {
+pub(super) fn all_categories(interface: &str) -> Result<ServiceQuery> {
     Ok(ServiceQuery::from_url(&parse_url(&format!(
         "admin://127.0.0.1/{interface}?category=*"
     ))?)?)
 }
 
-fn all_services() -> Result<ServiceQuery> {
+pub(super) fn all_services() -> Result<ServiceQuery> {
     Ok(ServiceQuery::from_url(&parse_url(
         "admin://127.0.0.1/*?category=*&classifier=*&enabled=*&group=*&interface=*&version=*",
     )?)?)
 }
 
-fn session() -> String {
+pub(super) fn session() -> String {
     format!("session={}", SESSION.as_millis())
 }
 
-fn connect(url: &str) -> Result<Arc<dyn RegistryBackend>, RegistryError> {
+pub(super) fn connect(url: &str) -> Result<Arc<dyn RegistryBackend>, RegistryError> {
     let row = BACKENDS
         .iter()
         .find(|row| row.scheme == "redis")
@@ -719,7 +744,7 @@ fn connect(url: &str) -> Result<Arc<dyn RegistryBackend>, RegistryError> {
     (row.connect)(&ServiceUrl::parse(url).expect("a URL"))
 }
 
-fn runtime() -> Result<Runtime> {
+pub(super) fn runtime() -> Result<Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
@@ -736,9 +761,7 @@ fn the_command_clean_removes_only_expired_entries() {
             ("dubbo://h:2/a.B?dynamic=false", "1"),
             ("dubbo://h:3/a.B", "99999999999999"),
         ];
-        redis.request_all(
-            &entries.map(|(url, expiry)| orana_wire::redis::RedisCommand::new("HSET").with_all([key, url, expiry])),
-        )?;
+        redis.request_all(&entries.map(|(url, expiry)| cmd("HSET").arg(key).arg(url).arg(expiry).take()))?;
         let output = std::process::Command::new(orana_tests::paths::orana_binary()?)
             .args(["clean", "--registry", &format!("redis://{}", redis.address())])
             .output()?;

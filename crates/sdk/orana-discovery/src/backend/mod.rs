@@ -25,9 +25,15 @@ pub(crate) mod server_address;
 mod simple;
 mod snapshot_channel;
 mod table;
-#[cfg(any(feature = "eureka", feature = "nacos", feature = "orana", feature = "zookeeper"))]
+#[cfg(any(
+    feature = "eureka",
+    feature = "nacos",
+    feature = "orana",
+    feature = "redis",
+    feature = "zookeeper"
+))]
 pub(crate) mod tls;
-#[cfg(any(feature = "eureka", feature = "nacos"))]
+#[cfg(any(feature = "eureka", feature = "nacos", feature = "redis"))]
 mod tls_advice;
 #[cfg(any(feature = "nacos", feature = "orana", feature = "redis", feature = "zookeeper"))]
 mod watch_list;
@@ -43,11 +49,11 @@ use crate::error::{RegistryError, RegistryErrorKind};
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
+#[cfg(feature = "redis")]
+pub use self::redis::cleaner::clean_redis;
 pub use connection_status::ConnectionStatus;
 pub use description::{BackendDescription, COMMON_PARAMETERS, UrlParameter, parameter};
 pub use memory::{MemoryBackend, MemoryRegistry};
-#[cfg(feature = "redis")]
-pub use redis::cleaner::clean_redis;
 pub(crate) use snapshot_channel::ReadySender;
 pub use snapshot_channel::{SnapshotReceiver, SnapshotSender};
 pub use table::{BackendTable, RegistryBackends};

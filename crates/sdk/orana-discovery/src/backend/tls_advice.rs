@@ -2,9 +2,6 @@
 //!
 //! The HTTP client and tonic pass the errors of rustls on as text, so this file matches their words.
 
-use bytes::Bytes;
-use http::{Response, StatusCode};
-use orana_api::client::excerpt;
 use orana_tls::TlsClientFiles;
 
 const ENABLE_TLS: &str = "if the port requires TLS, add `ssl-enabled=true`";
@@ -41,18 +38,19 @@ pub(super) fn with_tls_advice(cause: &str, tls: Option<&TlsClientFiles>) -> Stri
 }
 
 /// The same for a server that has closed a connection before its first response. Its reason is often lost.
-#[cfg(feature = "nacos")]
+#[cfg(any(feature = "nacos", feature = "redis"))]
 pub(super) fn with_advice_after_close(cause: &str, tls: Option<&TlsClientFiles>) -> String {
     let guess = if tls.is_some() { NAME_CERTIFICATE } else { ENABLE_TLS };
     format!("{cause}; {}", advice(cause, tls).unwrap_or(guess))
 }
 
 /// The reason with advice, if a response says that the port requires TLS, as Tomcat, nginx and Orana do.
-pub(super) fn demands_tls(response: &Response<Bytes>) -> Option<String> {
-    if response.status() != StatusCode::BAD_REQUEST {
+#[cfg(any(feature = "eureka", feature = "nacos"))]
+pub(super) fn demands_tls(response: &http::Response<bytes::Bytes>) -> Option<String> {
+    if response.status() != http::StatusCode::BAD_REQUEST {
         return None;
     }
-    let text = excerpt(response.body());
+    let text = orana_api::client::excerpt(response.body());
     let is_demand = text.contains("requires TLS") || text.contains("HTTPS port");
     is_demand.then(|| "the port requires TLS; add `ssl-enabled=true`".to_owned())
 }

@@ -143,9 +143,14 @@ fn connect_report(url: &ServiceUrl) -> Result<Arc<dyn MetadataReport>, RegistryE
 /// # Errors
 /// [`RegistryErrorKind::Invalid`] if the product stores no metadata, or a parameter is invalid.
 pub fn check_metadata_report(url: &ServiceUrl) -> Result<(), RegistryError> {
-    RegistryBackends::built_in().check(url)?;
     let scheme = url.protocol().unwrap_or_default();
-    if scheme == "redis" || PRODUCTS.iter().any(|(name, _)| *name == scheme) {
+    // A report in Redis has parameters that a registry has not.
+    #[cfg(feature = "redis")]
+    if scheme == "redis" {
+        return crate::backend::redis::settings::RedisSettings::from_report_url(url).map(drop);
+    }
+    RegistryBackends::built_in().check(url)?;
+    if PRODUCTS.iter().any(|(name, _)| *name == scheme) {
         return Ok(());
     }
     Err(no_report(url))

@@ -1,18 +1,19 @@
 //! Metadata in Redis, as Dubbo stores it:
 //!
-//! - `APPLICATION:REVISION`: a metadata document
+//! - `APPLICATION:REVISION`: a metadata document; in a cluster with the suffix `.metaData`
 //! - the hash `dubbo:mapping`: the applications of each interface
 //! - the channel `dubbo:mapping:queues`: the name of an interface whose mapping has changed
 //!
 //! The parameter `group` replaces `dubbo`. Redis has no sessions, so it cannot list instances.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
 use orana_core::{BoxFuture, ServiceUrl};
 use orana_wire::discovery::{ApplicationNames, MetadataInfo};
-use orana_wire::redis::{RedisCommand, RedisReply};
+use redis::{Cmd, Value, cmd};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -20,11 +21,12 @@ use tokio::time::sleep;
 use super::DefinitionRecord;
 use super::instance_store::NameStream;
 use super::metadata_report::{MappingRecord, MetadataReport, parse_document};
-use crate::backend::reconnect_loop::{SessionError, connect_first, with_jitter};
-use crate::backend::redis::connection::RedisConnection;
-use crate::backend::redis::handshake::open_connection;
-use crate::backend::redis::settings::RedisSettings;
-use crate::error::{RegistryError, RegistryErrorKind};
+use crate::backend::reconnect_loop::{SessionError, with_jitter};
+use crate::backend::redis::connection::{RedisConnection, connect};
+use crate::backend::redis::failure::{RedisConnectionError, error_text, is_unusable_server};
+use crate::backend::redis::settings::{RedisSettings, RedisTopology};
+use crate::backend::redis::subscription::PubSubCommand;
+use crate::error::RegistryError;
 
 /// The delay before a lost connection is opened again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -43,7 +45,7 @@ pub(super) struct RedisReport {
 
 /// Sends one request at a time.
 struct RedisReportClient {
-    settings: RedisSettings,
+    settings: Arc<RedisSettings>,
     /// The hash with all mappings.
     mappings: String,
     connection: Mutex<Option<RedisConnection>>,
@@ -53,9 +55,9 @@ impl RedisReport {
     /// Reports use this server. Must be called in a tokio runtime.
     ///
     /// # Errors
-    /// [`RegistryErrorKind::Invalid`] with the invalid parameter.
+    /// A parameter is invalid.
     pub(super) fn connect(url: &ServiceUrl) -> Result<RedisReport, RegistryError> {
-        let settings = RedisSettings::from_url(url)?;
+        let settings = Arc::new(RedisSettings::from_report_url(url)?);
         let client = Arc::new(RedisReportClient {
             mappings: format!("{}:mapping", settings.root.trim_matches('/')),
             settings,
@@ -73,87 +75,124 @@ impl RedisReport {
 }
 
 impl RedisReportClient {
-    fn error(&self, kind: RegistryErrorKind, message: impl Into<Arc<str>>) -> RegistryError {
-        RegistryError::new(kind, Arc::clone(&self.settings.address), message)
+    /// The key of a document or a definition.
+    fn record_key(&self, name: &str) -> String {
+        match self.settings.topology {
+            RedisTopology::Cluster => format!("{name}.metaData"),
+            _ => name.to_owned(),
+        }
     }
 
     async fn open(&self) -> Result<RedisConnection, SessionError> {
-        let open = async |server| {
-            let (mut connection, _) = open_connection(&self.settings, server).await?;
-            connection.set_max_text(MetadataInfo::MAX_BYTES);
-            Ok(connection)
-        };
-        let (_, connection) = connect_first(self.settings.servers.iter().enumerate(), open).await?;
+        let (_, (connection, _)) = connect(&self.settings, self.settings.servers.len()).await?;
         Ok(connection)
     }
 
-    /// Sends commands about `key`, and returns their replies. `connection` is `None` after a failure.
-    async fn execute(
-        &self,
-        connection: &mut Option<RedisConnection>,
-        key: &str,
-        commands: &[RedisCommand],
-    ) -> Result<Vec<RedisReply>, RegistryError> {
-        let mut open = match connection.take() {
-            Some(open) => open,
-            None => self.open().await.map_err(|error| match error {
-                SessionError::Refused(reason) => self.error(RegistryErrorKind::Refused, reason),
-                SessionError::Unreachable(reason) => self.error(RegistryErrorKind::Unreachable, reason),
-            })?,
-        };
-        let replies = open.execute(commands, self.settings.request_timeout).await;
-        let replies = replies.map_err(|error| self.error(RegistryErrorKind::Unreachable, error.0))?;
-        *connection = Some(open);
-        match replies.iter().find_map(|reply| match reply {
-            RedisReply::Error(text) => Some(text),
-            _ => None,
-        }) {
-            Some(text) => Err(self.settings.command_error("the metadata report failed", key, text)),
-            None => Ok(replies),
+    /// Takes the connection out of `kept`, or opens one. So a failed or cancelled request leaves none behind.
+    async fn take_connection(&self, kept: &mut Option<RedisConnection>) -> Result<RedisConnection, RegistryError> {
+        match kept.take() {
+            Some(connection) => Ok(connection),
+            None => self.open().await.map_err(|error| self.settings.session_error(error)),
+        }
+    }
+
+    /// Turns an error of the server about `key` into ours.
+    fn check(&self, key: &str, reply: Value) -> Result<Value, RegistryError> {
+        match error_text(&reply) {
+            Some(text) => Err(self.settings.command_error("the metadata report failed", key, &text)),
+            None => Ok(reply),
         }
     }
 
     /// Sends one command about `key`. A lost connection is opened again once.
-    async fn request(&self, key: &str, command: RedisCommand) -> Result<RedisReply, RegistryError> {
-        let mut connection = self.connection.lock().await;
-        let was_open = connection.is_some();
+    async fn request(&self, key: &str, command: Cmd) -> Result<Value, RegistryError> {
+        let mut kept = self.connection.lock().await;
         let commands = [command];
-        let mut replies = self.execute(&mut connection, key, &commands).await;
-        if was_open && connection.is_none() {
-            replies = self.execute(&mut connection, key, &commands).await;
+        loop {
+            let is_new = kept.is_none();
+            let mut connection = self.take_connection(&mut kept).await?;
+            let reply = match connection.execute(&commands).await {
+                Ok(mut replies) => replies.pop().unwrap_or_default(),
+                Err(error) if is_new => return Err(self.settings.session_error(error)),
+                Err(_) => continue,
+            };
+            if !error_text(&reply).is_some_and(|text| is_unusable_server(&text)) {
+                *kept = Some(connection);
+            }
+            return self.check(key, reply);
         }
-        Ok(replies?.pop().unwrap_or(RedisReply::Null))
     }
 
     async fn mapping(&self, interface: &str) -> Result<Option<Arc<str>>, RegistryError> {
-        let command = RedisCommand::new("HGET").with(&self.mappings).with(interface);
+        let command = cmd("HGET").arg(&self.mappings).arg(interface).take();
         Ok(text(&self.request(interface, command).await?).map(Arc::from))
+    }
+
+    /// Writes `new` if the mapping of `interface` is still `before`.
+    async fn replace_mapping(
+        &self,
+        connection: &mut RedisConnection,
+        interface: &str,
+        before: Option<&str>,
+        new: &str,
+    ) -> Result<bool, RegistryError> {
+        let lost = |error: RedisConnectionError| self.settings.session_error(error);
+        let key = self.mappings.as_bytes();
+        let read = [cmd("WATCH").arg(key).take(), cmd("HGET").arg(key).arg(interface).take()];
+        let mut current = None;
+        for reply in connection.execute(&read).await.map_err(lost)? {
+            current = text(&self.check(interface, reply)?);
+        }
+        if current.as_deref() != before {
+            connection.unwatch(key).await.map_err(lost)?;
+            return Ok(false);
+        }
+        let write = [
+            cmd("HSET").arg(key).arg(interface).arg(new).take(),
+            cmd("PUBLISH").arg(self.channel()).arg(interface).take(),
+        ];
+        let outcome = connection.commit(key, write).await.map_err(lost)?;
+        // The server aborts the transaction if another client has changed the hash.
+        Ok(self.check(interface, outcome)? != Value::Nil)
+    }
+
+    /// The channel for changes of the mappings.
+    fn channel(&self) -> String {
+        format!("{}:queues", self.mappings)
+    }
+
+    /// Counts the messages about changed mappings until the connection fails. The confirmation of the subscription
+    /// counts, too, because messages may be missing.
+    async fn listen(&self, changes: &watch::Sender<u64>) -> Result<Infallible, SessionError> {
+        let connection = self.open().await?;
+        let mut subscription = connection.open_subscription().await?;
+        let channels = [Arc::from(self.channel())];
+        let confirmed = subscription.send(PubSubCommand::Subscribe(&channels)).await?;
+        confirmed.map_err(SessionError::Refused)?;
+        loop {
+            changes.send_modify(|count| *count += 1);
+            tokio::select! {
+                message = subscription.next_message() => drop(message?),
+                // Only this connection notices a new master.
+                error = connection.closed() => return Err(error.into()),
+            }
+        }
     }
 }
 
 /// The text of a reply. `None` if the key does not exist.
-fn text(reply: &RedisReply) -> Option<String> {
+fn text(reply: &Value) -> Option<String> {
     match reply {
-        RedisReply::Text(bytes) => Some(String::from_utf8_lossy(bytes).into_owned()),
+        Value::BulkString(bytes) => Some(String::from_utf8_lossy(bytes).into_owned()),
         _ => None,
     }
 }
 
-/// Counts the messages about changed mappings. The confirmation of a new subscription counts, too, because
-/// messages may be missing.
+/// Keeps a subscription to the changes of the mappings.
 async fn count_changes(client: Arc<RedisReportClient>, changes: watch::Sender<u64>) {
-    let channel = format!("{}:queues", client.mappings);
     loop {
-        if let Ok(mut connection) = client.open().await
-            && connection
-                .send(&[RedisCommand::new("SUBSCRIBE").with(&channel)])
-                .await
-                .is_ok()
-        {
-            while connection.next_reply().await.is_ok() {
-                changes.send_modify(|count| *count += 1);
-            }
-        }
+        let Err(error) = Box::pin(client.listen(&changes)).await;
+        tracing::debug!(?error, "cannot follow the changes of mappings, retrying");
         sleep(with_jitter(RETRY_DELAY)).await;
     }
 }
@@ -161,15 +200,18 @@ async fn count_changes(client: Arc<RedisReportClient>, changes: watch::Sender<u6
 impl MetadataReport for RedisReport {
     fn put_document<'a>(&'a self, document: &'a MetadataInfo) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(async {
-            let key = format!("{}:{}", document.app, document.revision);
-            let command = RedisCommand::new("SET").with(&key).with(document.to_json());
+            let key = self
+                .client
+                .record_key(&format!("{}:{}", document.app, document.revision));
+            let command = cmd("SET").arg(&key).arg(document.to_json()).take();
             self.client.request(&key, command).await.map(drop)
         })
     }
 
     fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
-        let command = RedisCommand::new("SET").with(&definition.key).with(&definition.json);
-        Box::pin(async { self.client.request(&definition.key, command).await.map(drop) })
+        let key = self.client.record_key(&definition.key);
+        let command = cmd("SET").arg(&key).arg(&definition.json).take();
+        Box::pin(async move { self.client.request(&key, command).await.map(drop) })
     }
 
     fn document<'a>(
@@ -178,8 +220,8 @@ impl MetadataReport for RedisReport {
         revision: &'a str,
     ) -> BoxFuture<'a, Result<Option<MetadataInfo>, RegistryError>> {
         Box::pin(async move {
-            let key = format!("{application}:{revision}");
-            let reply = self.client.request(&key, RedisCommand::new("GET").with(&key)).await?;
+            let key = self.client.record_key(&format!("{application}:{revision}"));
+            let reply = self.client.request(&key, cmd("GET").arg(&key).take()).await?;
             let parse = |text: String| parse_document(&text, &self.client.settings.address, key);
             text(&reply).map(parse).transpose()
         })
@@ -200,30 +242,12 @@ impl MetadataReport for RedisReport {
     ) -> BoxFuture<'a, Result<bool, RegistryError>> {
         Box::pin(async move {
             let client = &*self.client;
-            let mappings = &client.mappings;
-            let mut connection = client.connection.lock().await;
-            let read = [
-                RedisCommand::new("WATCH").with(mappings),
-                RedisCommand::new("HGET").with(mappings).with(interface),
-            ];
-            let replies = client.execute(&mut connection, interface, &read).await?;
-            if replies.last().and_then(text).as_deref() != before.text.as_deref() {
-                client
-                    .execute(&mut connection, interface, &[RedisCommand::new("UNWATCH")])
-                    .await?;
-                return Ok(false);
-            }
-            let write = [
-                RedisCommand::new("MULTI"),
-                RedisCommand::new("HSET").with(mappings).with(interface).with(new),
-                RedisCommand::new("PUBLISH")
-                    .with(format!("{mappings}:queues"))
-                    .with(interface),
-                RedisCommand::new("EXEC"),
-            ];
-            let replies = client.execute(&mut connection, interface, &write).await?;
-            // The server aborts the transaction if another client has changed the hash.
-            Ok(!matches!(replies.last(), None | Some(RedisReply::Null)))
+            let mut kept = client.connection.lock().await;
+            let mut connection = client.take_connection(&mut kept).await?;
+            let before = before.text.as_deref();
+            let is_replaced = client.replace_mapping(&mut connection, interface, before, new).await?;
+            *kept = Some(connection);
+            Ok(is_replaced)
         })
     }
 

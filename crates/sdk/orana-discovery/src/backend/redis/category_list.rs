@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use indexmap::IndexMap;
 use orana_core::{ServiceUrl, UrlPool};
-use orana_wire::redis::{EntryError, EntryExpiry, RedisReply, RegistryEntry};
+use orana_wire::redis::{EntryError, EntryExpiry, RegistryEntry};
+use redis::Value;
 
-use super::connection::REPLY_LIMITS;
-use super::failure::error_code;
+use super::failure::{error_code, error_text};
 use crate::backend::watch_list::SourceList;
 use crate::snapshot::SkippedEntries;
 
@@ -56,38 +56,35 @@ impl RedisCategoryList {
     ///
     /// # Errors
     /// The server's error text if it did not return the fields. The list is unchanged then.
-    pub(super) fn update(&mut self, reply: &RedisReply, now: i64) -> Result<bool, String> {
+    pub(super) fn update(&mut self, reply: &Value, now: i64) -> Result<bool, String> {
         let mut skipped = SkippedEntries::default();
-        let fields = match reply {
-            RedisReply::Array(fields) => fields.as_slice(),
-            RedisReply::Error(text) if error_code(text) == "WRONGTYPE" => {
+        let fields = match (reply, error_text(reply)) {
+            (Value::Array(fields), _) => fields.as_slice(),
+            (_, Some(text)) if error_code(&text) == "WRONGTYPE" => {
                 skipped.add(|| "the key is not a hash".to_owned());
                 &[]
             }
-            RedisReply::Error(text) => return Err(text.clone()),
-            _ => return Err("the reply is not a list of fields".to_owned()),
+            (_, Some(text)) => return Err(text),
+            (_, None) => return Err("the reply is not a list of fields".to_owned()),
         };
-        if fields.len() >= REPLY_LIMITS.elements {
-            skipped.add(|| format!("more than {} entries; the rest is ignored", REPLY_LIMITS.elements / 2));
-        }
         let mut changed = false;
         let mut present = HashSet::with_capacity(fields.len() / 2);
         self.next_expiry = None;
         for pair in fields.chunks_exact(2) {
-            let [field, value] = pair else { continue };
-            let (field, value) = match (field, value) {
-                (RedisReply::Text(field), RedisReply::Text(value)) => (field, &**value),
-                // The value does not matter for an entry that never expires.
-                (RedisReply::Text(field), RedisReply::TooLong(_)) => (field, &b"too long"[..]),
-                (RedisReply::TooLong(length), _) => {
-                    skipped.add(|| format!("an entry of {length} bytes; the limit is {}", REPLY_LIMITS.text));
-                    continue;
-                }
-                _ => {
-                    skipped.add(|| "an entry that is not text".to_owned());
-                    continue;
-                }
+            let [Value::BulkString(field), Value::BulkString(value)] = pair else {
+                skipped.add(|| "an entry that is not text".to_owned());
+                continue;
             };
+            if field.len() > ServiceUrl::MAX_BYTES {
+                skipped.add(|| {
+                    format!(
+                        "an entry of {} bytes; the limit is {}",
+                        field.len(),
+                        ServiceUrl::MAX_BYTES
+                    )
+                });
+                continue;
+            }
             match self.update_entry(field, value, now) {
                 Ok((hash, expiry, entry_changed)) => {
                     present.insert(hash);
@@ -182,16 +179,16 @@ fn describe_invalid_entry(field: &[u8], error: &EntryError) -> String {
 mod tests {
     use super::*;
 
-    fn text(text: impl Into<Vec<u8>>) -> RedisReply {
-        RedisReply::Text(text.into().into())
+    fn text(text: impl Into<Vec<u8>>) -> Value {
+        Value::BulkString(text.into())
     }
 
     fn url(port: u16) -> String {
         format!("dubbo://10.0.0.1:{port}/com.a.B?side=provider")
     }
 
-    fn fields(entries: &[(&str, &str)]) -> RedisReply {
-        RedisReply::Array(
+    fn fields(entries: &[(&str, &str)]) -> Value {
+        Value::Array(
             entries
                 .iter()
                 .flat_map(|(field, value)| [text(*field), text(*value)])
@@ -240,19 +237,19 @@ mod tests {
     #[test]
     fn invalid_entries_are_skipped_and_the_others_listed() {
         let mut list = list();
-        let reply = RedisReply::Array(vec![
+        let reply = Value::Array(vec![
             text("lock"),
             text("1"),
             text(url(1)),
             text("9"),
-            RedisReply::TooLong(1_048_576),
+            text(vec![b'x'; 1_048_576]),
             text("9"),
             text(url(2)),
             text("soon"),
             text(vec![0xff; 200]),
             text("9"),
             text(format!("{}&dynamic=false", url(3))),
-            RedisReply::TooLong(300_000),
+            text(vec![b'x'; 300_000]),
         ]);
         assert_eq!(list.update(&reply, 5), Ok(true));
         assert_eq!(ports(&mut list), [1, 3]);
@@ -268,7 +265,7 @@ mod tests {
     fn a_key_of_another_type_is_an_empty_list_with_one_skipped_entry() {
         let mut list = list();
         assert_eq!(list.update(&fields(&[(&url(1), "9")]), 5), Ok(true));
-        let wrong = RedisReply::Error("WRONGTYPE Operation against a key holding the wrong kind of value".into());
+        let wrong = redis::parse_redis_value(b"-WRONGTYPE Operation against a key\r\n").unwrap();
         assert_eq!(list.update(&wrong, 5), Ok(true));
         assert!(ports(&mut list).is_empty());
         assert_eq!(list.skipped.count, 1);
@@ -279,8 +276,9 @@ mod tests {
     fn a_failed_read_changes_nothing() {
         let mut list = list();
         assert_eq!(list.update(&fields(&[(&url(1), "9")]), 5), Ok(true));
-        assert!(list.update(&RedisReply::Error("NOPERM no".into()), 5).is_err());
-        assert!(list.update(&RedisReply::Number(5), 5).is_err());
+        let refusal = redis::parse_redis_value(b"-NOPERM no\r\n").unwrap();
+        assert_eq!(list.update(&refusal, 5), Err("NOPERM no".to_owned()));
+        assert!(list.update(&Value::Int(5), 5).is_err());
         assert_eq!(ports(&mut list), [1]);
     }
 }

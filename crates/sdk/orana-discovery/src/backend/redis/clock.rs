@@ -1,7 +1,7 @@
 //! The server's time. Expiries are written and compared by this clock only, so a wrong clock of the
 //! client does no harm.
 
-use orana_wire::redis::RedisReply;
+use redis::Value;
 use tokio::time::{Duration, Instant};
 
 /// The time of the last reading, advanced by the local monotonic clock.
@@ -14,9 +14,9 @@ pub(crate) struct ServerClock {
 impl ServerClock {
     /// Reads the reply of `TIME` (seconds and microseconds), requested at `at`. `None` if the reply is
     /// not a valid time.
-    pub(super) fn from_reply(reply: &RedisReply, at: Instant) -> Option<ServerClock> {
-        let RedisReply::Array(parts) = reply else { return None };
-        let [RedisReply::Text(seconds), RedisReply::Text(micros)] = parts.as_slice() else {
+    pub(super) fn from_reply(reply: &Value, at: Instant) -> Option<ServerClock> {
+        let Value::Array(parts) = reply else { return None };
+        let [Value::BulkString(seconds), Value::BulkString(micros)] = parts.as_slice() else {
             return None;
         };
         let number = |text: &[u8]| std::str::from_utf8(text).ok()?.parse::<i64>().ok();
@@ -55,10 +55,10 @@ pub(super) fn millis(time: Duration) -> i64 {
 mod tests {
     use super::*;
 
-    fn time(seconds: &'static str, micros: &'static str) -> RedisReply {
-        RedisReply::Array(vec![
-            RedisReply::Text(seconds.as_bytes().into()),
-            RedisReply::Text(micros.as_bytes().into()),
+    fn time(seconds: &'static str, micros: &'static str) -> Value {
+        Value::Array(vec![
+            Value::BulkString(seconds.as_bytes().into()),
+            Value::BulkString(micros.as_bytes().into()),
         ])
     }
 
@@ -77,11 +77,11 @@ mod tests {
     fn an_invalid_time_is_rejected() {
         let now = Instant::now();
         for reply in [
-            RedisReply::Null,
+            Value::Nil,
             time("soon", "0"),
             time("9223372036854775807", "0"),
             time("-5", "0"),
-            RedisReply::Array(vec![]),
+            Value::Array(vec![]),
         ] {
             assert!(ServerClock::from_reply(&reply, now).is_none(), "{reply:?}");
         }

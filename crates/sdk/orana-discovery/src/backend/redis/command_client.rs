@@ -7,7 +7,7 @@ mod writing;
 
 use std::sync::Arc;
 
-use orana_wire::redis::{RedisCommand, RedisReply};
+use redis::{Cmd, Value, cmd};
 use tokio::time::Instant;
 
 use super::clock::{ServerClock, millis};
@@ -48,27 +48,25 @@ impl RedisCommandClient {
 
     /// Reads the server's clock to check that the connection works.
     pub(super) async fn ping(&mut self) -> Result<(), RedisConnectionError> {
+        self.connection.ping_cluster().await?;
         self.execute_with_time(Vec::new()).await.map(drop)
     }
 
-    /// Waits until the connection closes. No reply is expected meanwhile.
-    pub(super) async fn closed(&mut self) -> RedisConnectionError {
-        match self.connection.next_reply().await {
-            Err(error) => error,
-            Ok(_) => RedisConnectionError::new("the server sent an unexpected reply"),
-        }
+    /// Waits until the connection fails.
+    pub(super) async fn closed(&self) -> RedisConnectionError {
+        self.connection.closed().await
     }
 
-    async fn execute(&mut self, commands: &[RedisCommand]) -> Result<Vec<RedisReply>, RedisConnectionError> {
-        self.connection.execute(commands, self.settings.request_timeout).await
+    async fn execute(&mut self, commands: &[Cmd]) -> Result<Vec<Value>, RedisConnectionError> {
+        self.connection.execute(commands).await
     }
 
-    /// Sends commands and returns the replies with the server's time from before the first command.
+    /// Sends commands and returns the replies with the server's time at which they were sent.
     async fn execute_with_time(
         &mut self,
-        mut commands: Vec<RedisCommand>,
-    ) -> Result<(i64, std::vec::IntoIter<RedisReply>), RedisConnectionError> {
-        commands.insert(0, RedisCommand::new("TIME"));
+        mut commands: Vec<Cmd>,
+    ) -> Result<(i64, std::vec::IntoIter<Value>), RedisConnectionError> {
+        commands.insert(0, cmd("TIME"));
         let sent_at = Instant::now();
         let mut replies = self.execute(&commands).await?.into_iter();
         let clock = replies
@@ -82,4 +80,18 @@ impl RedisCommandClient {
     fn new_expiry(&self, registrations: &RedisRegistrations) -> i64 {
         self.clock.time_at(Instant::now()) + millis(self.settings.session_timeout) + registrations.expiry_offset_ms
     }
+}
+
+/// The command that reads some fields of a hash.
+fn read_fields(key: &str, fields: &[Arc<str>]) -> Cmd {
+    let fields: Vec<&str> = fields.iter().map(|field| &**field).collect();
+    cmd("HMGET").arg(key).arg(fields).take()
+}
+
+/// The commands that remove fields of a hash and announce it.
+pub(super) fn remove_fields(key: &[u8], fields: Vec<&[u8]>) -> [Cmd; 2] {
+    [
+        cmd("HDEL").arg(key).arg(fields).take(),
+        cmd("PUBLISH").arg(key).arg("unregister").take(),
+    ]
 }

@@ -7,11 +7,11 @@ use orana_core::UrlPool;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
+use super::connection::connect;
 use super::failure::RedisConnectionError;
-use super::handshake::{ServerConnections, connect};
 use super::registrations::RedisRegistrations;
-use super::session::{RedisRequest, RedisSession, RedisSessionEnd, RedisSessionState};
-use super::settings::RedisSettings;
+use super::session::{RedisRequest, RedisSession, RedisSessionEnd, RedisSessionState, ServerConnections};
+use super::settings::{RedisSettings, RedisTopology};
 use super::watch_list::RedisWatchList;
 use crate::backend::reconnect_loop::{CloseSignal, SessionError, SessionProtocol, SessionPublisher};
 
@@ -56,7 +56,13 @@ impl SessionProtocol for RedisProtocol {
     }
 
     async fn connect(&mut self) -> Result<ServerConnections, SessionError> {
-        connect(&self.settings, self.settings.servers.len()).await
+        let (server_index, (commands, clock)) = connect(&self.settings, self.settings.servers.len()).await?;
+        Ok(ServerConnections {
+            server_index,
+            pubsub: commands.open_subscription().await?,
+            commands,
+            clock,
+        })
     }
 
     async fn serve(
@@ -109,8 +115,10 @@ impl SessionProtocol for RedisProtocol {
 
 /// Returns when a server that is listed before `server_index` is available again. All clients must use the
 /// same server, because a registration at one server is not visible at another.
-async fn wait_for_preferred_server(settings: &RedisSettings, server_index: usize) {
-    if server_index == 0 {
+async fn wait_for_preferred_server(settings: &Arc<RedisSettings>, server_index: usize) {
+    // All sentinels, and all nodes of a cluster, lead to the same data.
+    let has_order = matches!(settings.topology, RedisTopology::Failover | RedisTopology::Replicate);
+    if server_index == 0 || !has_order {
         return std::future::pending().await;
     }
     loop {

@@ -14,10 +14,10 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::command_client::{RedisChange, RedisChangeKind, RedisCommandClient};
+use super::connection::RedisConnection;
 use super::failure::RedisConnectionError;
-use super::handshake::open_connection;
 use super::registrations::RedisRegistrations;
-use super::settings::{RedisClusterMode, RedisSettings};
+use super::settings::{RedisSettings, RedisTopology};
 use crate::backend::reconnect_loop::{REFUSED_RETRY_DELAY, SessionError};
 use crate::backend::server_address::ServerAddress;
 
@@ -62,7 +62,7 @@ struct MirrorTask {
 impl MirrorSet {
     /// Starts a task for each server except `server`, which has the registrations already.
     pub(super) fn start(server: usize, settings: &Arc<RedisSettings>, registrations: &RedisRegistrations) -> MirrorSet {
-        let is_replicated = settings.cluster == RedisClusterMode::Replicate;
+        let is_replicated = settings.topology == RedisTopology::Replicate;
         let servers = settings.servers.iter().enumerate();
         let others = servers.filter(|(index, _)| is_replicated && *index != server);
         MirrorSet {
@@ -132,7 +132,7 @@ impl MirrorTask {
         loop {
             let mut connecting = std::pin::pin!({
                 let (settings, server) = (Arc::clone(&self.settings), self.server.clone());
-                async move { open_connection(&settings, &server).await }
+                async move { RedisConnection::open(&settings, &server).await }
             });
             let connected = loop {
                 tokio::select! {

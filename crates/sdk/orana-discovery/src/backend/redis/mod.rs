@@ -2,12 +2,15 @@
 //! with one field for each URL and its expiry as value. Changes are published in the channel with the
 //! name of the hash.
 //!
+//! The crate `redis` speaks the protocol and routes commands in a cluster. `connection` hides whether Redis is
+//! one server, a master with sentinels or a cluster, and `socket` adds TLS and the limits.
+//!
 //! # Why the lists are correct
 //!
 //! 1. A registrant writes a change before it publishes the message. A subscriber subscribes to the
 //!    channel before it reads the hash. Whatever a read misses is therefore announced afterwards. A
 //!    message only says that something changed; the whole hash is read again.
-//! 2. One task reads all lists, one after the other, on one connection, and the server replies in order.
+//! 2. One task reads all lists, and waits for each reply before it reads the same list again.
 //!    A list that is reported later was read later.
 //! 3. Redis does not announce expiries. The client knows when the next entry of each list expires and
 //!    reads the hash again at that time. Most entries have been renewed by then. An entry that was not
@@ -34,15 +37,20 @@
 mod category_list;
 pub(super) mod cleaner;
 mod clock;
+mod cluster;
 mod command_client;
 pub(crate) mod connection;
 mod connection_loop;
-mod failure;
-pub(crate) mod handshake;
+pub(crate) mod failure;
+mod key_scan;
 mod mirror;
 mod registrations;
+mod sentinel;
+mod server_connection;
 mod session;
 pub(crate) mod settings;
+mod socket;
+pub(crate) mod subscription;
 mod watch_list;
 
 use std::sync::Arc;

@@ -11,17 +11,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use orana_wire::redis::RedisCommand;
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use super::clock::ServerClock;
 use super::command_client::{RedisChange, RedisCommandClient};
 use super::connection::RedisConnection;
 use super::failure::RedisConnectionError;
-use super::handshake::ServerConnections;
 use super::mirror::MirrorSet;
 use super::registrations::RedisRegistrations;
 use super::settings::RedisSettings;
+use super::subscription::{PubSubCommand, RedisSubscription};
 use super::watch_list::RedisWatchList;
 use crate::backend::reconnect_loop::{CloseSignal, ResponseSender};
 use crate::backend::{ReadySender, SnapshotReceiver, SnapshotSender};
@@ -57,6 +58,15 @@ pub(super) enum RedisRequest {
 /// A watch that is about to start.
 type RedisWatchRequest = (ServiceQuery, SnapshotSender, ReadySender);
 
+/// Both connections to Redis, ready for use.
+pub(super) struct ServerConnections {
+    /// Index of the server in the settings.
+    pub(super) server_index: usize,
+    pub(super) commands: RedisConnection,
+    pub(super) pubsub: RedisSubscription,
+    pub(super) clock: ServerClock,
+}
+
 /// State that outlives a connection.
 pub(super) struct RedisSessionState {
     pub(super) settings: Arc<RedisSettings>,
@@ -78,14 +88,12 @@ pub(super) enum RedisSessionEnd {
 pub(super) struct RedisSession<'k> {
     state: &'k mut RedisSessionState,
     client: RedisCommandClient,
-    pubsub: RedisConnection,
+    pubsub: RedisSubscription,
     /// The subscribed channels.
     channels: BTreeSet<Arc<str>>,
     all_channels: bool,
     /// Keys that have to be read again.
     stale_keys: BTreeSet<Arc<str>>,
-    /// When the unanswered ping on the Pub/Sub connection was sent.
-    ping_sent_at: Option<Instant>,
     mirrors: MirrorSet,
 }
 
@@ -100,7 +108,6 @@ impl<'k> RedisSession<'k> {
             channels: BTreeSet::new(),
             all_channels: false,
             stale_keys: BTreeSet::new(),
-            ping_sent_at: None,
         }
     }
 
@@ -137,9 +144,7 @@ impl<'k> RedisSession<'k> {
             tokio::select! {
                 () = closing.wait() => return self.close().await,
                 _ = requests.recv_many(&mut received, MAX_BATCH_REQUESTS) => self.handle_requests(received).await?,
-                reply = self.pubsub.next_reply() => {
-                    self.handle_pubsub_reply(reply?)?;
-                }
+                message = self.pubsub.next_message() => self.handle_message(&message?),
                 error = self.client.closed() => return Err(error),
                 () = sleep_until(wake) => {}
             }
@@ -264,8 +269,8 @@ impl<'k> RedisSession<'k> {
         }
         // The read below covers all messages that have arrived by now.
         for _ in 0..MAX_DRAINED_MESSAGES {
-            match self.pubsub.next_reply().now_or_never() {
-                Some(reply) => drop(self.handle_pubsub_reply(reply?)?),
+            match unconstrained(self.pubsub.next_message()).now_or_never() {
+                Some(message) => self.handle_message(&message?),
                 None => break,
             }
         }
@@ -317,20 +322,8 @@ impl<'k> RedisSession<'k> {
     /// Pings the server on both connections.
     async fn send_pings(&mut self) -> Result<(), RedisConnectionError> {
         self.client.ping().await?;
-        let now = Instant::now();
-        match self.ping_sent_at {
-            Some(sent_at) if now - sent_at > self.state.settings.request_timeout => {
-                return Err(RedisConnectionError::new(
-                    "no response to `PING` on the Pub/Sub connection",
-                ));
-            }
-            Some(_) => {}
-            None => {
-                self.ping_sent_at = Some(now);
-                self.pubsub.send(&[RedisCommand::new("PING")]).await?;
-            }
-        }
-        Ok(())
+        // A refusal is a sign of life, too.
+        self.pubsub.send(PubSubCommand::Ping).await.map(drop)
     }
 
     /// Removes our registrations.

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::{Category, ServiceUrl};
-use orana_wire::redis;
+use orana_tls::{TlsClient, TlsClientFiles};
+use orana_wire::redis::category_key;
 
 use crate::backend::parameter_reader::ParameterReader;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls::{TLS_PARAMETERS, parse_tls};
 use crate::backend::{BackendDescription, parameter, service_location};
-use crate::error::{RegistryError, RegistryErrorKind};
+use crate::error::RegistryError;
 use crate::settings::credentials;
 
 /// The description in `orana registries`.
@@ -18,7 +20,11 @@ pub(super) const DESCRIPTION: BackendDescription = BackendDescription {
     product: "Redis 3.0 and later, as Dubbo 2.5 to 2.7 use it",
     port: Some(6379),
     parameters: &[
-        parameter("backup", "", "additional servers, HOST:PORT, separated by commas"),
+        parameter(
+            "backup",
+            "",
+            "additional servers, sentinels or nodes, HOST:PORT, separated by commas",
+        ),
         parameter(
             "cluster",
             "failover",
@@ -30,6 +36,7 @@ pub(super) const DESCRIPTION: BackendDescription = BackendDescription {
             "index of the database; the path of the URL works as well, redis://HOST/1",
         ),
         parameter("group", "dubbo", "prefix of all keys"),
+        parameter("master.name", "Sentinel-master", "name of the master at the sentinels"),
         parameter(
             "password",
             "",
@@ -43,19 +50,22 @@ pub(super) const DESCRIPTION: BackendDescription = BackendDescription {
         parameter(
             "redis-client",
             "mono",
-            "kind of client; sentinel and cluster are not supported yet",
+            "what the addresses are: mono for servers, sentinel for sentinels, cluster for nodes of Redis Cluster",
         ),
         parameter(
             "session",
             "60000 ms",
             "time after which a registration expires; it is renewed after half of this time",
         ),
+        TLS_PARAMETERS[0],
+        TLS_PARAMETERS[1],
+        TLS_PARAMETERS[2],
+        TLS_PARAMETERS[3],
         parameter("username", "", "user of the access control list, since Redis 6"),
     ],
 };
 
 /// Settings of one Redis registry. They do not change while the back-end runs.
-#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct RedisSettings {
     /// The servers without duplicates, in configured order.
     pub(crate) servers: Vec<ServerAddress>,
@@ -67,8 +77,12 @@ pub(crate) struct RedisSettings {
     pub(super) credentials: Option<RedisCredentials>,
     /// Index of the database.
     pub(super) database: u32,
-    /// How several servers are used.
-    pub(super) cluster: RedisClusterMode,
+    /// What the servers are.
+    pub(crate) topology: RedisTopology,
+    /// `None` without TLS.
+    pub(super) tls: Option<TlsClient>,
+    /// The files from which `tls` was loaded.
+    pub(super) tls_files: Option<TlsClientFiles>,
     /// Time after which a registration expires if it is not renewed.
     pub(super) session_timeout: Duration,
     /// Timeout of one request.
@@ -85,47 +99,35 @@ pub(super) struct RedisCredentials {
     pub(super) password: Box<str>,
 }
 
-/// How several servers are used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RedisClusterMode {
+/// What the servers of the URL are, and how several of them are used.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum RedisTopology {
     /// The servers replicate each other. The client uses the first one that is available.
     Failover,
     /// The servers are independent. The client writes its registrations to each of them.
     Replicate,
+    /// The servers are sentinels. The client uses the master that they name.
+    Sentinel { master_name: Arc<str> },
+    /// The servers are some nodes of a Redis Cluster.
+    Cluster,
 }
 
 impl RedisSettings {
     /// Parses the URL of a registry. [`DESCRIPTION`] lists the parameters.
     ///
     /// # Errors
-    /// [`RegistryErrorKind::Invalid`] with the name of the invalid parameter,
-    /// [`RegistryErrorKind::Unsupported`] for Redis Sentinel and Redis Cluster.
+    /// A parameter is invalid, or a file for TLS cannot be read.
     pub(crate) fn from_url(url: &ServiceUrl) -> Result<RedisSettings, RegistryError> {
         let parameters = ParameterReader::new(url, DESCRIPTION, url.parameter("backup").unwrap_or_default())?;
         let invalid = |message: String| parameters.invalid(message);
-        match parameters.text("redis-client") {
-            "mono" => {}
-            client @ ("sentinel" | "cluster") => {
-                let what = format!(
-                    "`redis-client={client}` is not supported yet; list the servers in `backup` and set `cluster=failover`"
-                );
-                let address = Arc::clone(&parameters.address);
-                return Err(RegistryError::new(RegistryErrorKind::Unsupported, address, what));
-            }
-            client => {
-                let what = format!("unknown `redis-client={client}`; set `mono` or omit the parameter");
-                return Err(invalid(what));
-            }
+        let topology = parse_topology(&parameters).map_err(invalid)?;
+        let database = parse_database(url).map_err(invalid)?;
+        if topology == RedisTopology::Cluster && database != 0 {
+            return Err(invalid(format!("Redis Cluster has only database 0, not {database}")));
         }
-        let cluster = match parameters.text("cluster") {
-            "failover" => RedisClusterMode::Failover,
-            "replicate" => RedisClusterMode::Replicate,
-            other => {
-                return Err(invalid(format!(
-                    "unknown `cluster={other}`; supported: `failover`, `replicate`"
-                )));
-            }
-        };
+        let tls_files = parse_tls(&parameters)?;
+        let tls = tls_files.as_ref().map(TlsClient::load).transpose();
+        let tls = tls.map_err(|error| invalid(error.to_string()))?;
         let group = parameters.text("group").trim_matches('/');
         if group.contains('\0') {
             return Err(invalid("`group` must not contain a NUL character".into()));
@@ -145,15 +147,35 @@ impl RedisSettings {
                 "" => "/".into(),
                 group => format!("/{group}/").into(),
             },
-            database: parse_database(url).map_err(invalid)?,
+            database,
             credentials,
-            cluster,
+            topology,
+            tls,
+            tls_files,
             session_timeout: parameters.duration("session")?,
             request_timeout: parameters.duration("timeout")?,
             max_retry_delay: parameters.duration("reconnect.period")?,
             address: parameters.address,
             servers: parameters.servers,
         })
+    }
+
+    /// Parses the URL of a metadata report, for which Dubbo has two more parameters: `cluster=true` and
+    /// `database`.
+    ///
+    /// # Errors
+    /// As for a registry.
+    #[cfg(feature = "service-discovery-registry")]
+    pub(crate) fn from_report_url(url: &ServiceUrl) -> Result<RedisSettings, RegistryError> {
+        let mut translated = match url.parameter("cluster") {
+            Some("true") => url.edit().remove("cluster").set("redis-client", "cluster"),
+            Some("false") => url.edit().remove("cluster"),
+            _ => url.edit(),
+        };
+        if let Some(database) = url.parameter("database") {
+            translated = translated.set("db.index", database);
+        }
+        RedisSettings::from_url(&translated.build())
     }
 
     /// How often registrations are renewed.
@@ -164,7 +186,7 @@ impl RedisSettings {
     /// The key of the hash that a URL belongs to.
     ///
     /// # Errors
-    /// [`RegistryErrorKind::Invalid`] if the URL has no interface or an unknown category.
+    /// The URL has no interface or an unknown category.
     pub(super) fn key_for_url(&self, url: &ServiceUrl) -> Result<Arc<str>, RegistryError> {
         let (interface, category) = service_location(url, &self.address)?;
         Ok(self.key(interface, category))
@@ -172,7 +194,31 @@ impl RedisSettings {
 
     /// The key of a category.
     pub(super) fn key(&self, interface: &str, category: Category) -> Arc<str> {
-        redis::category_key(&self.root, interface, category).into()
+        category_key(&self.root, interface, category).into()
+    }
+}
+
+fn parse_topology(parameters: &ParameterReader<'_>) -> Result<RedisTopology, String> {
+    let client = parameters.text("redis-client");
+    if client != "sentinel" && parameters.get("master.name").is_some() {
+        return Err("`master.name` needs `redis-client=sentinel`".into());
+    }
+    match (client, parameters.text("cluster")) {
+        ("mono", "failover") => Ok(RedisTopology::Failover),
+        ("mono", "replicate") => Ok(RedisTopology::Replicate),
+        ("sentinel", "failover") => Ok(RedisTopology::Sentinel {
+            master_name: parameters.text("master.name").into(),
+        }),
+        ("cluster", "failover") => Ok(RedisTopology::Cluster),
+        ("sentinel" | "cluster", "replicate") => Err(format!(
+            "`cluster=replicate` is for independent servers; remove it or `redis-client={client}`"
+        )),
+        ("mono" | "sentinel" | "cluster", other) => Err(format!(
+            "unknown `cluster={other}`; supported: `failover`, `replicate`; Redis Cluster is `redis-client=cluster`"
+        )),
+        _ => Err(format!(
+            "unknown `redis-client={client}`; supported: `mono`, `sentinel`, `cluster`"
+        )),
     }
 }
 
@@ -202,7 +248,7 @@ impl fmt::Debug for RedisSettings {
             .field("root", &self.root)
             .field("credentials", &self.credentials)
             .field("database", &self.database)
-            .field("cluster", &self.cluster)
+            .field("topology", &self.topology)
             .field("session", &self.session_timeout)
             .finish_non_exhaustive()
     }
@@ -219,6 +265,7 @@ impl fmt::Debug for RedisCredentials {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::RegistryErrorKind;
 
     fn read(text: &str) -> Result<RedisSettings, RegistryError> {
         RedisSettings::from_url(&ServiceUrl::parse(text).unwrap())
@@ -234,7 +281,7 @@ mod tests {
         assert_eq!(&*plain.address, "10.0.0.1:6379");
         assert_eq!(&*plain.root, "/dubbo/");
         assert_eq!((plain.credentials, plain.database), (None, 0));
-        assert_eq!(plain.cluster, RedisClusterMode::Failover);
+        assert_eq!(plain.topology, RedisTopology::Failover);
         assert_eq!(
             (plain.session_timeout, plain.max_retry_delay),
             (Duration::from_secs(60), Duration::from_secs(3))
@@ -297,16 +344,36 @@ mod tests {
             ("redis://a/shop", "`shop`"),
             ("redis://a?username=ann", "`ann`"),
             ("redis://a?redis-client=jedis", "`redis-client=jedis`"),
+            ("redis://a?master.name=shop", "`redis-client=sentinel`"),
+            (
+                "redis://a?redis-client=sentinel&cluster=replicate",
+                "`cluster=replicate`",
+            ),
+            ("redis://a/1?redis-client=cluster", "database 0"),
+            ("redis://a?ssl-ca=ca.pem", "`ssl-enabled=true`"),
+            ("redis://a?ssl-enabled=true&ssl-ca=/missing/ca.pem", "/missing/ca.pem"),
         ] {
             let error = read(text).unwrap_err();
             assert_eq!(error.kind(), RegistryErrorKind::Invalid, "{text}");
             assert!(error.to_string().contains(part), "{text}: {error}");
         }
-        for client in ["sentinel", "cluster"] {
-            let error = read(&format!("redis://a?redis-client={client}")).unwrap_err();
-            assert_eq!(error.kind(), RegistryErrorKind::Unsupported);
-            assert!(error.to_string().contains(client), "{error}");
+    }
+
+    #[test]
+    fn dubbos_parameters_select_sentinel_and_cluster() {
+        let sentinel = |name: &str| RedisTopology::Sentinel {
+            master_name: name.into(),
+        };
+        for (parameters, topology) in [
+            ("redis-client=sentinel", sentinel("Sentinel-master")),
+            ("redis-client=sentinel&master.name=shop", sentinel("shop")),
+            ("redis-client=cluster&backup=b,c", RedisTopology::Cluster),
+        ] {
+            assert_eq!(settings(&format!("redis://a?{parameters}")).topology, topology);
         }
+        let report = |text: &str| RedisSettings::from_report_url(&ServiceUrl::parse(text).unwrap()).unwrap();
+        assert_eq!(report("redis://a?cluster=true").topology, RedisTopology::Cluster);
+        assert_eq!(report("redis://a?cluster=false&database=2").database, 2);
     }
 
     #[test]

@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use orana_core::UrlPool;
-use orana_wire::redis::{RedisReply, parse_category_key};
+use orana_wire::redis::parse_category_key;
+use redis::Value;
 
 use super::category_list::RedisCategoryList;
 use super::settings::RedisSettings;
@@ -116,13 +117,7 @@ impl RedisWatchList {
     ///
     /// # Errors
     /// The server's error text if it did not return the content.
-    pub(super) fn apply_reply(
-        &mut self,
-        key: &Arc<str>,
-        reply: &RedisReply,
-        now: i64,
-        report: bool,
-    ) -> Result<(), String> {
+    pub(super) fn apply_reply(&mut self, key: &Arc<str>, reply: &Value, now: i64, report: bool) -> Result<(), String> {
         let is_new = !self.is_known(key);
         let Some(list) = self.hashes.list_mut(key) else {
             return Ok(());
@@ -192,15 +187,15 @@ mod tests {
         (list.add_subscriber(query, sender, ready), receiver, result)
     }
 
-    fn hash(ports: &[u16]) -> RedisReply {
+    fn hash(ports: &[u16]) -> Value {
         let entry = |port: &u16| {
             let url = format!("dubbo://10.0.0.1:{port}/a.B");
             [
-                RedisReply::Text(url.into_bytes().into()),
-                RedisReply::Text((port * 100).to_string().into_bytes().into()),
+                Value::BulkString(url.into_bytes()),
+                Value::BulkString((port * 100).to_string().into_bytes()),
             ]
         };
-        RedisReply::Array(ports.iter().flat_map(entry).collect())
+        Value::Array(ports.iter().flat_map(entry).collect())
     }
 
     fn read(list: &mut RedisWatchList, key: &str, ports: &[u16]) {

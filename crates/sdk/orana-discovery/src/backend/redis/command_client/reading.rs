@@ -3,16 +3,24 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use orana_wire::redis::{RedisCommand, RedisReply, escape_pattern, parse_category_key};
+use orana_wire::redis::parse_category_key;
+use redis::{Value, cmd};
 use tokio::time::Instant;
 
 use super::{MAX_BATCH_COMMANDS, RedisCommandClient};
 use crate::backend::redis::failure::RedisConnectionError;
+use crate::backend::redis::key_scan::KeyScan;
 use crate::backend::redis::watch_list::{MAX_KEYS, RedisWatchList};
 use crate::error::{RegistryError, RegistryErrorKind};
 
-/// Number of keys that the server examines in one step of `SCAN`.
-const SCAN_COUNT: &str = "1000";
+/// The reply to `HGETALL`.
+pub(super) struct HashReply {
+    pub(super) key: Arc<str>,
+    /// The server's time of the read.
+    pub(super) time: i64,
+    /// The error says that the hash is too large.
+    pub(super) fields: Result<Value, String>,
+}
 
 impl RedisCommandClient {
     /// Reads all keys of a watch list. Searches for them first if a watch needs all interfaces. With
@@ -47,14 +55,13 @@ impl RedisCommandClient {
         report: bool,
     ) -> Result<Vec<RegistryError>, RedisConnectionError> {
         let mut failures = Vec::new();
-        for batch in keys.chunks(MAX_BATCH_COMMANDS) {
-            let commands = batch.iter().map(|key| RedisCommand::new("HGETALL").with(&**key));
-            let (now, replies) = self.execute_with_time(commands.collect()).await?;
-            for (key, reply) in batch.iter().zip(replies) {
-                if let Err(text) = list.apply_reply(key, &reply, now, report) {
-                    let error = self.settings.command_error("cannot read", key, &text);
-                    if !list.is_known(key) {
-                        list.key_refused(key, &error);
+        let mut batches: Vec<_> = keys.rchunks(MAX_BATCH_COMMANDS).collect();
+        while !batches.is_empty() {
+            for HashReply { key, time, fields } in self.read_last_batch(&mut batches).await? {
+                if let Err(text) = fields.and_then(|fields| list.apply_reply(&key, &fields, time, report)) {
+                    let error = self.settings.command_error("cannot read", &key, &text);
+                    if !list.is_known(&key) {
+                        list.key_refused(&key, &error);
                     }
                     failures.push(error);
                 }
@@ -63,40 +70,56 @@ impl RedisCommandClient {
         Ok(failures)
     }
 
+    /// Reads the last of `batches`. If its hashes together exceed the limit of a reply, it is replaced by a batch
+    /// for each key, so that one oversized hash does not hide the others.
+    pub(super) async fn read_last_batch(
+        &mut self,
+        batches: &mut Vec<&[Arc<str>]>,
+    ) -> Result<Vec<HashReply>, RedisConnectionError> {
+        let batch = batches.pop().unwrap_or_default();
+        let commands = batch.iter().map(|key| cmd("HGETALL").arg(&**key).take()).collect();
+        let reason = match self.execute_with_time(commands).await {
+            Ok((time, replies)) => {
+                let hashes = batch.iter().zip(replies).map(|(key, fields)| HashReply {
+                    key: Arc::clone(key),
+                    time,
+                    fields: Ok(fields),
+                });
+                return Ok(hashes.collect());
+            }
+            Err(RedisConnectionError(reason)) if self.connection.has_oversized_reply() => reason,
+            Err(error) => return Err(error),
+        };
+        self.connection.reopen().await?;
+        if let [key] = batch {
+            return Ok(vec![HashReply {
+                key: Arc::clone(key),
+                time: self.clock.time_at(Instant::now()),
+                fields: Err(reason.to_string()),
+            }]);
+        }
+        batches.extend(batch.rchunks(1));
+        Ok(Vec::new())
+    }
+
     /// Finds all keys of the registry.
     pub(in crate::backend::redis) async fn find_keys(
         &mut self,
     ) -> Result<Result<Vec<Arc<str>>, RegistryError>, RedisConnectionError> {
         let root = Arc::clone(&self.settings.root);
-        let pattern = format!("{}*", escape_pattern(&root));
         let deadline = Instant::now() + self.settings.request_timeout;
         let mut found = HashSet::new();
-        let mut cursor = b"0".to_vec();
+        let mut scan = KeyScan::start(&mut self.connection, &root).await?;
         loop {
-            let step = RedisCommand::new("SCAN").with(&cursor);
-            let step = step.with("MATCH").with(&pattern).with("COUNT").with(SCAN_COUNT);
-            let reply = self.execute(&[step]).await?.into_iter().next();
-            let keys = match reply {
-                Some(RedisReply::Array(parts)) => match <[RedisReply; 2]>::try_from(parts) {
-                    Ok([RedisReply::Text(next), RedisReply::Array(keys)]) => {
-                        cursor = next.to_vec();
-                        keys
-                    }
-                    _ => return Err(RedisConnectionError::new("invalid reply to `SCAN`")),
-                },
-                Some(RedisReply::Error(text)) => {
-                    return Ok(Err(self.settings.command_error(
-                        "cannot search for services",
-                        &root,
-                        &text,
-                    )));
+            let keys = match scan.next_page(&mut self.connection).await? {
+                Ok(keys) => keys,
+                Err(text) => {
+                    let error = self.settings.command_error("cannot search for services", &root, &text);
+                    return Ok(Err(error));
                 }
-                _ => return Err(RedisConnectionError::new("invalid reply to `SCAN`")),
             };
             for key in keys {
-                if let RedisReply::Text(key) = key
-                    && let Some((interface, category)) = parse_category_key(&root, &key)
-                {
+                if let Some((interface, category)) = parse_category_key(&root, &key) {
                     found.insert(self.settings.key(interface, category));
                 }
             }
@@ -105,7 +128,7 @@ impl RedisCommandClient {
                     format!("the registry has more than {MAX_KEYS} keys, the limit for a query of all interfaces");
                 return Ok(Err(self.error(RegistryErrorKind::Failed, what)));
             }
-            if cursor == b"0" {
+            if scan.is_done() {
                 return Ok(Ok(found.into_iter().collect()));
             }
             if Instant::now() > deadline {

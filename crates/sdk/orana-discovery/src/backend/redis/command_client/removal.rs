@@ -4,9 +4,11 @@
 use std::sync::Arc;
 
 use orana_core::{ServiceUrl, UrlPool};
-use orana_wire::redis::{RedisCommand, RedisReply, RegistryEntry};
+use orana_wire::redis::RegistryEntry;
+use redis::{Value, cmd};
 
-use super::{MAX_BATCH_COMMANDS, RedisCommandClient};
+use super::reading::HashReply;
+use super::{MAX_BATCH_COMMANDS, RedisCommandClient, read_fields, remove_fields};
 use crate::backend::redis::clock::millis;
 use crate::backend::redis::failure::RedisConnectionError;
 use crate::backend::redis::registrations::RedisRegistrations;
@@ -41,10 +43,10 @@ impl RedisCommandClient {
         let renewal = millis(self.settings.renewal_interval());
         // Shorter than the renewal interval, so that our own lock has expired at the next clean-up.
         let lock = format!("{CLEANER_LOCK_PREFIX}{}", self.settings.root);
-        let lock_command = RedisCommand::new("SET").with(&lock).with("1").with("NX").with("PX");
-        let lock_command = lock_command.with((renewal * 9 / 10).max(1).to_string());
+        let lifetime = (renewal * 9 / 10).max(1);
+        let lock_command = cmd("SET").arg(&lock).arg("1").arg("NX").arg("PX").arg(lifetime).take();
         let reply = self.execute(&[lock_command]).await?.into_iter().next();
-        if !matches!(reply, Some(RedisReply::Status(_))) {
+        if reply != Some(Value::Okay) {
             return Ok(0);
         }
         let keys = match self.find_keys().await? {
@@ -56,17 +58,15 @@ impl RedisCommandClient {
         };
         let pool = UrlPool::new();
         let mut removed = 0;
-        for batch in keys.chunks(MAX_BATCH_COMMANDS) {
-            let commands = batch
-                .iter()
-                .map(|key| RedisCommand::new("HGETALL").with(&**key))
-                .collect();
-            let (now, replies) = self.execute_with_time(commands).await?;
-            for (key, reply) in batch.iter().zip(replies) {
-                let doomed = expired_fields(&reply, now - renewal, &pool);
+        let mut batches: Vec<_> = keys.rchunks(MAX_BATCH_COMMANDS).collect();
+        while !batches.is_empty() {
+            for HashReply { key, time, fields } in self.read_last_batch(&mut batches).await? {
+                // The subscription reports an oversized hash.
+                let Ok(fields) = fields else { continue };
+                let doomed = expired_fields(&fields, time - renewal, &pool);
                 for fields in doomed.chunks(MAX_BATCH_COMMANDS) {
                     removed += self
-                        .remove_if(key, fields, |field, value, now| {
+                        .remove_if(&key, fields, |field, value, now| {
                             is_expired(field.as_bytes(), value, now - renewal, &pool)
                         })
                         .await?;
@@ -84,48 +84,38 @@ impl RedisCommandClient {
         fields: &[Arc<str>],
         doomed: impl Fn(&Arc<str>, &[u8], i64) -> bool,
     ) -> Result<usize, RedisConnectionError> {
-        let read = RedisCommand::new("HMGET").with(&**key);
-        let read = read.with_all(fields.iter().map(|field| field.as_bytes()));
-        let (now, replies) = self
-            .execute_with_time(vec![RedisCommand::new("WATCH").with(&**key), read])
-            .await?;
-        let Some(RedisReply::Array(values)) = replies.last() else {
-            self.execute(&[RedisCommand::new("UNWATCH")]).await?;
+        let read = vec![cmd("WATCH").arg(&**key).take(), read_fields(key, fields)];
+        let (now, replies) = self.execute_with_time(read).await?;
+        let Some(Value::Array(values)) = replies.last() else {
+            self.connection.unwatch(key.as_bytes()).await?;
             return Ok(0);
         };
         let doomed: Vec<_> = fields
             .iter()
             .zip(&values)
-            .filter(|(field, value)| matches!(value, RedisReply::Text(value) if doomed(field, value, now)))
+            .filter(|(field, value)| matches!(value, Value::BulkString(value) if doomed(field, value, now)))
             .map(|(field, _)| field.as_bytes())
             .collect();
         if doomed.is_empty() {
-            self.execute(&[RedisCommand::new("UNWATCH")]).await?;
+            self.connection.unwatch(key.as_bytes()).await?;
             return Ok(0);
         }
         let count = doomed.len();
-        let replies = self
-            .execute(&[
-                RedisCommand::new("MULTI"),
-                RedisCommand::new("HDEL").with(&**key).with_all(doomed),
-                RedisCommand::new("PUBLISH").with(&**key).with("unregister"),
-                RedisCommand::new("EXEC"),
-            ])
-            .await?;
-        Ok(match replies.last() {
-            Some(RedisReply::Array(_)) => count,
+        let removal = remove_fields(key.as_bytes(), doomed);
+        Ok(match self.connection.commit(key.as_bytes(), removal).await? {
+            Value::Array(_) => count,
             _ => 0,
         })
     }
 }
 
 /// The fields that had expired at `limit`.
-fn expired_fields(reply: &RedisReply, limit: i64, pool: &UrlPool) -> Vec<Arc<str>> {
-    let RedisReply::Array(fields) = reply else {
+fn expired_fields(reply: &Value, limit: i64, pool: &UrlPool) -> Vec<Arc<str>> {
+    let Value::Array(fields) = reply else {
         return Vec::new();
     };
     let pairs = fields.chunks_exact(2).filter_map(|pair| match pair {
-        [RedisReply::Text(field), RedisReply::Text(value)] => Some((field, value)),
+        [Value::BulkString(field), Value::BulkString(value)] => Some((field, value)),
         _ => None,
     });
     pairs
@@ -152,7 +142,7 @@ mod tests {
 
     #[test]
     fn only_dynamic_entries_that_expired_before_the_limit_are_removed() {
-        let text = |text: &str| RedisReply::Text(text.as_bytes().to_vec().into());
+        let text = |text: &str| Value::BulkString(text.into());
         let entries = [
             ("dubbo://h:1/i", "99"),
             ("dubbo://h:2/i", "100"),
@@ -160,9 +150,9 @@ mod tests {
             ("lock", "1"),
             ("dubbo://h:4/i", "soon"),
         ];
-        let reply = RedisReply::Array(entries.iter().flat_map(|(f, v)| [text(f), text(v)]).collect());
+        let reply = Value::Array(entries.iter().flat_map(|(f, v)| [text(f), text(v)]).collect());
         let gone: Vec<_> = expired_fields(&reply, 100, &UrlPool::new());
         assert_eq!(gone, [Arc::from("dubbo://h:1/i")]);
-        assert!(expired_fields(&RedisReply::Error("WRONGTYPE".into()), 100, &UrlPool::new()).is_empty());
+        assert!(expired_fields(&Value::Nil, 100, &UrlPool::new()).is_empty());
     }
 }

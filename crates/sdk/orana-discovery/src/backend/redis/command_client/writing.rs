@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use orana_core::ServiceUrl;
-use orana_wire::redis::{RedisCommand, RedisReply};
+use redis::{Cmd, Value, cmd};
 
-use super::{MAX_BATCH_COMMANDS, RedisCommandClient};
+use super::{MAX_BATCH_COMMANDS, RedisCommandClient, read_fields};
 use crate::backend::redis::clock::millis;
-use crate::backend::redis::failure::{RedisConnectionError, is_unusable_server};
+use crate::backend::redis::failure::{RedisConnectionError, error_text, is_unusable_server};
 use crate::backend::redis::registrations::{RedisRegistrations, RenewalAction, RenewalPlan};
 use crate::backend::redis::settings::RedisSettings;
 use crate::error::RegistryError;
@@ -62,18 +62,15 @@ impl RedisChange {
         })
     }
 
-    fn commands(&self, expiry: i64) -> [RedisCommand; 2] {
+    fn commands(&self, expiry: i64) -> [Cmd; 2] {
         let (key, field) = (&*self.key, &*self.field);
         let (change, message) = match self.kind {
-            RedisChangeKind::Register { .. } => (
-                RedisCommand::new("HSET").with(key).with(field).with(expiry.to_string()),
-                "register",
-            ),
-            RedisChangeKind::Unregister => (RedisCommand::new("HDEL").with(key).with(field), "unregister"),
+            RedisChangeKind::Register { .. } => (cmd("HSET").arg(key).arg(field).arg(expiry).take(), "register"),
+            RedisChangeKind::Unregister => (cmd("HDEL").arg(key).arg(field).take(), "unregister"),
         };
         // Publish the message even if the command changes nothing: an earlier attempt may have failed
         // between the two commands.
-        [change, RedisCommand::new("PUBLISH").with(key).with(message)]
+        [change, cmd("PUBLISH").arg(key).arg(message).take()]
     }
 
     fn error_context(&self) -> &'static str {
@@ -103,11 +100,8 @@ impl RedisCommandClient {
             let commands: Vec<_> = batch.iter().flat_map(|change| change.commands(expiry)).collect();
             let replies = self.execute(&commands).await?;
             for (change, replies) in batch.iter().zip(replies.chunks(2)) {
-                let rejected = replies.iter().find_map(|reply| match reply {
-                    RedisReply::Error(text) => Some(text),
-                    _ => None,
-                });
-                if let Some(text) = rejected.filter(|text| is_unusable_server(text)) {
+                let rejected = replies.iter().find_map(error_text);
+                if let Some(text) = rejected.as_ref().filter(|text| is_unusable_server(text)) {
                     return Err(RedisConnectionError::new(text.as_str()));
                 }
                 // In order, so that a URL that is registered and unregistered in one batch is not
@@ -115,7 +109,7 @@ impl RedisCommandClient {
                 match change.kind {
                     RedisChangeKind::Unregister => registrations.remove(&change.key, &change.field),
                     RedisChangeKind::Register { dynamic: true }
-                        if !matches!(replies.first(), Some(RedisReply::Error(_))) =>
+                        if !matches!(replies.first(), Some(Value::ServerError(_))) =>
                     {
                         registrations.record_expiry(&change.key, &change.field, expiry);
                     }
@@ -123,7 +117,7 @@ impl RedisCommandClient {
                 }
                 results.push(match rejected {
                     None => Ok(()),
-                    Some(text) => Err(self.settings.command_error(change.error_context(), &change.key, text)),
+                    Some(text) => Err(self.settings.command_error(change.error_context(), &change.key, &text)),
                 });
             }
         }
@@ -148,17 +142,16 @@ impl RedisCommandClient {
             let mut commands = Vec::with_capacity(batch.len());
             for (key, field) in batch {
                 registrations.record_expiry(key, field, expiry);
-                let text = expiry.to_string();
-                commands.push(RedisCommand::new("HSET").with(&**key).with(&**field).with(text));
+                commands.push(cmd("HSET").arg(&**key).arg(&**field).arg(expiry).take());
             }
             let replies = self.execute(&commands).await?;
             for ((key, _), reply) in batch.iter().zip(replies) {
-                match reply {
-                    RedisReply::Number(1) if !missing.contains(key) => missing.push(Arc::clone(key)),
-                    RedisReply::Error(text) if is_unusable_server(&text) => {
+                match error_text(&reply) {
+                    None if reply == Value::Int(1) && !missing.contains(key) => missing.push(Arc::clone(key)),
+                    Some(text) if is_unusable_server(&text) => {
                         return Err(RedisConnectionError::new(text));
                     }
-                    RedisReply::Error(text) => {
+                    Some(text) => {
                         tracing::warn!(registry = &*self.settings.address, key = &**key, text, "cannot renew");
                     }
                     _ => {}
@@ -167,7 +160,7 @@ impl RedisCommandClient {
         }
         let messages: Vec<_> = missing
             .iter()
-            .map(|key| RedisCommand::new("PUBLISH").with(&**key).with("register"))
+            .map(|key| cmd("PUBLISH").arg(&**key).arg("register").take())
             .collect();
         for batch in messages.chunks(MAX_BATCH_COMMANDS) {
             self.execute(batch).await?;
@@ -187,16 +180,12 @@ impl RedisCommandClient {
             self.ping().await?;
         }
         for batch in reads.chunks(MAX_BATCH_COMMANDS) {
-            let command = |(key, fields): &(&Arc<str>, &[Arc<str>])| {
-                RedisCommand::new("HMGET")
-                    .with(&***key)
-                    .with_all(fields.iter().map(|field| field.as_bytes()))
-            };
+            let command = |(key, fields): &(&Arc<str>, &[Arc<str>])| read_fields(key, fields);
             let (now, replies) = self.execute_with_time(batch.iter().map(command).collect()).await?;
             let next = now + millis(self.settings.renewal_interval());
             for ((key, fields), reply) in batch.iter().zip(replies) {
                 let values = match reply {
-                    RedisReply::Array(values) => values,
+                    Value::Array(values) => values,
                     other => {
                         // Another program uses this key for something else.
                         tracing::warn!(
@@ -213,8 +202,8 @@ impl RedisCommandClient {
                 };
                 for (field, value) in fields.iter().zip(values) {
                     let current = match &value {
-                        RedisReply::Text(value) => Some(&**value),
-                        RedisReply::Null => None,
+                        Value::BulkString(value) => Some(&**value),
+                        Value::Nil => None,
                         _ => Some(&b""[..]),
                     };
                     plan.add(key, field, registrations.renewal_action(key, field, current, now, next));

@@ -2,29 +2,26 @@
 //! changes at once.
 
 use std::collections::BTreeSet;
+use std::io::Write;
+use std::net::{TcpListener, TcpStream};
 
-use bytes::BytesMut;
 use orana_core::ServiceUrl;
-use orana_wire::redis::{RedisReply, ReplyDecoder};
 use parking_lot::Mutex;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
-use crate::backend::redis::connection::REPLY_LIMITS;
 
 /// The fields that the fake server stores, of all keys.
 type Fields = Arc<Mutex<BTreeSet<Vec<u8>>>>;
 
 /// A mirror task, a connection to its fake server, and the fields of the server.
 async fn mirror() -> (MirrorTask, RedisCommandClient, Fields) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let fields = Fields::default();
     let stored = Arc::clone(&fields);
-    tokio::spawn(async move {
-        let (stream, _) = listener.accept().await.unwrap();
-        serve(stream, stored).await;
+    std::thread::spawn(move || {
+        let (stream, _) = listener.accept().unwrap();
+        serve(stream, &stored);
     });
     let url = ServiceUrl::parse(&format!("redis://{address}?cluster=replicate")).unwrap();
     let settings = Arc::new(RedisSettings::from_url(&url).unwrap());
@@ -34,27 +31,19 @@ async fn mirror() -> (MirrorTask, RedisCommandClient, Fields) {
         registrations: RedisRegistrations::default(),
         pending: VecDeque::new(),
     };
-    let (commands, clock) = open_connection(&settings, &mirror.server).await.unwrap();
+    let (commands, clock) = RedisConnection::open(&settings, &mirror.server).await.unwrap();
     (mirror, RedisCommandClient::new(settings, commands, clock), fields)
 }
 
-async fn serve(mut stream: TcpStream, fields: Fields) {
+fn serve(mut stream: TcpStream, fields: &Fields) {
     // A command is encoded like a reply of several texts.
-    let (mut input, mut decoder) = (BytesMut::new(), ReplyDecoder::new(REPLY_LIMITS));
-    while stream.read_buf(&mut input).await.is_ok_and(|count| count > 0) {
-        while let Ok(Some(RedisReply::Array(command))) = decoder.next(&mut input) {
-            let words: Vec<_> = command.iter().map(text).collect();
-            let reply = reply(&words, &mut fields.lock());
-            stream.write_all(reply.as_bytes()).await.unwrap();
-        }
+    let mut parser = redis::Parser::new();
+    while let Ok(command) = parser.parse_value(&mut stream) {
+        let words: Vec<Vec<u8>> = redis::from_redis_value(command).unwrap();
+        let words: Vec<_> = words.iter().map(Vec::as_slice).collect();
+        let reply = reply(&words, &mut fields.lock());
+        stream.write_all(reply.as_bytes()).unwrap();
     }
-}
-
-fn text(reply: &RedisReply) -> &[u8] {
-    let RedisReply::Text(text) = reply else {
-        panic!("{reply:?}")
-    };
-    text
 }
 
 fn reply(words: &[&[u8]], fields: &mut BTreeSet<Vec<u8>>) -> String {
