@@ -1,5 +1,6 @@
 //! Procedural macros: `#[service]` for Dubbo services and `#[derive(Hessian)]` for values.
 //!
+//! Programs use them through the crate `orana`, whose documentation puts an introduction before the texts of this file.
 //! The generated code refers to the runtime crates by path; this crate does not depend on them.
 
 mod attribute_items;
@@ -10,15 +11,15 @@ mod service;
 use proc_macro::TokenStream;
 use quote::ToTokens;
 
-/// Turns a trait with methods `async fn name(&self, …) -> orana::Result<…>` into a Dubbo service.
+/// Settings of the trait, in the attribute:
 ///
-/// For a trait `Greeter` it generates `GreeterClient`, which implements the trait with remote calls, and
-/// `GreeterService`, which serves an implementation of the trait.
-///
-/// Settings of the trait: `interface = "org.example.Greeter"`, the Java interface (required); `group` and
-/// `version`; `crate = "path"`, the path of the crate `orana` (default `::orana`).
-/// With `protobuf`, all parameters and results are `prost` messages, and `say_hello` becomes `SayHello`;
-/// `descriptors = include_bytes!("…")` names an encoded `FileDescriptorSet` for gRPC reflection.
+/// | setting | meaning |
+/// |---|---|
+/// | `interface = "org.example.Greeter"` | the full name of the Java interface or of the gRPC service; required |
+/// | `group = "east"`, `version = "1.0.0"` | providers and consumers must have the same ones |
+/// | `protobuf` | all parameters and results are `prost` messages, and `say_hello` becomes `SayHello` |
+/// | `descriptors = include_bytes!("…")` | an encoded `FileDescriptorSet`, for gRPC's reflection and for JSON |
+/// | `crate = "path"` | the path of the crate `orana`, if it is renamed |
 ///
 /// The only parameter, the result, or both can be `impl Stream<Item = orana::Result<T>>`. Such streams are
 /// `Send + 'static`. Streams and protobuf messages need `tri://`.
@@ -45,38 +46,7 @@ pub fn service(arguments: TokenStream, item: TokenStream) -> TokenStream {
         .into()
 }
 
-/// Implements `ToHessian`, `FromHessian` and their supporting traits for a struct or an enum.
-///
-/// | declaration | Java |
-/// |---|---|
-/// | struct with `class` | an object. Fields are matched by name, unknown fields are skipped |
-/// | struct without `class` | a parent class. Its fields become fields of the struct that flattens it |
-/// | tuple struct with one field | the same as that field |
-/// | enum with `class` and variants without data | a Java enum |
-/// | enum without `class`, variants hold types with `class` | one of these classes, selected by name |
-///
-/// Attributes of a type:
-/// - `class = "org.example.Order"`: the Java class.
-/// - `declared = "org.example.Shape"`: for an enum of classes, the type that Java methods declare for it. The
-///   default is `java.lang.Object`.
-/// - `rename_all = "camelCase"`, also `PascalCase`, `snake_case`, `SCREAMING_SNAKE_CASE`, `lowercase`,
-///   `UPPERCASE`.
-/// - `write_only`: generates no decoder, for types that borrow their content.
-/// - `crate = "path"`: the path of the module `hessian`. The default is `::orana_wire::hessian`.
-///
-/// Attributes of a field:
-/// - `rename = "x"`.
-/// - `default`: uses the default value for null and for a missing field. An `Option` does not need it.
-/// - `skip`: the Java class does not have this field.
-/// - `flatten`: the field is a parent class.
-///
-/// Attributes of a variant:
-/// - `rename = "X"`.
-/// - `other`: matches every value that no other variant matches. In a Java enum it has no field or one
-///   `String`, in an enum of classes it has one field, for example a `Value`.
-///
-/// An exception is a struct that flattens `hessian::java::Exception`. The class name in a stream never causes
-/// a type to be instantiated: an unexpected class is an error or, in a `Value`, plain data.
+/// The same as [`HessianOfOrana`](macro@HessianOfOrana), for crates that use `orana_wire::hessian` directly.
 ///
 /// ```
 /// use orana_macros::Hessian;
@@ -119,7 +89,38 @@ pub fn hessian(input: TokenStream) -> TokenStream {
     derive_hessian::expand(input.into(), "::orana_wire::hessian").into()
 }
 
-/// The same as [`Hessian`](macro@Hessian) for users of the crate `orana`, which exports it under that name.
+/// What the declaration of a type means for Java:
+///
+/// | declaration | Java |
+/// |---|---|
+/// | struct with `class` | an object. Fields are matched by name, unknown fields are skipped |
+/// | struct without `class` | a parent class. Its fields become fields of the struct that flattens it |
+/// | tuple struct with one field | the same as that field |
+/// | enum with `class` and variants without data | a Java enum |
+/// | enum without `class`, variants hold types with `class` | one of these classes, selected by name |
+///
+/// Attributes of a type:
+/// - `class = "org.example.Order"`: the Java class.
+/// - `declared = "org.example.Shape"`: for an enum of classes, the type that Java methods declare for it. The
+///   default is `java.lang.Object`.
+/// - `rename_all = "camelCase"`, also `PascalCase`, `snake_case`, `SCREAMING_SNAKE_CASE`, `lowercase`,
+///   `UPPERCASE`.
+/// - `write_only`: generates no decoder, for types that borrow their content.
+/// - `crate = "path"`: the path of the module with the traits, if the crate `orana` is renamed: `NAME::macros::hessian`.
+///
+/// Attributes of a field:
+/// - `rename = "x"`.
+/// - `default`: uses the default value for null and for a missing field. An `Option` does not need it.
+/// - `skip`: the Java class does not have this field.
+/// - `flatten`: the field is a parent class.
+///
+/// Attributes of a variant:
+/// - `rename = "X"`.
+/// - `other`: matches every value that no other variant matches. In a Java enum it has no field or one
+///   `String`, in an enum of classes it has one field, for example a `Value`.
+///
+/// An exception is a struct that flattens `hessian::java::Exception`. The class name in a stream never causes
+/// a type to be instantiated: an unexpected class is an error or, in a `Value`, plain data.
 #[proc_macro_derive(HessianOfOrana, attributes(hessian))]
 pub fn hessian_of_orana(input: TokenStream) -> TokenStream {
     derive_hessian::expand(input.into(), "::orana::macros::hessian").into()

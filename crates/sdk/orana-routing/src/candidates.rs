@@ -10,7 +10,7 @@ use crate::clock::EpochMillis;
 use crate::endpoint::Endpoint;
 use crate::endpoint_list::EndpointList;
 
-/// A subset of an [`EndpointList`]. It can only shrink.
+/// The providers that a call may still go to. Routers remove some, and the load balancer selects one of the rest.
 #[derive(Clone, Debug)]
 pub struct Candidates<'l> {
     list: &'l EndpointList,
@@ -39,6 +39,7 @@ pub(crate) struct WeightedSubset {
 
 impl<'l> Candidates<'l> {
     /// All endpoints of a list.
+    #[doc(hidden)]
     pub fn all(list: &'l EndpointList) -> Candidates<'l> {
         Candidates {
             list,

@@ -100,7 +100,32 @@ pub use consumer::Consumer;
 pub use export::Export;
 pub use futures_util::Stream;
 pub use orana_core::{RpcError as Error, RpcErrorCode as ErrorCode};
+/// Makes a struct or an enum a Java bean, enum or exception, so that calls can send and receive it.
+///
+/// ```
+/// #[derive(orana::Hessian)]
+/// #[hessian(class = "org.example.Order", rename_all = "camelCase")]
+/// struct Order {
+///     item_name: String,
+///     status: Status,
+///     note: Option<String>,
+/// }
+///
+/// #[derive(orana::Hessian)]
+/// #[hessian(class = "org.example.Status", rename_all = "SCREAMING_SNAKE_CASE")]
+/// enum Status {
+///     Open,
+///     InDelivery,
+/// }
+/// ```
+///
 pub use orana_macros::HessianOfOrana as Hessian;
+/// Turns a trait with methods `async fn name(&self, …) -> orana::Result<…>` into a Dubbo service.
+///
+/// For a trait `Archive` it adds two types. `ArchiveClient` implements the trait with remote calls, and
+/// [`Consumer::refer`] creates it. `ArchiveService::new` wraps an implementation of the trait for
+/// [`ProviderBuilder::export`](provider::ProviderBuilder::export).
+///
 /// ```
 /// #[orana::service(interface = "org.example.Archive", version = "1.0.0")]
 /// trait Archive {
@@ -111,6 +136,7 @@ pub use orana_macros::HessianOfOrana as Hessian;
 ///     async fn note(&self, line: String) -> orana::Result<()>;
 /// }
 /// ```
+///
 pub use orana_macros::service;
 pub use orana_rpc::Context;
 pub use orana_wire::hessian::Value;

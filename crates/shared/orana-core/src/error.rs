@@ -9,7 +9,7 @@ use bytes::Bytes;
 use crate::grpc_status::GrpcStatus;
 use crate::invocation::Invocation;
 
-/// The codes of `org.apache.dubbo.rpc.RpcException`.
+/// The kind of a failed call. The numbers are the codes of Java's `RpcException`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum RpcErrorCode {
@@ -20,7 +20,7 @@ pub enum RpcErrorCode {
     Network,
     /// 2: there was no response in time.
     Timeout,
-    /// 3: the service threw an exception, see [`RpcError::exception`].
+    /// 3: the service threw an exception, which the method `exception` of the error returns.
     Business,
     /// 4: the registry lists no provider, or none whose registration can be read.
     Forbidden,
@@ -44,21 +44,24 @@ pub enum RpcErrorCode {
     Authorization,
 }
 
-/// An exception thrown by a service, as a Java program would catch it.
+/// The class and the message of an exception that a service has thrown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exception {
     /// The Java class.
     pub class: Arc<str>,
     /// `getMessage()`.
     pub message: Option<Arc<str>>,
-    /// The serialized exception object, a separate stream. `None` if there is only a class and a message.
+    /// The whole exception in Hessian 2, with its fields. `None` if there is only a class and a message.
     pub object: Option<Bytes>,
 }
 
-/// The error of a failed call, reference or export.
+/// Why a call has failed.
 ///
-/// The type is one pointer wide to keep results small. `{}` prints one line without the sources, which are
-/// available from [`Error::source`].
+/// A caller first asks for the [`exception`](Self::exception) that the service has thrown, and else decides by the
+/// [`code`](Self::code). A service fails with [`java_exception`](Self::java_exception), or with
+/// [`from_status`](Self::from_status) if its callers speak gRPC.
+///
+/// `{}` prints one line with the method, the provider and the cause. `{:?}` adds the underlying errors.
 #[derive(Clone)]
 pub struct RpcError(Box<RpcErrorDetails>);
 
@@ -163,7 +166,8 @@ impl RpcError {
         error
     }
 
-    /// Creates an exception of the Java class `class`, see [`RpcError::from_exception`].
+    /// Creates the error that a Java caller catches as an exception of `class`, such as
+    /// `java.lang.IllegalArgumentException`.
     pub fn java_exception(class: impl Into<Arc<str>>, message: impl Into<Arc<str>>) -> RpcError {
         RpcError::from_exception(Exception {
             class: class.into(),
@@ -187,6 +191,7 @@ impl RpcError {
     }
 
     /// Sets the subject and replaces an existing one.
+    #[doc(hidden)]
     pub fn replace_subject(mut self, subject: impl fmt::Display) -> RpcError {
         self.0.subject = Some(subject.to_string().into());
         self
@@ -199,6 +204,7 @@ impl RpcError {
     }
 
     /// Appends `; more` to the message.
+    #[doc(hidden)]
     pub fn append_message(mut self, more: impl fmt::Display) -> RpcError {
         self.0.message = format!("{}; {more}", self.0.message).into();
         self
@@ -210,7 +216,7 @@ impl RpcError {
         self
     }
 
-    /// The error code.
+    /// The kind of the failure.
     pub fn code(&self) -> RpcErrorCode {
         self.0.code
     }
@@ -235,7 +241,7 @@ impl RpcError {
         self.0.exception.as_ref()
     }
 
-    /// The gRPC status: the given one ([`RpcError::from_status`]), or else the one that belongs to the code.
+    /// The gRPC status: the given one ([`from_status`](Self::from_status)), or else the one that belongs to the code.
     pub fn status(&self) -> GrpcStatus {
         self.0.status.unwrap_or_else(|| GrpcStatus::of_error_code(self.0.code))
     }

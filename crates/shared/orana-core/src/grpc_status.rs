@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::error::RpcErrorCode;
 
-/// A status code of gRPC.
+/// A status code of gRPC, 0 to 16. The common ones are constants; write `GrpcStatus(6)` for another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct GrpcStatus(pub u8);
 

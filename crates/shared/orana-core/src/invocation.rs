@@ -16,7 +16,7 @@ use crate::error::RpcError;
 use crate::key::ServiceKey;
 use crate::message_stream::{MessageStream, RequestMessages, ValueEncoding};
 
-/// A method of a service. Callers create it once and use it for many calls.
+/// A method of a service. It prints as `group/interface:version.name`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ServiceMethod {
     /// The service. In a consumer, group and version can be patterns (`*`, `a,b`).
@@ -43,7 +43,7 @@ pub enum MethodKind {
     BidirectionalStream,
 }
 
-/// Encoded arguments, with functions that read an argument as text.
+/// The arguments of a call. They are encoded once, before filters and retries. [`text`](Self::text) reads one.
 #[derive(Clone)]
 pub struct EncodedArguments {
     bytes: Bytes,
@@ -57,7 +57,7 @@ pub struct EncodedArguments {
 /// The texts of several values. `None` stands for a value whose text is too long.
 pub type ArgumentTexts<'a> = Vec<Option<Cow<'a, str>>>;
 
-/// One call.
+/// One call: its method, arguments, attachments and options.
 ///
 /// An invocation does not change during the call. A filter that adds an attachment modifies a clone, which
 /// shares method and arguments with the original.
@@ -163,6 +163,7 @@ impl EncodedArguments {
     /// Sets the function that returns the texts of the items of the list at an index, or `None` if there is
     /// no list.
     #[must_use]
+    #[doc(hidden)]
     pub fn with_list_items(self, items: fn(&[u8], usize) -> Option<ArgumentTexts<'_>>) -> EncodedArguments {
         EncodedArguments {
             list_items: items,

@@ -11,7 +11,8 @@ use bytes::Bytes;
 use crate::attachments::Attachments;
 use crate::message_stream::{MessageStream, ResponseMessages, StreamAttachments, ValueEncoding};
 
-/// The encoded result of a call.
+/// The result of a successful call, still encoded. A filter reads its value with `decode_reply`, and makes a result
+/// of its own with `encode_reply`.
 #[derive(Clone)]
 pub struct RpcReply {
     shape: ReplyLayout,
@@ -44,6 +45,7 @@ pub enum ReplyLayout {
 
 impl RpcReply {
     /// The answer of that shape in `bytes`.
+    #[doc(hidden)]
     pub fn new(shape: ReplyLayout, bytes: Bytes) -> RpcReply {
         RpcReply {
             shape,
@@ -84,6 +86,7 @@ impl RpcReply {
     }
 
     /// Says how what is attached is found: `read_attachments` understands the bytes.
+    #[doc(hidden)]
     pub fn with_attachment_reader(mut self, attached: fn(&RpcReply) -> Attachments) -> RpcReply {
         self.read_attachments = attached;
         self
@@ -102,6 +105,7 @@ impl RpcReply {
     }
 
     /// The attachments that are not in the bytes.
+    #[doc(hidden)]
     pub fn separate_attachments(&self) -> &Attachments {
         &self.separate_attachments
     }
@@ -122,8 +126,7 @@ impl RpcReply {
         self.messages.as_ref().and_then(ResponseMessages::take)
     }
 
-    /// The attachments, including those of the protocol. Those in the bytes are missing without an attachment
-    /// reader, see [`RpcReply::with_attachment_reader`].
+    /// The attachments of the response, including those of the protocol.
     pub fn attachments(&self) -> Attachments {
         if let Some(collected) = &self.stream_attachments {
             return collected.added_to(self.separate_attachments.clone());
@@ -152,11 +155,12 @@ impl RpcReply {
     }
 
     /// The content of the bytes.
+    #[doc(hidden)]
     pub fn layout(&self) -> ReplyLayout {
         self.shape
     }
 
-    /// The value and what is attached to it, as [`RpcReply::layout`] says.
+    /// The encoded value. Over `dubbo://`, the encoded attachments may follow it.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }

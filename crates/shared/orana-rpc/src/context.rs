@@ -23,7 +23,10 @@ tokio::task_local! {
     static CURRENT: Context;
 }
 
-/// The context of a running call. Cloning is cheap.
+/// The call that a provider serves: its caller, its deadline, and the attachments of its request and response. It is
+/// the provider's side of Java's `RpcContext`.
+///
+/// A method of a service or a filter gets it from [`Context::current`]. Cloning is cheap.
 #[derive(Clone, Debug)]
 pub struct Context(Arc<ContextInner>);
 
@@ -44,6 +47,7 @@ struct ContextInner {
 
 impl Context {
     /// Creates the context of a call from `caller`.
+    #[doc(hidden)]
     pub fn new(invocation: Invocation, caller: Option<SocketAddr>) -> Context {
         Context::build(invocation, caller, None, None)
     }
@@ -89,7 +93,8 @@ impl Context {
         CURRENT.try_with(Context::clone).ok()
     }
 
-    /// Runs `future` with this context.
+    /// Runs `future` with this context. Wrap a spawned task in it, so that its calls inherit the deadline and the
+    /// attachments of the served call.
     pub async fn scope<F: Future>(self, future: F) -> F::Output {
         CURRENT.scope(self, future).await
     }
@@ -141,11 +146,13 @@ impl Context {
     }
 
     /// The connection of the call. `None` if it did not arrive over `dubbo://`.
+    #[doc(hidden)]
     pub fn connection(&self) -> Option<&CallerConnection> {
         self.0.via.as_ref().map(|(connection, _)| connection)
     }
 
     /// What the [supervisor](crate::supervision) of the connection has returned for this call.
+    #[doc(hidden)]
     pub fn permit<T: 'static>(&self) -> Option<&T> {
         self.0.permit.as_deref()?.downcast_ref()
     }
@@ -154,6 +161,7 @@ impl Context {
     ///
     /// The service URL declares callback arguments: `subscribe.1.callback=true` makes the second argument of
     /// `subscribe` a callback, `unsubscribe.1.callback=false` ends its use. The argument itself is null.
+    #[doc(hidden)]
     pub fn callback_id(&self, argument: usize) -> Option<i32> {
         let attachments = &self.0.invocation.attachments;
         attachments.get(&format!("{CALLBACK_ARGUMENT}{argument}"))?.parse().ok()
@@ -164,6 +172,7 @@ impl Context {
     /// The same argument in a later call gives the same callback while it is in use. Fails with
     /// [`LimitExceeded`](RpcErrorCode::LimitExceeded) if the connection already has the number of callbacks
     /// allowed by the URL parameter `callbacks`.
+    #[doc(hidden)]
     pub fn callback(&self, argument: usize) -> Result<Option<Callback>, RpcError> {
         let Some(((connection, export), id)) = self.0.via.as_ref().zip(self.callback_id(argument)) else {
             return Ok(None);
@@ -200,7 +209,7 @@ impl Context {
         self.0.invocation.options.deadline
     }
 
-    /// Sets an attachment of the response.
+    /// Sets an attachment of the response, which a Java caller reads from its response context.
     pub fn set_response_attachment(&self, name: impl Into<Arc<str>>, text: impl Into<Arc<str>>) {
         self.0.response_attachments.lock().set(name, text);
     }
@@ -221,6 +230,7 @@ impl Context {
     }
 
     /// Removes and returns the attachments of the response.
+    #[doc(hidden)]
     pub fn take_response_attachments(&self) -> Attachments {
         std::mem::take(&mut self.0.response_attachments.lock())
     }

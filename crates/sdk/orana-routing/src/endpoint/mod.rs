@@ -27,7 +27,7 @@ const DEFAULT_WEIGHT: u32 = 100;
 /// Warm-up time of a provider that does not set one, in milliseconds.
 const DEFAULT_WARM_UP: u64 = 600_000;
 
-/// A provider that can be called.
+/// A provider as a consumer sees it: its address, its parameters, its weight, and the state of its connection.
 pub struct Endpoint {
     url: ServiceUrl,
     original: ServiceUrl,
@@ -49,12 +49,14 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// Creates an endpoint with fresh statistics. `url` is the merged URL.
+    #[doc(hidden)]
     pub fn new(url: ServiceUrl, invoker: Arc<dyn Invoker>) -> Endpoint {
         Endpoint::with_statistics(url.clone(), url, invoker, Arc::default())
     }
 
     /// Creates an endpoint with existing statistics. `original` is the URL that the provider registered,
     /// `url` the merged URL.
+    #[doc(hidden)]
     pub fn with_statistics(
         original: ServiceUrl,
         url: ServiceUrl,
@@ -100,7 +102,7 @@ impl Endpoint {
         &self.original
     }
 
-    /// The merged URL.
+    /// The URL of the provider, with the settings of the consumer and the overrides of operators applied.
     pub fn url(&self) -> &ServiceUrl {
         &self.url
     }
@@ -138,6 +140,7 @@ impl Endpoint {
     }
 
     /// The statistics of calls to the provider.
+    #[doc(hidden)]
     pub fn statistics(&self) -> &Arc<EndpointStatistics> {
         &self.statistics
     }

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::candidates::Candidates;
 
-/// Collects the stages of one call.
+/// Where a router records what it has removed, so that an explanation can show it. Only explanations keep the records.
 #[derive(Debug, Default)]
 pub struct RouteReport {
     stages: Option<Vec<ExplainStage>>,

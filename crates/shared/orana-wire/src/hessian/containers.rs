@@ -122,6 +122,7 @@ impl<'a> Decoder<'a> {
 
     /// The number of the next container, or of the container that the next reference points to. It
     /// identifies the container within the stream.
+    #[doc(hidden)]
     pub fn peek_container_number(&mut self) -> Result<usize, DecodeError> {
         let here = self.mark();
         let number = match self.peek()? {

@@ -21,7 +21,7 @@ use super::encode::Encoder;
 use super::error::{DecodeError, EncodeError};
 use super::value::Value;
 
-/// A type that can be written as Hessian.
+/// A type that can be sent to Java. Structs and enums get it from `#[derive(Hessian)]`.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be written as Hessian",
     note = "derive `Hessian` for your own type and name its Java class: `#[hessian(class = \"org.example.Order\")]`",
@@ -41,7 +41,7 @@ pub trait ToHessian {
     }
 }
 
-/// A type that can be read from Hessian.
+/// A type that can be received from Java. Structs and enums get it from `#[derive(Hessian)]`.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be read from Hessian",
     note = "derive `Hessian` for your own type and name its Java class: `#[hessian(class = \"org.example.Order\")]`",

@@ -34,7 +34,7 @@ pub struct DecoderMark {
     depth: usize,
 }
 
-/// Decodes values from a slice. One decoder reads one stream, since all values share the tables.
+/// Reads Hessian values, in an implementation of [`FromHessian`](super::FromHessian). Each method reads the next value.
 #[derive(Debug)]
 pub struct Decoder<'a> {
     input: &'a [u8],
@@ -64,6 +64,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Creates a decoder with other limits.
+    #[doc(hidden)]
     pub fn with_limits(input: &'a [u8], limits: DecodeLimits) -> Self {
         Decoder {
             input,
@@ -91,6 +92,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// The current position, for [`rewind`](Self::rewind).
+    #[doc(hidden)]
     pub fn mark(&self) -> DecoderMark {
         DecoderMark {
             at: self.at,
@@ -101,11 +103,13 @@ impl<'a> Decoder<'a> {
 
     /// The number of the container that is being read, or of the last one. It identifies the container
     /// within the stream.
+    #[doc(hidden)]
     pub fn current_container(&self) -> usize {
         self.current_container
     }
 
     /// Returns to a mark of this decoder in the same container. This also works after an error.
+    #[doc(hidden)]
     pub fn rewind(&mut self, mark: DecoderMark) -> Result<(), DecodeError> {
         self.charge_replay(mark.at.byte)?;
         self.at = mark.at;

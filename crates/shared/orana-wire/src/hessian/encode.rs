@@ -19,7 +19,7 @@ use super::value::{Class, Value};
 /// Maximum size of a binary chunk.
 const MAX_CHUNK_BYTES: usize = 0xffff;
 
-/// Appends values to a buffer. One encoder writes one stream, since all values share the tables.
+/// Writes Hessian values, in an implementation of [`ToHessian`](super::ToHessian).
 #[derive(Debug)]
 pub struct Encoder<'b> {
     out: &'b mut BytesMut,
@@ -228,6 +228,7 @@ impl<'b> Encoder<'b> {
     /// Starts an object of a class that is known at compile time. As with
     /// [`start_object`](Self::start_object), the values of the fields must follow.
     #[inline]
+    #[doc(hidden)]
     pub fn start_declared_object(&mut self, layout: &'static ClassLayout) -> Result<(), EncodeError> {
         let origin = ClassOrigin::of(layout);
         if let Some(number) = self.classes.find(origin) {
@@ -295,10 +296,8 @@ impl<'b> Encoder<'b> {
     // --------------------------------------------------------------------------------------------
 
     /// Appends a value of any kind. A node that this encoder has already written becomes a reference.
-    ///
-    /// The function uses an explicit stack instead of recursion, because a graph can be nested very
-    /// deeply.
     pub fn value(&mut self, value: &Value) -> Result<(), EncodeError> {
+        // An explicit stack instead of recursion, because a graph can be nested very deeply.
         let mut open: SmallVec<[(ValueNode, usize); 8]> = SmallVec::new();
         open.extend(self.start_value(value)?.map(|node| (node, 0)));
         while let Some((node, next)) = open.last_mut() {

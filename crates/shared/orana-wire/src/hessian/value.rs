@@ -11,7 +11,10 @@ use std::sync::Arc;
 
 use super::node::{BackReference, NodeContent, ValueNode};
 
-/// A value of any type. Strings and byte arrays are shared, so cloning is cheap.
+/// Any Java value: the Rust type of `Object`, and of the arguments and results of calls without a trait.
+///
+/// Make one with `into()`, [`list`](Self::list), [`map`](Self::map) or [`object`](Self::object). Read one with
+/// [`get`](Self::get) and the methods `as_…`. Cloning is cheap.
 #[derive(Debug, Clone, Default)]
 pub enum Value {
     /// Java's `null`.

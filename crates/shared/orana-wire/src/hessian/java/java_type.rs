@@ -14,7 +14,8 @@ use super::{
 };
 use crate::hessian::Value;
 
-/// A Rust type with a Java type.
+/// The Java type that an interface declares for this Rust type. A provider selects a method by the declared types of
+/// its parameters. Structs and enums get it from `#[derive(Hessian)]`.
 pub trait JavaType {
     /// The declared type in Java's notation: `int`, `java.lang.String`, `org.example.Order`, `long[]`.
     fn java_type() -> Cow<'static, str>;

@@ -1,7 +1,7 @@
-//! Java types that are objects on the wire and have a dedicated Rust type.
+//! The types of Java that Rust lacks: arrays, decimals, dates, times and exceptions.
 //!
-//! Each type reads every format that Java encoders produce, and writes the format that all Dubbo
-//! versions since 2.6 can read.
+//! They carry values and do no arithmetic. Each type reads every format that Java encoders produce, and writes the
+//! format that all Dubbo versions since 2.6 can read.
 
 mod array;
 mod java_type;
@@ -12,7 +12,7 @@ mod time;
 
 pub use array::JavaArray;
 pub use java_type::JavaType;
-pub use number::{BigDecimal, BigInteger, Uuid};
+pub use number::{BigDecimal, BigInteger, ParseNumberError, Uuid};
 pub use object::{Date, EnumConstant, JavaClass, Timestamp};
 pub use throwable::{Exception, StackFrame, Throwable};
 pub use time::{

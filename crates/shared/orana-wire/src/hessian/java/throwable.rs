@@ -35,9 +35,8 @@ pub struct Throwable {
 /// parent.
 ///
 /// ```
-/// use orana_macros::Hessian;
-/// use orana_wire::hessian::java::{Exception, Throwable};
-///
+/// # use orana_macros::Hessian;
+/// # use orana_wire::hessian::java::{Exception, Throwable};
 /// #[derive(Debug, PartialEq, Hessian)]
 /// #[hessian(class = "org.example.Refused")]
 /// struct Refused {
