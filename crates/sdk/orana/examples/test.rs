@@ -1,6 +1,12 @@
 //! Tests code that calls a Dubbo service, without a registry and without that service.
 //!
 //! Run the tests with `cargo test --example test`. `cargo run --example test` shows the same steps.
+//! In a project of your own, this file is `src/main.rs`, with these dependencies:
+//!
+//! ```toml
+//! orana = { path = "…/crates/sdk/orana" }
+//! tokio = { version = "1", features = ["full"] }
+//! ```
 #![allow(clippy::print_stdout, reason = "examples print their output")]
 
 use std::time::Duration;

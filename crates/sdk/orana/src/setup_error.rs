@@ -104,6 +104,13 @@ impl From<ConfigError> for SetupError {
     }
 }
 
+/// `?` converts only once, and the `main` that reads the configuration mostly returns [`Result`](crate::Result).
+impl From<ConfigError> for RpcError {
+    fn from(error: ConfigError) -> RpcError {
+        SetupError::from(error).into()
+    }
+}
+
 impl fmt::Display for SetupError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.details.subject(), self.details.address()) {

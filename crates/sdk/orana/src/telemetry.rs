@@ -106,8 +106,3 @@ impl Application {
         self
     }
 }
-
-/// Compiles the code of the manual's page.
-#[cfg(all(doctest, feature = "opentelemetry", feature = "axum"))]
-#[doc = include_str!("../../../../docs/sdk/observability.md")]
-struct ManualPage;

@@ -5,4 +5,5 @@ mod extensions;
 mod fragments;
 mod java;
 mod pages;
+mod settings;
 mod types;

@@ -129,26 +129,3 @@ fn the_files_of_a_directory_are_read_strongest_first() {
     assert!(error.ends_with("dubbo.properties`: it is not UTF-8"), "{error}");
     assert!(Layers::new().read_file(&directory.path().join("none.toml")).is_err());
 }
-
-#[test]
-fn the_examples_in_the_documentation_are_equivalent() {
-    let page = include_str!("../../../../../../docs/sdk/settings.md");
-    let block = |form: &str| page.split("```").find_map(|block| block.strip_prefix(form)).unwrap();
-    let said = |name: &str, form: &str| {
-        let configuration = Configuration::load(Layers::new().file(name, block(form)).unwrap()).unwrap();
-        assert!(configuration.warnings().is_empty());
-        let settings = reference(&configuration);
-        let own: Vec<_> = settings
-            .parameters()
-            .map(|(key, value)| format!("{key}={value}"))
-            .collect();
-        (configuration.registries(&[]).unwrap()[0].url.full_text(), own)
-    };
-    let expected = (
-        "zookeeper://127.0.0.1:2181".to_owned(),
-        vec!["sayHello.retries=0".to_owned(), "timeout=500".to_owned()],
-    );
-    assert_eq!(said("orana.toml", "toml"), expected);
-    assert_eq!(said("dubbo.yaml", "yaml"), expected);
-    assert_eq!(said("dubbo.properties", "properties"), expected);
-}
