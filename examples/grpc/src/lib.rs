@@ -15,6 +15,9 @@ pub mod generated {
     tonic::include_proto!("org.example");
 }
 
+#[cfg(test)]
+mod instance_tests;
+
 const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/echo.binpb"));
 
 /// An ordinary implementation for tonic.

@@ -12,6 +12,7 @@ mod provider_rules;
 mod provider_settings;
 mod register_modes;
 mod testing;
+mod tower_layers;
 mod traces;
 mod triple;
 
