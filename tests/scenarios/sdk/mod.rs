@@ -10,6 +10,7 @@ mod governance_java;
 mod governance_live;
 mod governance_provider;
 mod hessian_java;
+mod http_instances;
 mod impostors;
 mod matrix;
 mod nacos_peers;

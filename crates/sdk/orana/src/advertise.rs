@@ -47,8 +47,8 @@ pub(crate) struct RegistryRoute {
 }
 
 /// The error if no address can be advertised.
-pub(crate) const NO_ADDRESS: &str = "no address found that other machines can reach: pass a reachable address to `listen` (`0.0.0.0:20880` for all \
-                               addresses of this machine) or `advertise`, or set DUBBO_IP_TO_REGISTRY";
+pub(crate) const NO_ADDRESS: &str = "no address found that other machines can reach: listen on a reachable address (`0.0.0.0` for all \
+                               addresses of this machine), pass one to `advertise`, or set DUBBO_IP_TO_REGISTRY";
 
 /// The host and the port under which a server that listens at `listening` registers in `registries`.
 ///
@@ -73,7 +73,7 @@ pub(crate) async fn advertised_address(
         routes: routes.into_iter().flatten().collect(),
         shared: registries.iter().any(is_shared),
     };
-    let no_address = || SetupError::invalid(NO_ADDRESS).with_subject(format!("a provider at {listening}"));
+    let no_address = || SetupError::invalid(NO_ADDRESS).with_subject(format!("a server at {listening}"));
     let host = choose_host(&sources).ok_or_else(no_address)?;
     Ok((host, in_code.port.or(variables.port).unwrap_or(listening.port())))
 }

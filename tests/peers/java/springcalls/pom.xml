@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A provider and a consumer of Spring Cloud, with the discovery clients of Eureka and Nacos. -->
+<!-- A provider and a consumer of Spring Cloud, with the discovery clients of Eureka, Nacos and ZooKeeper. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>org.orana.interop</groupId>
@@ -43,6 +43,10 @@
     <dependency>
       <groupId>org.springframework.cloud</groupId>
       <artifactId>spring-cloud-starter-netflix-eureka-client</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.cloud</groupId>
+      <artifactId>spring-cloud-starter-zookeeper-discovery</artifactId>
     </dependency>
     <dependency>
       <groupId>com.alibaba.cloud</groupId>

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use orana_tests::manual_page::ManualPage;
 use orana_tests::{paths, tier};
 
-use super::examples::{JAVA_SERVICE, RUST_SERVICE, SELF_CONTAINED};
+use super::examples::{AXUM, JAVA_SERVICE, RUST_SERVICE, SELF_CONTAINED};
 
 const EXAMPLES: &str = "crates/sdk/orana/examples";
 
@@ -78,7 +78,7 @@ fn each_block_of_code_is_a_doc_test_or_a_quotation() -> Result<()> {
 
 #[tier(basic)]
 fn a_page_shows_its_example_whole() -> Result<()> {
-    for example in SELF_CONTAINED.into_iter().chain([RUST_SERVICE, JAVA_SERVICE]) {
+    for example in SELF_CONTAINED.into_iter().chain([RUST_SERVICE, JAVA_SERVICE, AXUM]) {
         let source = read(format!("{EXAMPLES}/{}.rs", example.name))?;
         let (_head, program) = source.split_once("\n\n").context("an example without a head")?;
         let shown = ManualPage::read(example.page)?.blocks("rust").concat();

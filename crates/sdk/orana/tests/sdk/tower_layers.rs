@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use orana::instance::ServiceInstance;
 use orana::tower::{FilterCall, NamedCall, NextService, to_error};
-use orana::{Application, Client, Context, Error, ErrorCode, Export, Provider, Value};
+use orana::{Application, Client, Context, Error, ErrorCode, Export, Protocol, Provider, Value};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tower::balance::p2c::Balance;
@@ -88,12 +88,17 @@ fn application(name: &str) -> Application {
 
 impl Shop {
     async fn start(app: &Application, change: impl FnOnce(Export) -> Export) -> Shop {
+        Shop::start_with(Protocol::Dubbo, app, change).await
+    }
+
+    async fn start_with(protocol: Protocol, app: &Application, change: impl FnOnce(Export) -> Export) -> Shop {
         let gate = Arc::new(Gate {
             open: Semaphore::new(0),
             held: watch::Sender::new(0),
         });
         let export = change(Export::new(GreeterService::new(Reception(Arc::clone(&gate)))));
-        let provider = app.provider().listen("127.0.0.1:0").export(export).start().await;
+        let provider = app.provider().protocol(protocol).listen("127.0.0.1:0");
+        let provider = provider.export(export).start().await;
         Shop {
             gate,
             _provider: provider.unwrap(),
@@ -152,17 +157,28 @@ async fn a_reference_is_a_service_of_calls_by_name() -> Result<(), BoxError> {
 
 #[tokio::test]
 async fn a_provider_sheds_the_calls_above_its_limit() {
-    let limits = ServiceBuilder::new().load_shed().concurrency_limit(1);
-    let shop = Shop::start(&application("shed").provider_layer(limits), |export| export).await;
-    let first = spawn_hold(&shop.greeter);
-    shop.wait_until_held(1).await;
+    // `dubbo://` has one status for most refusals.
+    for (protocol, code) in [
+        (Protocol::Triple, ErrorCode::LimitExceeded),
+        (Protocol::Dubbo, ErrorCode::Network),
+    ] {
+        let limits = ServiceBuilder::new().load_shed().concurrency_limit(1);
+        let app = application(&format!("shed-{protocol:?}")).provider_layer(limits);
+        let shop = Shop::start_with(protocol, &app, |export| export).await;
+        let first = spawn_hold(&shop.greeter);
+        shop.wait_until_held(1).await;
 
-    let refused = shop.greeter.add(1, 1).await.unwrap_err();
-    assert_eq!(refused.code(), ErrorCode::LimitExceeded, "{refused}");
+        let refused = shop.greeter.add(1, 1).await.unwrap_err();
+        assert_eq!(refused.code(), code, "{refused}");
+        assert!(
+            refused.retryable() && refused.message().contains("overloaded"),
+            "{refused}"
+        );
 
-    shop.gate.open.add_permits(1);
-    first.await.unwrap().unwrap();
-    assert_eq!(shop.greeter.add(1, 1).await.unwrap(), 2);
+        shop.gate.open.add_permits(1);
+        first.await.unwrap().unwrap();
+        assert_eq!(shop.greeter.add(1, 1).await.unwrap(), 2);
+    }
 }
 
 #[tokio::test]
@@ -185,7 +201,8 @@ async fn the_references_of_an_application_wait_for_one_limit() {
 
 #[tokio::test]
 async fn the_time_out_of_a_layer_cancels_the_service() {
-    let shop = Shop::start(&application("timeout"), |export| export.layer(TimeoutLayer::new(SHORT))).await;
+    let with_timeout = |export: Export| export.layer(TimeoutLayer::new(SHORT));
+    let shop = Shop::start_with(Protocol::Triple, &application("timeout"), with_timeout).await;
 
     let error = shop.greeter.hold().await.unwrap_err();
 

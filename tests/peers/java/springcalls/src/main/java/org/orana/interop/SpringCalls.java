@@ -21,7 +21,7 @@ import org.springframework.web.client.RestTemplate;
  * answers with its port, and a consumer calls the application {@code shop}. A key with a dot is a property of Spring.
  *
  * <pre>
- *   provider|consumer registry=nacos://HOST:PORT|eureka://HOST:PORT name=APPLICATION
+ *   provider|consumer registry=nacos|eureka|zookeeper://HOST:PORT name=APPLICATION
  *   provider: port=PORT
  *   consumer: [rate=CALLS_PER_SECOND]
  * </pre>
@@ -83,16 +83,20 @@ public class SpringCalls {
     private static Map<String, String> properties(boolean isProvider, Map<String, String> arguments) {
         URI registry = URI.create(arguments.get("registry"));
         boolean isNacos = registry.getScheme().equals("nacos");
+        boolean isEureka = registry.getScheme().equals("eureka");
         Map<String, String> properties = new HashMap<>();
         properties.put("spring.application.name", arguments.get("name"));
         properties.put("spring.cloud.loadbalancer.retry.enabled", "false");
         properties.put("spring.cloud.nacos.discovery.enabled", String.valueOf(isNacos));
         properties.put("spring.cloud.nacos.server-addr", registry.getAuthority());
         properties.put("spring.cloud.nacos.discovery.ip", HOST);
-        properties.put("eureka.client.enabled", String.valueOf(!isNacos));
+        properties.put("eureka.client.enabled", String.valueOf(isEureka));
         properties.put("eureka.client.service-url.defaultZone", "http://" + registry.getAuthority() + "/eureka/");
         properties.put("eureka.instance.ip-address", HOST);
         properties.put("eureka.instance.prefer-ip-address", "true");
+        properties.put("spring.cloud.zookeeper.enabled", String.valueOf(!isNacos && !isEureka));
+        properties.put("spring.cloud.zookeeper.connect-string", registry.getAuthority());
+        properties.put("spring.cloud.zookeeper.discovery.instance-host", HOST);
         if (isProvider) {
             properties.put("server.address", HOST);
             properties.put("server.port", arguments.get("port"));
