@@ -44,3 +44,46 @@ pub(crate) fn check_policy() -> Result<()> {
     }
     deny(&["--locked", "check", "--disable-fetch", "advisories"])
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The libraries behind the other features of the SDK.
+    const OTHER_LIBRARIES: [&str; 8] = [
+        "axum",
+        "opentelemetry",
+        "orana-api",
+        "quick-xml",
+        "redis",
+        "reqwest",
+        "tonic",
+        "tower",
+    ];
+
+    #[test]
+    fn a_program_with_zookeeper_alone_compiles_no_other_client() -> Result<()> {
+        let output = cargo_command::command()
+            .args([
+                "tree",
+                "--locked",
+                "-p",
+                "orana",
+                "--edges",
+                "normal,build",
+                "--prefix",
+                "none",
+            ])
+            .args(["--no-default-features", "--features", "zookeeper,dubbo"])
+            .output()?;
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
+        let tree = String::from_utf8(output.stdout)?;
+        let crates: Vec<&str> = tree.lines().filter_map(|line| line.split(' ').next()).collect();
+
+        assert!(crates.contains(&"orana-discovery"), "{tree}");
+        let others: Vec<_> = OTHER_LIBRARIES.iter().filter(|name| crates.contains(name)).collect();
+        assert!(others.is_empty(), "the smallest program compiles {others:?}");
+        Ok(())
+    }
+}

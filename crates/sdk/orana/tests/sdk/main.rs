@@ -11,6 +11,7 @@ mod nested_calls;
 mod provider_rules;
 mod provider_settings;
 mod register_modes;
+mod setup;
 mod testing;
 mod tower_layers;
 mod traces;
