@@ -52,6 +52,47 @@ fn no_call_over_triple_fails() {
     run_drills("tri");
 }
 
+#[tier(basic)]
+fn the_only_instance_is_not_called_after_an_unreadable_one_has_replaced_it() {
+    run_scenario("discovery-unreadable-successor", 0, |scenario| {
+        let (server, runtime) = (scenario.start_default_server()?, Runtime::new()?);
+        let tree = TreeClient::new(server.address())?;
+        // The test registers this provider, which answers to the end, as another pod at its address would.
+        let provider = Application::new("shop").provider().listen("127.0.0.1:0");
+        let provider = runtime.block_on(provider.export(StockService::new(Shop)).start())?;
+        let document = MetadataInfo::new("shop", &provider.urls());
+        let register = |port: u16, revision: &str| {
+            let mut instance = ServiceInstance::new("shop", "127.0.0.1", port);
+            instance.set_revision(revision);
+            instance.set_storage_type(StorageType::Remote);
+            tree.put("/services/shop/only", &instance.to_curator_json(1))
+        };
+        tree.put(
+            &format!("/dubbo/metadata/shop/{}", document.revision),
+            &document.to_json(),
+        )?;
+        tree.put("/dubbo/mapping/org.example.Stock", "shop")?;
+        register(provider.address().port(), &document.revision)?;
+        let web = Application::new("web").registry(&format!("zookeeper://{}?file-cache=false", server.address()))?;
+        let stock = runtime.block_on(web.consumer().refer::<StockClient>().check_wait(TIMEOUT).into_future())?;
+        eventually(TIMEOUT, || Ok(runtime.block_on(stock.count()).map(drop)?))?;
+
+        register(1, "missing")?;
+        eventually(TIMEOUT, || {
+            let error = runtime
+                .block_on(stock.count())
+                .err()
+                .context("the old address is called")?;
+            let awaited = "`shop` wait for revision `missing` (first 127.0.0.1:1): ";
+            ensure!(error.message().contains(awaited), "{error}");
+            Ok(())
+        })?;
+
+        register(provider.address().port(), &document.revision)?;
+        eventually(TIMEOUT, || Ok(runtime.block_on(stock.count()).map(drop)?))
+    });
+}
+
 fn run_drills(protocol: &str) {
     run_scenario(&format!("discovery-drills-{protocol}"), 0, |scenario| {
         let (server, runtime) = (scenario.start_default_server()?, Runtime::new()?);

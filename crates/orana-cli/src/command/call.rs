@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use orana::{Application, ErrorCode, Reference, Value, json};
-use orana_core::ServiceUrl;
 use serde::Serialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;

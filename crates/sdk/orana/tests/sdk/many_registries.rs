@@ -145,6 +145,21 @@ async fn a_registry_with_subscribe_false_is_not_searched() {
 }
 
 #[tokio::test]
+async fn a_registry_that_has_never_answered_does_not_keep_a_removed_provider() {
+    for cluster in ["zone-aware", "prefer", "merge"] {
+        let two = Two::of(&format!("silent-{cluster}"));
+        two.centres[0].disconnect();
+        let provider = two.provider(1, "two").await;
+        let reference = consume(&two.application("shop", ["", ""]), cluster).await;
+        becomes(&reference, &["two"]).await;
+        provider.stop().await;
+        until("the address is dropped", || reference.addresses().is_empty()).await;
+        let error = reference.call("who", &[], &[]).await.unwrap_err();
+        assert_eq!(error.code(), orana::ErrorCode::Forbidden, "{cluster}: {error}");
+    }
+}
+
+#[tokio::test]
 async fn a_registry_that_is_down_at_the_start_is_used_as_soon_as_it_returns() {
     let two = Two::of("down");
     two.centres[0].disconnect();
