@@ -9,13 +9,14 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use orana::config::Layers;
 use orana::consumer::ReferenceBuilder;
-use orana::{Application, Reference};
+use orana::{Application, Reference, SetupError};
 use orana_api::explain::ExplainCall;
 use orana_core::{ServiceKey, ServiceUrl};
 use tokio::time::timeout;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
+use crate::provider_tls_args::ProviderTlsArgs;
 use crate::registry::{failure_kind, for_one_command, parse_registry, without_credentials};
 use crate::service_name::ServiceName;
 
@@ -52,6 +53,8 @@ pub(crate) struct ConsumerArgs {
     /// the registry]
     #[arg(long, value_name = "URL", env = "ORANA_CONFIG_CENTER", value_parser = ConfigCenterParser)]
     config_center: Option<ServiceUrl>,
+    #[command(flatten)]
+    tls: ProviderTlsArgs,
 }
 
 impl ConsumerArgs {
@@ -84,6 +87,7 @@ impl ConsumerArgs {
             ("--parameter", !self.parameter.is_empty()),
             ("--attachment", !self.attachment.is_empty()),
             ("--config-center", self.config_center.is_some()),
+            ("--provider-tls", self.tls.is_on()),
         ];
         if let Some((option, _)) = own.iter().chain(unsupported).find(|(_, is_given)| *is_given) {
             let message = format!(
@@ -141,8 +145,15 @@ impl ConsumerArgs {
     }
 
     /// Configures the reference. Without `connects`, it can only explain calls.
-    pub(crate) fn refer(&self, application: &Application, connects: bool) -> ReferenceBuilder<Reference> {
+    pub(crate) fn refer(
+        &self,
+        application: &Application,
+        connects: bool,
+    ) -> Result<ReferenceBuilder<Reference>, SetupError> {
         let mut consumer = application.consumer();
+        if let Some(tls) = self.tls.load()? {
+            consumer = consumer.tls(tls);
+        }
         if !connects {
             consumer = consumer.explain_only();
         }
@@ -155,7 +166,7 @@ impl ConsumerArgs {
             .group(service.group().unwrap_or_default())
             .version(service.version().unwrap_or_default());
         let parameters = self.parameter.iter();
-        parameters.fold(refer, |refer, (name, value)| refer.parameter(name, value))
+        Ok(parameters.fold(refer, |refer, (name, value)| refer.parameter(name, value)))
     }
 
     /// Adds the attachments to each call.
@@ -171,11 +182,11 @@ pub(crate) async fn settle(reference: &Reference) {
     let _ = timeout(SETTLE_TIMEOUT, reference.settled()).await;
 }
 
-/// Whether a property of the configuration centre applies. Registry, configuration centre, application and
-/// service are those of the command line.
+/// Whether a property of the configuration centre applies. Registry, configuration centre, application, service
+/// and the files for TLS are those of the command line.
 fn is_accepted(key: &str) -> bool {
     let key = key.to_ascii_lowercase().replace('_', "-");
-    let sections = ["registry", "registries", "config-center", "config-centers"];
+    let sections = ["registry", "registries", "config-center", "config-centers", "ssl"];
     let section = key.strip_prefix("dubbo.").and_then(|rest| rest.split('.').next());
     let selects_registry = [".registry", ".registry-ids", ".registryids"];
     let selects_service = matches!(section, Some("consumer" | "consumers" | "reference" | "references"))

@@ -33,6 +33,7 @@ mod operator_args;
 mod password;
 mod print;
 mod progress;
+mod provider_tls_args;
 mod query_results;
 #[cfg(test)]
 mod reference_pages;

@@ -165,7 +165,7 @@ impl CallCommand {
         let started = Instant::now();
         let create = async {
             let application = self.consumer.application(&registries).await?;
-            let mut refer = self.consumer.refer(&application, true).retries(self.retries);
+            let mut refer = self.consumer.refer(&application, true)?.retries(self.retries);
             if let Some(address) = &self.address {
                 refer = refer.direct(address);
             }

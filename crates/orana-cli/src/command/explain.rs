@@ -152,7 +152,7 @@ impl ExplainCommand {
     async fn reference(&self, registries: &Registries) -> Result<(Application, Reference), CommandError> {
         let application = self.consumer.application(&registries.to_urls()?).await?;
         // An empty provider list is a valid answer here.
-        let reference = self.consumer.refer(&application, false).check(false).await?;
+        let reference = self.consumer.refer(&application, false)?.check(false).await?;
         Ok((application, self.consumer.add_attachments(reference)))
     }
 }

@@ -1,0 +1,58 @@
+//! Command-line arguments for providers with TLS. They are apart from those for the server, because providers
+//! usually have another authority.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use orana::SetupError;
+use orana::tls::ClientTls;
+
+const HEADING: &str = "Providers with TLS";
+
+/// The files for TLS to providers. Each argument switches TLS on.
+#[derive(Args)]
+pub(crate) struct ProviderTlsArgs {
+    /// Connect to providers with TLS
+    #[arg(help_heading = HEADING, long)]
+    provider_tls: bool,
+    /// File with the authority of the providers [default: the authorities of the system]
+    #[arg(help_heading = HEADING, long, value_name = "FILE")]
+    provider_ca: Option<PathBuf>,
+    /// Name that the certificate of a provider must have [default: its host]
+    #[arg(help_heading = HEADING, long, value_name = "NAME")]
+    provider_name: Option<String>,
+    /// File with a client certificate, for providers that require one
+    #[arg(help_heading = HEADING, long, value_name = "FILE")]
+    provider_certificate: Option<PathBuf>,
+    /// File with the private key of that certificate [default: the file of the certificate]
+    #[arg(help_heading = HEADING, long, value_name = "FILE", requires = "provider_certificate")]
+    provider_key: Option<PathBuf>,
+}
+
+impl ProviderTlsArgs {
+    /// Whether the arguments switch TLS on.
+    pub(crate) fn is_on(&self) -> bool {
+        self.provider_tls
+            || self.provider_ca.is_some()
+            || self.provider_name.is_some()
+            || self.provider_certificate.is_some()
+    }
+
+    /// Reads the files. `None` for plain text.
+    pub(crate) fn load(&self) -> Result<Option<ClientTls>, SetupError> {
+        if !self.is_on() {
+            return Ok(None);
+        }
+        let mut tls = match &self.provider_ca {
+            Some(authorities) => ClientTls::trusting(authorities)?,
+            None => ClientTls::trusting_system()?,
+        };
+        if let Some(certificate) = &self.provider_certificate {
+            tls = tls.certificate(certificate, self.provider_key.as_ref().unwrap_or(certificate))?;
+        }
+        if let Some(name) = &self.provider_name {
+            tls = tls.server_name(name);
+        }
+        Ok(Some(tls))
+    }
+}
