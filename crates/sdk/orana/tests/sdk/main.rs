@@ -13,6 +13,7 @@ mod provider_settings;
 mod register_modes;
 mod setup;
 mod testing;
+mod tls;
 mod tower_layers;
 mod traces;
 mod triple;

@@ -39,6 +39,10 @@ impl Bank for SlowBank {
         &self,
         amounts: impl Stream<Item = Result<i32>> + Send + 'static,
     ) -> Result<impl Stream<Item = Result<i32>> + 'static> {
+        if let Some(context) = orana::Context::current() {
+            context.set_response_header("currency", "AUD");
+            context.set_response_attachment("fee", "0");
+        }
         Ok(amounts.map_ok(|amount| amount * 2))
     }
 
@@ -82,6 +86,24 @@ async fn one_port_serves_streams_dubbo_and_json() -> anyhow::Result<()> {
             .await?;
         socket.read_to_string(&mut response).await?;
         assert!(response.ends_with(expected), "{response}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_stream_has_headers_at_its_start_and_attachments_at_its_end() -> anyhow::Result<()> {
+    let (application, provider, _) = bank("memory://stream-metadata");
+    let _provider = provider.start().await?;
+    let client = application.consumer().refer::<BankClient>().await?;
+    for (messages, fee) in [(1, None), (2, Some("0"))] {
+        let read = async {
+            let doubled = client.double(stream::iter([Ok(1)])).await?;
+            doubled.take(messages).try_collect::<Vec<_>>().await
+        };
+        let (doubled, response) = orana::call::with_response_context(read).await;
+        assert_eq!(doubled?, [2]);
+        assert_eq!(response.attachments.get("currency"), Some("AUD"));
+        assert_eq!(response.attachments.get("fee"), fee);
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ use orana_rpc::{
     Context, ExportGuard, LocalInvoker, MethodDefinition, Service, ServiceDefinition, decode_arguments, decode_reply,
     encode_arguments, encode_reply,
 };
+use orana_tls::TlsPolicy;
 use orana_wire::dubbo::{FrameDirection, FrameHeader, InvocationHead, ResponseStatus};
 use orana_wire::hessian::{Decoder, Value};
 use parking_lot::Mutex;
@@ -19,6 +20,7 @@ use tokio::time::timeout;
 
 use super::shop::INTERFACE;
 use super::shop::WAIT_LIMIT;
+use super::tls::MutualTls;
 use super::wire::{Wire, put_head, value};
 
 const LISTENER: &str = "org.example.Listener";
@@ -76,6 +78,10 @@ async fn tell(callback: &Callback, words: &str) -> Result<String, RpcError> {
 }
 
 async fn serve(parameters: &str) -> Served {
+    serve_with_tls(parameters, None).await
+}
+
+async fn serve_with_tls(parameters: &str, tls: Option<TlsPolicy>) -> Served {
     let kept = Arc::new(Mutex::default());
     let connections = Arc::new(Mutex::default());
     let teller = Teller {
@@ -89,7 +95,8 @@ async fn serve(parameters: &str) -> Served {
         kept: Arc::clone(&kept),
         connections: Arc::clone(&connections),
     };
-    let server = RpcServer::bind("127.0.0.1:0", ServerOptions::default()).await.unwrap();
+    let reserved = RpcServer::reserve("127.0.0.1:0", ServerOptions::default()).await;
+    let server = reserved.unwrap().with_tls(tls).open().unwrap();
     let port = server.local_addr().port();
     let callbacks = "watch.1.callback=true&forget.1.callback=false";
     let url = format!("dubbo://127.0.0.1:{port}/{INTERFACE}?{callbacks}&default.timeout=60000{parameters}");
@@ -320,6 +327,21 @@ fn asking(method: &str, words: &str, argument: CallbackArgument) -> Invocation {
 fn url(served: &Served, parameters: &str) -> ServiceUrl {
     let port = served.server.local_addr().port();
     ServiceUrl::parse(&format!("dubbo://127.0.0.1:{port}/{INTERFACE}{parameters}")).unwrap()
+}
+
+#[tokio::test]
+async fn callbacks_use_the_encrypted_connection() {
+    let tls = MutualTls::create();
+    let served = serve_with_tls("", Some(tls.server)).await;
+    let connector = DubboConnector::default().with_tls(tls.client);
+    let provider = connector.connect(&url(&served, "")).await.unwrap();
+    let (listener, _) = ear(Duration::ZERO);
+    let answer = provider
+        .invoke(&asking("watch", "hello", listener.register_as(1)))
+        .await;
+    assert_eq!(decode_reply::<String>(&answer.unwrap()).unwrap(), "heard hello");
+    let callback = served.kept.lock()[0].clone();
+    assert_eq!(tell(&callback, "later").await.unwrap(), "heard later");
 }
 
 #[tokio::test]

@@ -80,18 +80,6 @@ async fn unsupported_generic_calls_are_rejected() {
 }
 
 #[tokio::test]
-async fn an_echo_returns_its_argument() {
-    let served = shop::serve().await;
-    let invoker = served.invoker("").await;
-    for value in [Value::from("ok"), Value::Null, Value::list([Value::Int(1)])] {
-        let arguments = encode_arguments(|arguments| arguments.push(&value)).unwrap();
-        let echo = Invocation::new(shop::method("$echo", "Ljava/lang/Object;"), arguments);
-        let answer: Option<Value> = decode_reply(&invoker.invoke(&echo).await.unwrap()).unwrap();
-        assert_eq!(answer.unwrap_or_default(), value);
-    }
-}
-
-#[tokio::test]
 async fn a_generic_call_uses_the_settings_of_its_target_method() {
     let served = shop::serve().await;
     let invoker = served.invoker("timeout=60000&pause.timeout=100").await;

@@ -3,6 +3,7 @@
 mod callbacks;
 mod calls;
 mod connections;
+mod echo;
 mod generic;
 mod http;
 mod limits;
@@ -13,6 +14,7 @@ mod strange_consumers;
 mod strange_providers;
 mod talk;
 mod text_streams;
+mod tls;
 mod triple;
 mod triple_floods;
 mod triple_streams;

@@ -28,6 +28,7 @@ import org.orana.interop.Loopback;
  *   --countdown true          consumers: send the remaining time to the provider
  *   --mode interface|instance|all   Dubbo 3: registration mode (default interface)
  *   --protocol dubbo|tri
+ *   --dubbo.KEY VALUE         any property of Dubbo
  * </pre>
  *
  * <p>The programs shut down gracefully at the end of standard input. They use only the API that Dubbo 2.7
@@ -40,6 +41,7 @@ final class Application {
     Application(Flags flags) throws Exception {
         this.flags = flags;
         Loopback.advertise();
+        flags.setProperties("dubbo.");
         // Only used by Dubbo 3.
         System.setProperty("dubbo.application.register-mode", flags.text("mode", "interface"));
         ApplicationConfig application = new ApplicationConfig(flags.text("application", "peer"));

@@ -30,6 +30,15 @@ final class Flags {
         return value == null ? otherwise : Integer.parseInt(value);
     }
 
+    /** Turns the flags whose keys begin with the prefix into system properties. */
+    void setProperties(String prefix) {
+        values.forEach((key, value) -> {
+            if (key.startsWith(prefix)) {
+                System.setProperty(key, value);
+            }
+        });
+    }
+
     boolean has(String key) {
         return values.containsKey(key);
     }
