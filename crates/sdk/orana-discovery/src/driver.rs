@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_core::ServiceUrl;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -26,6 +27,8 @@ pub(crate) enum TaskOutput {
     Step(Result<(), RegistryError>),
     /// A watch has ended. Its step was already reported as successful when it started.
     Stream { lasted: bool },
+    /// The registry lacks a URL. Its step was already reported as successful.
+    Removed,
 }
 
 type RunningSteps = HashMap<tokio::task::Id, ReconcileStep>;
@@ -106,11 +109,12 @@ fn start_due_steps<P: ProductPolicy>(
             let Some(registration) = state.registrations.get(step.item) else {
                 continue;
             };
-            let (shared, url) = (Arc::clone(shared), registration.key.clone());
-            tasks.spawn(async move {
-                let change = shared.policy.change_registration(&url, step.action);
-                TaskOutput::Step(shared.with_timeout(change).await)
-            })
+            let url = registration.key.clone();
+            let task = tasks.spawn(change_registration(Arc::clone(shared), url, step));
+            if step.action == ReconcileAction::Register {
+                state.registrations.set_reader(step.item, task.clone());
+            }
+            task
         };
         steps.insert(task.id(), step);
     }
@@ -119,6 +123,25 @@ fn start_due_steps<P: ProductPolicy>(
     let gone: Vec<_> = state.reconciler.take_removed();
     gone.into_iter().for_each(|item| state.remove(item));
     wake
+}
+
+/// Runs the step of a registration. The task of a dynamic URL then stays until the registry lacks the URL. A
+/// persistent URL belongs to the operators, who may delete it.
+async fn change_registration<P: ProductPolicy>(
+    shared: Arc<PolicyState<P>>,
+    url: ServiceUrl,
+    step: ReconcileStep,
+) -> TaskOutput {
+    let change = shared.policy.change_registration(&url, step.action);
+    let outcome = shared.with_timeout(change).await;
+    if outcome.is_err() || step.action != ReconcileAction::Register || !url.flag_or("dynamic", true) {
+        return TaskOutput::Step(outcome);
+    }
+    step_finished(&shared, step, outcome);
+    // The reconciler can start another step now.
+    shared.wakeup.notify_one();
+    shared.policy.wait_removed(&url).await;
+    TaskOutput::Removed
 }
 
 /// Reports a change of the connection to the reconciler.
@@ -182,6 +205,7 @@ fn task_finished<P: ProductPolicy>(
     let Some(step) = steps.remove(&id) else { return };
     match ended {
         TaskOutput::Step(outcome) => step_finished(shared, step, outcome),
+        TaskOutput::Removed => registration_removed(shared, step),
         TaskOutput::Stream { lasted } => {
             let mut state = shared.state.lock();
             let now = Instant::now();
@@ -191,6 +215,27 @@ fn task_finished<P: ProductPolicy>(
                 watch.progress.send_replace(ItemProgress::Pending);
             }
         }
+    }
+}
+
+/// Reports to the reconciler that the registry lacks a URL.
+fn registration_removed<P: ProductPolicy>(shared: &PolicyState<P>, step: ReconcileStep) {
+    // The reconciler may not know yet that the URL has ended with its session.
+    let epoch = shared.connection_status.borrow().epoch();
+    if epoch.is_some_and(|epoch| epoch != step.epoch) {
+        return;
+    }
+    let mut state = shared.state.lock();
+    let restored = state
+        .reconciler
+        .registration_removed(step, Instant::now(), fastrand::f64());
+    if let (Some(delay), Some(registration)) = (restored, state.registrations.get(step.item)) {
+        registration.progress.send_replace(ItemProgress::Pending);
+        tracing::warn!(
+            address = &*shared.address,
+            url = %registration.key,
+            "another client has removed a registration of this program; registering it again in {delay:.1?}"
+        );
     }
 }
 

@@ -41,7 +41,7 @@ type ItemRef<K, V> = Arc<SharedItem<K, V>>;
 struct ItemEntry<K, V> {
     item: ItemRef<K, V>,
     users: usize,
-    /// The task that reads the watch.
+    /// The task that reads the watch, or waits for the removal of the registration.
     reader: Option<AbortHandle>,
 }
 
@@ -84,7 +84,7 @@ impl<K: Clone + Eq + Hash, V> ItemTable<K, V> {
         }
     }
 
-    /// Replaces the task that reads the watch of an item.
+    /// Replaces the task that follows an item.
     pub(crate) fn set_reader(&mut self, id: ItemId, reader: AbortHandle) {
         if let Some(entry) = self.entries.get_mut(&id)
             && let Some(before) = entry.reader.replace(reader)

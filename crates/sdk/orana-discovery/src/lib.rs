@@ -74,6 +74,7 @@ mod registration;
 mod registry;
 mod registry_factory;
 mod registry_state;
+mod restore_backoff;
 mod settings;
 mod shared_subscription;
 mod snapshot;

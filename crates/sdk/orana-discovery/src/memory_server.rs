@@ -224,6 +224,11 @@ impl<D: MemoryContent> MemoryClient<D> {
         Ok(run(&mut state))
     }
 
+    /// Reads the state without a request.
+    pub(crate) fn read_state<T>(&self, read: impl FnOnce(&MemoryState<D>) -> T) -> T {
+        read(&self.server.state.lock())
+    }
+
     /// Sends the complete content to a new watch and adds it to the session.
     pub(crate) fn add_watch(&self, operation: &'static str, watch: D::Watch) -> Result<(), RegistryError> {
         self.run_request(operation, |state| {

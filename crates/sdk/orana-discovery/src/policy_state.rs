@@ -64,6 +64,11 @@ pub(crate) trait ProductPolicy: Sized + Send + Sync + 'static {
         Box::pin(std::future::ready(Ok(())))
     }
 
+    /// Returns when the product lacks a registered URL.
+    fn wait_removed<'a>(&'a self, _url: &'a ServiceUrl) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::pending())
+    }
+
     /// Runs beside the driver until it stops.
     fn run_background(_shared: Arc<PolicyState<Self>>) -> impl Future<Output = ()> + Send + 'static {
         std::future::ready(())

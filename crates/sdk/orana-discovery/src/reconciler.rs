@@ -8,6 +8,7 @@
 //! - At most one step per item runs at a time. A request during a step is decided when the step ends.
 //! - A new session makes all items due immediately.
 //! - After a failure, the item is due again after the retry period, with jitter.
+//! - A registration that another client has removed is due again, the later the more often that happens.
 
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,8 @@ use std::time::Duration;
 
 use orana_core::jitter;
 use tokio::time::Instant;
+
+use crate::restore_backoff::RestoreBackoff;
 
 /// How failed steps are retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,6 +127,7 @@ struct DesiredItem {
     failures: u32,
     given_up: bool,
     due: Option<Instant>,
+    removals: RestoreBackoff,
 }
 
 /// The state of an item in the registry, as far as known.
@@ -200,6 +204,7 @@ impl Reconciler {
             failures: 0,
             given_up: false,
             due: None,
+            removals: RestoreBackoff::default(),
         };
         schedule(&mut self.due, id, &mut item, now);
         self.items.insert(id, item);
@@ -365,6 +370,23 @@ impl Reconciler {
         };
         schedule(&mut self.due, step.item, item, at);
         StepVerdict::RetryAt { at }
+    }
+
+    /// The registry lacks the URL that `step` has registered. Returns the time until it is registered again; `None`
+    /// if the item is no longer wanted, or another step is due anyway.
+    pub(crate) fn registration_removed(&mut self, step: ReconcileStep, now: Instant, chance: f64) -> Option<Duration> {
+        let epoch = step.epoch;
+        let item = self.items.get_mut(&step.item)?;
+        if !item.wanted || item.running.is_some() || item.actual != (ActualState::Present { epoch }) {
+            return None;
+        }
+        if self.last_epoch != Some(epoch) {
+            return None;
+        }
+        item.actual = ActualState::Uncertain { epoch };
+        let delay = item.removals.next_delay(now, chance);
+        schedule(&mut self.due, step.item, item, now + delay);
+        Some(delay)
     }
 
     /// Returns the items that [`Reconciler::next_step`] has removed since the last call.

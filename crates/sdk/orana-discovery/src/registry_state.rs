@@ -121,6 +121,10 @@ impl ProductPolicy for RegistryPolicy {
         }
     }
 
+    fn wait_removed<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, ()> {
+        self.backend.wait_removed(url)
+    }
+
     async fn run_background(shared: Arc<RegistryState>) {
         cache_writer::run(&shared).await;
     }

@@ -12,6 +12,9 @@ pub const MEMBERS_HEADER: &str = "orana-members";
 /// The answer to the renewal of a shared lease has this header while the member keeps changes in its memory only.
 pub const PROVISIONAL_HEADER: &str = "orana-provisional";
 
+/// The answer to the renewal of a shared lease has the number of its instances in this header.
+pub const INSTANCES_HEADER: &str = "orana-instances";
+
 /// Registers an instance, or updates it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

@@ -43,6 +43,8 @@ struct RegisteredEntry {
     url: ServiceUrl,
     /// The session of the owner; `None` for a persistent URL.
     owner: Option<u64>,
+    /// Closes when the entry is removed.
+    lifetime: watch::Sender<()>,
 }
 
 impl MemoryContent for MemoryServices {
@@ -98,8 +100,11 @@ impl RegistryBackend for MemoryBackend {
                 match entries.iter_mut().find(|entry| entry.url == *url) {
                     Some(entry) => entry.owner = owner,
                     None => {
-                        let url = url.clone();
-                        entries.push(RegisteredEntry { url, owner });
+                        entries.push(RegisteredEntry {
+                            url: url.clone(),
+                            owner,
+                            lifetime: watch::Sender::new(()),
+                        });
                         notify_watches(state, &[(interface, category)]);
                     }
                 }
@@ -113,6 +118,18 @@ impl RegistryBackend for MemoryBackend {
                 let changed = state.content.remove_entries(|entry| entry.url == *url);
                 notify_watches(state, &changed);
             })
+        })
+    }
+
+    fn wait_removed<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, ()> {
+        Box::pin(async {
+            if let Some(mut lifetime) = self.read_state(|state| state.content.lifetime(url)) {
+                let _ = lifetime.changed().await;
+            }
+            if !self.read_state(|state| state.has_session(self.session)) {
+                // The URL has ended with its session.
+                std::future::pending::<()>().await;
+            }
         })
     }
 
@@ -138,6 +155,12 @@ impl RegistryBackend for MemoryBackend {
 }
 
 impl MemoryServices {
+    fn lifetime(&self, url: &ServiceUrl) -> Option<watch::Receiver<()>> {
+        let entries = self.0.get(url.interface()?)?.get(url.category()? as usize)?;
+        let entry = entries.iter().find(|entry| entry.url == *url)?;
+        Some(entry.lifetime.subscribe())
+    }
+
     /// Removes entries. Returns the changed lists.
     fn remove_entries(&mut self, predicate: impl Fn(&RegisteredEntry) -> bool) -> Vec<(Arc<str>, Category)> {
         let mut changed = Vec::new();

@@ -70,6 +70,15 @@ pub trait RegistryBackend: Send + Sync + 'static {
     /// Removes a URL, identified by its complete text. A missing URL is no error.
     fn unregister<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>>;
 
+    /// Returns when the registry lacks a dynamic URL that this back-end has registered, for example because an
+    /// operator has deleted it. The caller then registers it again. A URL that a drain hides is not missing.
+    ///
+    /// By default it never returns. That fits a product in which no other client can remove a URL, and a back-end
+    /// that restores its URLs by itself.
+    fn wait_removed<'a>(&'a self, _url: &'a ServiceUrl) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::pending())
+    }
+
     /// Watches a query. Returns when the channel contains the first complete lists of all categories.
     fn watch<'a>(&'a self, query: &'a ServiceQuery) -> BoxFuture<'a, Result<SnapshotReceiver, RegistryError>>;
 

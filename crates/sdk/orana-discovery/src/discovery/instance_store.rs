@@ -58,6 +58,12 @@ pub trait InstanceStore: Send + Sync + 'static {
     /// Removes an instance. A missing one is no error.
     fn remove<'a>(&'a self, instance: &'a ServiceInstance) -> BoxFuture<'a, Result<(), RegistryError>>;
 
+    /// Returns when the registry lacks an instance of this process, as
+    /// [`RegistryBackend::wait_removed`](crate::backend::RegistryBackend::wait_removed) does for a URL.
+    fn wait_removed<'a>(&'a self, _instance: &'a ServiceInstance) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::pending())
+    }
+
     /// Watches the instances of an application, whether it exists or not. Returns when the first list is
     /// known.
     fn watch<'a>(&'a self, application: &'a str) -> BoxFuture<'a, Result<InstanceStream, RegistryError>>;

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::DefinitionRecord;
 use super::instance_store::NameStream;
+use crate::backend::reconnect_loop::with_jitter;
 use crate::error::{RegistryError, RegistryErrorKind};
 
 /// How often a mapping is written while other applications keep changing it. Dubbo tries 11 times.
@@ -17,6 +18,9 @@ const MAX_MAPPING_ATTEMPTS: usize = 50;
 
 /// The longest delay between two of these attempts, as in Dubbo.
 const MAX_MAPPING_DELAY: Duration = Duration::from_millis(100);
+
+/// How often an application checks that its document exists, unless the product reports the removal.
+const DOCUMENT_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The mapping of an interface, as read for a later [`MetadataReport::replace_mapping`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,6 +45,18 @@ pub trait MetadataReport: Send + Sync + 'static {
         application: &'a str,
         revision: &'a str,
     ) -> BoxFuture<'a, Result<Option<MetadataInfo>, RegistryError>>;
+
+    /// Returns when the document of a revision does not exist. By default, it reads the document once per minute.
+    fn wait_document_removed<'a>(&'a self, application: &'a str, revision: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            loop {
+                sleep(with_jitter(DOCUMENT_CHECK_INTERVAL)).await;
+                if matches!(self.document(application, revision).await, Ok(None)) {
+                    return;
+                }
+            }
+        })
+    }
 
     /// Reads the mapping of an interface.
     fn mapping<'a>(&'a self, interface: &'a str) -> BoxFuture<'a, Result<MappingRecord, RegistryError>>;

@@ -32,6 +32,7 @@ mod provider_index;
 mod publication;
 mod published_documents;
 mod publisher;
+mod record_guard;
 #[cfg(feature = "redis")]
 mod redis;
 mod service_instance;

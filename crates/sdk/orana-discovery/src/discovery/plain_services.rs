@@ -9,7 +9,7 @@ use orana_core::ServiceUrl;
 use orana_wire::discovery::ServiceInstance as InstanceRecord;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::instance_store::{InstanceStore, InstanceStream};
 use super::product::connect_plain;
@@ -17,6 +17,7 @@ use super::service_instance::ServiceInstance;
 use crate::backend::ConnectionStatus;
 use crate::backend::reconnect_loop::with_jitter;
 use crate::error::{RegistryError, RegistryErrorKind};
+use crate::restore_backoff::RestoreBackoff;
 use crate::weak_cache::{IsOpen, WeakCache};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -165,19 +166,36 @@ async fn follow(
     }
 }
 
-/// Registers the instance again in each later session.
+/// Registers the instance again in each later session, and if another client removes it.
 async fn keep_registered(store: &dyn InstanceStore, instance: &InstanceRecord) {
     let mut status = store.connection_status();
-    let mut registered_in = status.borrow().clone();
+    let mut registered_in = status.borrow().epoch();
+    let mut removals = RestoreBackoff::default();
     loop {
-        let is_new = |status: &ConnectionStatus| {
-            matches!(status, ConnectionStatus::Connected { .. }) && *status != registered_in
+        let is_new = |status: &ConnectionStatus| status.is_connected() && status.epoch() != registered_in;
+        let is_removed = tokio::select! {
+            // An instance that has ended with its session does not count as removed.
+            biased;
+            is_open = async { status.wait_for(is_new).await.is_ok() } => {
+                if !is_open {
+                    return;
+                }
+                false
+            }
+            () = store.wait_removed(instance) => true,
         };
-        let Ok(session) = status.wait_for(is_new).await.map(|status| status.clone()) else {
-            return;
-        };
+        if is_removed {
+            let delay = removals.next_delay(Instant::now(), fastrand::f64());
+            tracing::warn!(
+                service = instance.application,
+                instance = instance.id(),
+                "another client has removed a registration of this program; registering it again in {delay:.1?}"
+            );
+            sleep(delay).await;
+        }
+        let epoch = status.borrow().epoch();
         match store.put(instance).await {
-            Ok(()) => registered_in = session,
+            Ok(()) => registered_in = epoch,
             Err(error) => {
                 tracing::warn!(%error, "cannot register the instance again; retrying");
                 sleep(with_jitter(4 * RETRY_DELAY)).await;

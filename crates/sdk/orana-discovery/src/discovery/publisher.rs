@@ -1,25 +1,27 @@
 //! Publishes the provider URLs of this process. Changes that come together are published together.
 //!
 //! A consumer must find everything that a record refers to. So the order is: mapping of each interface,
-//! metadata document, instance.
+//! metadata document, instance. A record that leaves the registry afterwards is written again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::stream::{self, StreamExt, TryStreamExt};
+use futures_util::stream::{self, FuturesUnordered, StreamExt, TryStreamExt};
 use orana_core::ServiceUrl;
 use orana_wire::discovery::{MetadataInfo, ServiceInstance, StorageType};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::DefinitionRecord;
 use super::instance_store::InstanceStore;
 use super::metadata_report::{MetadataReport, add_to_mapping};
 use super::publication::Publication;
 use super::published_documents;
+use super::record_guard::{GuardedRecords, MissingRecord};
 use crate::error::{RegistryError, RegistryErrorKind};
+use crate::restore_backoff::RestoreBackoff;
 
 /// How long a change waits for others.
 const MERGE_TIME: Duration = Duration::from_millis(10);
@@ -66,6 +68,7 @@ struct PublishLoop {
     default_storage: StorageType,
     progress: watch::Sender<PublishProgress>,
     published: BTreeMap<Arc<str>, PublishedRecords>,
+    removals: RestoreBackoff,
 }
 
 /// What the registry contains, as far as this process has written it.
@@ -83,6 +86,8 @@ struct PublishedRecords {
     interfaces: BTreeSet<Arc<str>>,
     /// The revision of the last document in the metadata report.
     document: Option<String>,
+    /// The last complete publication. It stays after a failed restoration, which is therefore repeated.
+    guarded: Option<GuardedRecords>,
 }
 
 impl Publisher {
@@ -107,6 +112,7 @@ impl Publisher {
             default_storage,
             progress: progress_sender,
             published: BTreeMap::new(),
+            removals: RestoreBackoff::default(),
         };
         (publisher, publish_loop.run())
     }
@@ -153,13 +159,7 @@ impl Publisher {
 impl PublishLoop {
     async fn run(mut self) {
         loop {
-            let changed = self.publisher.changed.notified();
-            if self.published.values().any(|records| records.lacks_definitions) {
-                // A round begins with a change, or without one.
-                let _ = timeout(DEFINITION_RETRY_DELAY, changed).await;
-            } else {
-                changed.await;
-            }
+            self.wait_for_round().await;
             // Each revision with only a part of the services costs all consumers one more document.
             for _ in 0..MAX_MERGE_ROUNDS {
                 let before = self.publisher.desired.lock().requests;
@@ -182,17 +182,45 @@ impl PublishLoop {
         }
     }
 
+    /// Waits for a change, for a missing record, or for the next attempt to write definitions.
+    async fn wait_for_round(&mut self) {
+        let lacks_definitions = self.published.values().any(|records| records.lacks_definitions);
+        let (application, record) = tokio::select! {
+            () = self.publisher.changed.notified() => return,
+            () = sleep(DEFINITION_RETRY_DELAY), if lacks_definitions => return,
+            Some(missing) = wait_missing(&self.published, &*self.instances, &*self.report) => missing,
+        };
+        let delay = self.removals.next_delay(Instant::now(), fastrand::f64());
+        tracing::warn!(
+            registry = &*self.publisher.address,
+            application = &*application,
+            "the registry has lost {record} of this program; publishing it again in {delay:.1?}"
+        );
+        if let Some(published) = self.published.get_mut(&application) {
+            // Whatever has removed one record may have removed the others, too.
+            published.forget_metadata();
+            if record == MissingRecord::Instance {
+                published.epoch = None;
+            }
+        }
+        // A caller does not wait for the delay.
+        tokio::select! {
+            () = self.publisher.changed.notified() => {}
+            () = sleep(delay) => {}
+        }
+    }
+
     /// Writes the records that differ from the published ones.
     async fn publish(&mut self, application: &Arc<str>, urls: &[ServiceUrl]) -> Result<(), RegistryError> {
         let epoch = self.instances.connection_status().borrow().epoch();
         let published = self.published.entry(Arc::clone(application)).or_default();
         if published.epoch != epoch {
-            (published.interfaces, published.document) = (BTreeSet::new(), None);
-            published.defined.clear();
+            published.forget_metadata();
         }
         let previous = published.instance.clone();
         let Some(publication) = Publication::new(application, urls, previous.as_ref(), self.default_storage) else {
             published.lacks_definitions = false;
+            published.guarded = None;
             published.replaced.extend(published.instance.take());
             return published.remove_replaced(&*self.instances).await;
         };
@@ -231,10 +259,31 @@ impl PublishLoop {
             self.instances.put(&instance).await?;
             published.epoch = epoch;
         }
+        published.guarded = Some(GuardedRecords {
+            instance,
+            epoch,
+            interfaces: interfaces.into_iter().collect(),
+            revision: document.revision.clone(),
+        });
         published.define(&*self.report, application, urls).await;
         // Consumers have seen both addresses in between, with the same services.
         published.remove_replaced(&*self.instances).await
     }
+}
+
+/// The first record that the registry lacks, with its application. `None` if nothing is published.
+async fn wait_missing(
+    published: &BTreeMap<Arc<str>, PublishedRecords>,
+    instances: &dyn InstanceStore,
+    report: &dyn MetadataReport,
+) -> Option<(Arc<str>, MissingRecord)> {
+    let mut watches = FuturesUnordered::new();
+    for (application, records) in published {
+        if let Some(guarded) = &records.guarded {
+            watches.push(async move { (Arc::clone(application), guarded.wait_missing(instances, report).await) });
+        }
+    }
+    watches.next().await
 }
 
 /// A registry that cannot write may have the document from an earlier start of the application.
@@ -256,6 +305,13 @@ fn is_temporary(error: &RegistryError) -> bool {
 }
 
 impl PublishedRecords {
+    /// Makes the next round check the mappings, and write the document and the definitions.
+    fn forget_metadata(&mut self) {
+        self.interfaces.clear();
+        self.document = None;
+        self.defined.clear();
+    }
+
     /// Writes the definitions of new services.
     async fn define(&mut self, report: &dyn MetadataReport, application: &str, urls: &[ServiceUrl]) {
         let new = urls.iter().filter(|url| !self.defined.contains(url));

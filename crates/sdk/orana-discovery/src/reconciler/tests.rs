@@ -395,3 +395,30 @@ fn a_url_restored_after_a_failed_unregistration_is_registered_again() {
     reconciler.restore(key, now);
     take(&mut reconciler, ReconcileAction::Register, now);
 }
+
+#[test]
+fn a_removed_registration_is_due_again_later_each_time() {
+    let mut now = Instant::now();
+    let mut reconciler = up(1, now);
+    let (_, mut step) = publish(&mut reconciler, DYNAMIC, now);
+    for millis in [500, 1000, 2000] {
+        let delay = Duration::from_millis(millis);
+        assert_eq!(reconciler.registration_removed(step, now, 0.5), Some(delay));
+        assert_eq!(reconciler.next_step(now), None);
+        now += delay;
+        step = take(&mut reconciler, ReconcileAction::Register, now);
+        reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5);
+    }
+}
+
+#[test]
+fn a_registration_that_was_released_or_has_lost_its_session_does_not_count_as_removed() {
+    let now = Instant::now();
+    let mut reconciler = up(1, now);
+    let (key, released) = publish(&mut reconciler, DYNAMIC, now);
+    let (_, kept) = publish(&mut reconciler, DYNAMIC, now);
+    reconciler.release(key, now);
+    assert_eq!(reconciler.registration_removed(released, now, 0.5), None);
+    reconciler.connection_changed(Some(2), now);
+    assert_eq!(reconciler.registration_removed(kept, now, 0.5), None);
+}

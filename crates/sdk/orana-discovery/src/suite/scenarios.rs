@@ -101,6 +101,11 @@ pub const SCENARIOS: &[RegistryScenario] = &[
         |p| Box::pin(failures::restart(p)),
     ),
     Scenario::new(
+        "a url that another client removes is registered again",
+        &[TestCapability::DataLoss],
+        |p| Box::pin(policy::foreign_removal(p)),
+    ),
+    Scenario::new(
         "connected clients restore lost data",
         &[TestCapability::DataLoss],
         |p| Box::pin(policy::data_loss(p)),

@@ -10,8 +10,8 @@ use super::error::ClientError;
 use crate::encode_segment;
 use crate::imports::{CopyRequest, CopyResponse};
 use crate::instances::{
-    GrantedLease, HttpMemberList, InstanceList, InstanceRequest, InterfaceList, LeaseRequest, MEMBERS_HEADER,
-    PROVISIONAL_HEADER, RegisteredInstance, StoredDocument,
+    GrantedLease, HttpMemberList, INSTANCES_HEADER, InstanceList, InstanceRequest, InterfaceList, LeaseRequest,
+    MEMBERS_HEADER, PROVISIONAL_HEADER, RegisteredInstance, StoredDocument,
 };
 
 /// The answer to the renewal of a lease.
@@ -21,6 +21,8 @@ pub struct LeaseRenewal {
     pub members: Option<HttpMemberList>,
     /// Whether the member can still lose the changes of the lease that it has acknowledged.
     pub is_provisional: bool,
+    /// The number of instances that the lease owns. `None` if the answer does not tell.
+    pub instances: Option<usize>,
 }
 
 /// Names the registration to remove.
@@ -113,8 +115,10 @@ impl ApiClient {
         let members = list.map(|list| HttpMemberList {
             members: list.split_terminator(',').map(str::to_owned).collect(),
         });
+        let count = response.headers().get(INSTANCES_HEADER);
         Ok(LeaseRenewal {
             members,
+            instances: count.and_then(|count| count.to_str().ok()?.parse().ok()),
             is_provisional: response.headers().contains_key(PROVISIONAL_HEADER),
         })
     }

@@ -45,6 +45,7 @@ async fn send(api: &EurekaApi, request: LeaseRequest) -> Result<LeaseResult, Eur
         LeaseRequest::Renew { instance, overridden } => match api.renew(&instance).await? {
             true => Ok(LeaseResult::Renewed),
             false => {
+                log_lost(&instance);
                 let mut instance = InstanceInfo::clone(&instance);
                 instance.last_dirty += 1;
                 replace_instance(api, instance, overridden).await
@@ -59,6 +60,14 @@ async fn send(api: &EurekaApi, request: LeaseRequest) -> Result<LeaseResult, Eur
             Ok(LeaseResult::Cancelled(id))
         }
     }
+}
+
+/// A renewal has shown that the server does not know the instance.
+pub(super) fn log_lost(instance: &InstanceInfo) {
+    tracing::warn!(
+        instance = instance.instance_id,
+        "the registry has lost a registration of this program; registering it again"
+    );
 }
 
 /// Registers an instance under an id that may be in use by another process or by an older state of the

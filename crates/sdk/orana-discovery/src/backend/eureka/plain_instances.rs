@@ -89,7 +89,10 @@ impl InstanceStore for EurekaInstances {
                 loop {
                     sleep(interval).await;
                     let renewed = match api.renew(&record).await {
-                        Ok(false) => api.register(&record).await,
+                        Ok(false) => {
+                            super::lease_requests::log_lost(&record);
+                            api.register(&record).await
+                        }
                         renewed => renewed.map(drop),
                     };
                     if let Err(failure) = renewed {

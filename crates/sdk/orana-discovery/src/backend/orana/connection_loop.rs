@@ -11,10 +11,11 @@ use orana_api::client::Deregistration;
 use orana_api::instances::HttpMemberList;
 use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
-use tokio::time::{interval, sleep, timeout};
+use tokio::time::{Instant, interval, sleep, timeout};
 
 use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure, repeat_if_refused};
 use super::event_stream::EventStream;
+use super::lease_inventory::LeaseInventory;
 use super::settings::OranaSettings;
 use super::subscriptions::{SessionSubscriptions, SubscribeRequest};
 use super::unconfirmed::{LeaseChange, UnconfirmedChanges};
@@ -58,6 +59,7 @@ struct LazyLease {
     path: OnceCell<String>,
     granted: Notify,
     unconfirmed: UnconfirmedChanges,
+    inventory: LeaseInventory,
 }
 
 impl OranaClient {
@@ -92,8 +94,10 @@ impl OranaClient {
     /// Changes an instance of the lease, and remembers that until a majority has it.
     pub(super) async fn change(&self, change: LeaseChange) -> Result<(), RequestFailure> {
         let unconfirmed = &self.lease.unconfirmed;
+        self.lease.inventory.begin(&change);
         let can_be_overtaken = unconfirmed.can_be_overtaken(&change, self.number);
         self.send(&change).await?;
+        self.lease.inventory.acknowledge(&change);
         unconfirmed.insert(change, (!can_be_overtaken).then_some(self.number));
         Ok(())
     }
@@ -142,10 +146,14 @@ impl OranaClient {
         if let Some(lease) = self.lease() {
             let unconfirmed = &self.lease.unconfirmed;
             let acknowledged = unconfirmed.acknowledged(self.number);
+            let version = self.lease.inventory.version();
             let renewal = api.renew_lease(lease).await?;
             if !renewal.is_provisional {
                 for change in &acknowledged {
                     unconfirmed.remove(change);
+                }
+                if let Some(owned) = renewal.instances {
+                    self.restore_removed(version, owned);
                 }
             }
             if let Some(members) = renewal.members {
@@ -153,6 +161,21 @@ impl OranaClient {
             }
         }
         Ok(api.members().await?)
+    }
+
+    /// Repeats the registrations if the lease owns fewer instances than it did at `version` of its inventory.
+    fn restore_removed(&self, version: u64, owned: usize) {
+        let lease = &self.lease;
+        let count = lease
+            .inventory
+            .restore(version, owned, &lease.unconfirmed, Instant::now());
+        if count > 0 {
+            tracing::warn!(
+                registry = %self.connection.server,
+                count,
+                "another client has removed a registration of this program; registering it again"
+            );
+        }
     }
 
     /// Opens a stream for all topics. The server refuses it if a new topic is invalid; that topic is dropped.

@@ -13,6 +13,7 @@
 mod connection;
 mod connection_loop;
 mod event_stream;
+mod lease_inventory;
 mod session;
 mod settings;
 mod subscriptions;

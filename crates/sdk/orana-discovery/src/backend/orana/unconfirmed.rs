@@ -20,7 +20,7 @@ pub(super) enum LeaseChange {
 pub(super) struct UnconfirmedChanges(Mutex<HashMap<InstanceKey, Entry>>);
 
 /// The service and the id.
-type InstanceKey = (String, String);
+pub(super) type InstanceKey = (String, String);
 
 struct Entry {
     change: Arc<LeaseChange>,
@@ -29,7 +29,7 @@ struct Entry {
 }
 
 impl LeaseChange {
-    fn key(&self) -> InstanceKey {
+    pub(super) fn key(&self) -> InstanceKey {
         match self {
             LeaseChange::Register(request) => {
                 let id = request.id.as_ref().or(request.address.as_ref());

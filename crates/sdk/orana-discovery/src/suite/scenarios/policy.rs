@@ -54,6 +54,23 @@ pub(super) async fn data_loss(product: &dyn RegistryUnderTest) -> CheckResult {
     Ok(kept.unregister().await?)
 }
 
+/// Another client unregisters the URL of a running program. Either the product ignores that, or the program
+/// registers the URL again.
+pub(super) async fn foreign_removal(product: &dyn RegistryUnderTest) -> CheckResult {
+    const I: &str = "com.example.suite.Removed";
+    let (registrant, other) = two_clients(product).await?;
+    let registrant = registry_of(&registrant)?;
+    let _removed = registrant.register(&provider(I, 1)?).await?;
+    let _kept = registrant.register(&provider(I, 2)?).await?;
+    let mut collector = other.watch_with_retry(I).await?;
+    collector.wait_for_ports(I, &[1, 2], wait_limit(product)).await?;
+
+    other.unregister(&provider(I, 1)?).await?;
+    // A list with this URL is newer than the removal.
+    other.register(&provider(I, 3)?).await?;
+    collector.wait_for_ports(I, &[1, 2, 3], product.recovery_time()).await
+}
+
 /// The network fails for much longer than a session. Afterwards the desired state must be restored.
 pub(super) async fn outage(product: &dyn RegistryUnderTest) -> CheckResult {
     const I: &str = "com.example.suite.Outage";

@@ -10,7 +10,7 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use orana_api::instances::{GrantedLease, LeaseRequest, MEMBERS_HEADER, PROVISIONAL_HEADER};
+use orana_api::instances::{GrantedLease, INSTANCES_HEADER, LeaseRequest, MEMBERS_HEADER, PROVISIONAL_HEADER};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
 use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, Zxid};
 use serde_json::{Map, Value};
@@ -261,7 +261,10 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     responses((
         status = 204,
         description = "The lease was renewed.",
-        headers(("orana-provisional" = bool, description = "Present while the member has no majority.")),
+        headers(
+            ("orana-instances" = u32, description = "The number of instances that the lease owns."),
+            ("orana-provisional" = bool, description = "Present while the member has no majority."),
+        ),
     )),
 )]
 pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
@@ -277,7 +280,11 @@ pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Res
         .member()
         .is_provisional()
         .then_some([(PROVISIONAL_HEADER, "true")]);
-    Ok((StatusCode::NO_CONTENT, members, provisional, ()).into_response())
+    let owned = server
+        .member()
+        .read_instances(|state| state.lease(token.id).map(|lease| lease.owned));
+    let instances = owned.map(|count| [(INSTANCES_HEADER, count.to_string())]);
+    Ok((StatusCode::NO_CONTENT, members, instances, provisional, ()).into_response())
 }
 
 /// Ends a lease, and with it its instances.
