@@ -24,7 +24,6 @@ const PERSISTENT_RECURSIVE: i32 = 1;
 #[derive(Clone)]
 pub struct ZooKeeperClient {
     connection: Arc<SharedConnection>,
-    session: ResumableSession,
     _task: Arc<ConnectionTask>,
 }
 
@@ -68,20 +67,17 @@ impl ZooKeeperClient {
     ) -> Result<ZooKeeperClient, ConnectionError> {
         // Boxed, because the TLS handshake is large.
         let (socket, session) = Box::pin(handshake::open(address, options, resumed)).await?;
-        let connection = Arc::new(SharedConnection::new(session.last_zxid));
+        let connection = Arc::new(SharedConnection::new(session));
         let task = tokio::spawn(connection_task::serve(socket, Arc::clone(&connection), session.timeout));
         Ok(ZooKeeperClient {
             connection,
-            session,
             _task: Arc::new(ConnectionTask(task.abort_handle())),
         })
     }
 
     /// The session as it is now.
     pub fn session(&self) -> ResumableSession {
-        let mut session = self.session;
-        session.last_zxid = self.connection.last_zxid();
-        session
+        self.connection.session()
     }
 
     /// Waits for the end of the connection and returns its reason.

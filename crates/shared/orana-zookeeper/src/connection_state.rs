@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::error::{ConnectionError, ReplyError};
+use crate::handshake::ResumableSession;
 use crate::watches::{ConnectionWatches, EventSink, WatchId, WatchScope};
 
 /// In a request to remove watches: all kinds. Servers before 3.9 have no number for persistent watches alone.
@@ -34,11 +35,10 @@ pub(crate) struct SharedConnection {
     end_reason: watch::Sender<Option<ConnectionError>>,
 }
 
-#[derive(Default)]
 struct ConnectionState {
     has_ended: bool,
     last_xid: i32,
-    last_zxid: i64,
+    session: ResumableSession,
     output: BytesMut,
     /// Each entry has a caller that waits, or a watch that was set before. That limits the queue. A server that
     /// stops answering ends the connection.
@@ -75,11 +75,15 @@ impl RawReply {
 }
 
 impl SharedConnection {
-    pub(crate) fn new(last_zxid: i64) -> SharedConnection {
+    pub(crate) fn new(session: ResumableSession) -> SharedConnection {
         SharedConnection {
             state: Mutex::new(ConnectionState {
-                last_zxid,
-                ..ConnectionState::default()
+                has_ended: false,
+                last_xid: 0,
+                session,
+                output: BytesMut::new(),
+                unanswered: VecDeque::new(),
+                watches: ConnectionWatches::default(),
             }),
             has_output: Notify::new(),
             end_reason: watch::Sender::new(None),
@@ -122,7 +126,7 @@ impl SharedConnection {
     /// Removes a watch. The server learns of it if no other watch needs the path.
     pub(crate) fn remove_watch(&self, id: &WatchId) {
         let mut state = self.state.lock();
-        if state.watches.remove(id) && !state.watches.is_watched(&id.path) {
+        if state.watches.remove(id) && !state.watches.is_watched(&id.path) && state.session.can_remove_watches {
             let request = ClientRequest::RemoveWatches(CheckWatchesRequest {
                 path: Some((*id.path).into()),
                 kind: ANY_WATCH,
@@ -185,8 +189,8 @@ impl SharedConnection {
         self.state.lock().has_ended
     }
 
-    pub(crate) fn last_zxid(&self) -> i64 {
-        self.state.lock().last_zxid
+    pub(crate) fn session(&self) -> ResumableSession {
+        self.state.lock().session
     }
 }
 
@@ -213,7 +217,10 @@ impl ConnectionState {
             let reason = format!("request {} is not the next one to be answered", header.xid);
             return Err(ConnectionError::InvalidFrame(reason.into()));
         };
-        self.last_zxid = self.last_zxid.max(header.zxid);
+        self.session.last_zxid = self.session.last_zxid.max(header.zxid);
+        if request.op == OpCode::RemoveWatches && header.err == ErrorCode::Unimplemented.as_i32() {
+            self.session.can_remove_watches = false;
+        }
         let reply = RawReply {
             op: request.op,
             code: header.err,

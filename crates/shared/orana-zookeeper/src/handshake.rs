@@ -52,6 +52,8 @@ pub struct ResumableSession {
     /// The last transaction that the session has seen. A server that lacks it closes the connection.
     pub last_zxid: i64,
     password: [u8; PASSWORD_BYTES],
+    /// ZooKeeper 3.4 closes the connection at a request to remove watches, so the session asks only once.
+    pub(crate) can_remove_watches: bool,
 }
 
 /// Connects to `address`, which is `HOST:PORT`, and opens a session or continues `resumed`.
@@ -133,6 +135,7 @@ async fn request_session(
         timeout: Duration::from_millis(u64::from(response.timeout_ms.unsigned_abs())),
         last_zxid,
         password: response.password,
+        can_remove_watches: resumed.is_none_or(|session| session.can_remove_watches),
     })
 }
 

@@ -229,3 +229,16 @@ async fn the_server_removes_a_watch_only_after_the_last_user_of_its_path() {
     drop(third);
     server.answer(OpCode::RemoveWatches, ServerReply::Empty).await;
 }
+
+#[tokio::test]
+async fn a_server_that_cannot_remove_watches_is_asked_only_once() {
+    let (client, mut server) = connected(&options()).await;
+    let stat = ServerReply::Stat(Stat::default());
+    let (first, ()) = tokio::join!(client.watch_stat("/a"), server.answer(OpCode::Exists, stat.clone()));
+    drop(first);
+    server.refuse(ErrorCode::Unimplemented).await;
+    let (second, ()) = tokio::join!(client.watch_stat("/a"), server.answer(OpCode::Exists, stat));
+    drop(second);
+    let (deleted, ()) = tokio::join!(client.delete("/a"), server.answer(OpCode::Delete, ServerReply::Empty));
+    assert_eq!(deleted, Ok(()));
+}

@@ -1,32 +1,30 @@
-//! The protocol of a session with ZooKeeper: connects, and serves the session on a thread of its own.
+//! The protocol of a session with ZooKeeper: opens the session, and continues it after each lost connection.
 //!
-//! The ZooKeeper client requires the thread. Its internal task and ours wait for each other. At the
-//! shutdown of a multi-threaded runtime, one of them can be dropped while the other still runs, and the
-//! client then panics. Here one thread runs both. It also closes the session properly while the runtime
-//! of the program shuts down.
+//! The session has a thread of its own. So its pings continue while the program keeps its runtime busy, and the
+//! session is closed properly while that runtime shuts down.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_tls::TlsClientFiles;
-use tokio::net::TcpStream;
+use orana_core::Backoff;
+use orana_zookeeper::{ResumableSession, ZooKeeperClient};
 use tokio::sync::{mpsc, watch};
-use tokio::time::timeout;
-use zookeeper_client::{Client, Error, SessionInfo};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::ensemble::{ClientTask, follow_members};
+use super::ensemble::follow_members;
+use super::session_connector::{ResumeOutcome, SessionConnector};
 use super::settings::ZooKeeperSettings;
-use super::tls_relay::{self, TlsRelay};
-use crate::backend::reconnect_loop::{CloseSignal, SessionError, SessionHandle, SessionProtocol, SessionPublisher};
-use crate::backend::server_address::{ServerAddress, join_servers};
+use crate::backend::reconnect_loop::{
+    CloseSignal, SessionError, SessionHandle, SessionProtocol, SessionPublisher, with_jitter,
+};
 use crate::error::{RegistryError, RegistryErrorKind};
 
-/// The maximum silence of a server before the connection counts as lost, if the session timeout allows
-/// it. The client sends a ping after three eighths of this time.
-const MAX_SILENCE: Duration = Duration::from_secs(8);
+/// The delays between attempts to continue a session.
+const RESUME_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
-/// Timeout for a TCP connection to one server.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// A shorter connection counts as a failed attempt, so the next one is delayed.
+const MIN_CONNECTION_LIFETIME: Duration = Duration::from_secs(1);
 
 /// Timeout for closing a session.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -34,44 +32,58 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The reason for calls after the end of a session.
 const SESSION_CLOSED: &str = "the session is closed";
 
-/// The minimum length of the server list given to the client; servers are repeated if necessary. The
-/// client tries the list once without delay. Then it doubles its delay with every round, up to 30 s,
-/// with hardly any delay within a round. With 16 entries it reconnects after at most about a third of
-/// the downtime of the server, at the cost of up to 16 fast attempts at the beginning.
-const MIN_SERVER_LIST_LENGTH: usize = 16;
-
 /// Processes the requests of a session.
 pub(crate) trait ZooKeeperSessionHandler: Send + Sync + 'static {
     /// The type of the requests.
     type WatchRequest: Send + 'static;
 
-    /// Serves requests until the session ends. Calls `on_connection` at every change of the connection,
-    /// and at the start if it is connected.
+    /// Examines the server of a new session before any request is sent. The connection may end by it.
+    fn prepare(&self, _client: &ZooKeeperClient) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
+
+    /// Serves requests. The future is dropped when the session ends.
     fn serve(
         &self,
-        client: Client,
+        connection: SessionConnection,
         requests: mpsc::Receiver<Self::WatchRequest>,
-        on_connection: impl FnMut(bool) + Send,
-    ) -> impl Future<Output = SessionError> + Send;
+    ) -> impl Future<Output = Infallible> + Send;
 }
+
+/// The current connection of a session, if it has one. Watches end with their connection, so their owners set them
+/// again with the next one.
+#[derive(Clone)]
+pub(crate) struct SessionConnection(watch::Receiver<Option<ZooKeeperClient>>);
 
 struct ZooKeeperProtocol<H> {
-    settings: Arc<ZooKeeperSettings>,
+    connector: SessionConnector,
     handler: H,
     epoch: u64,
-    /// The members of the ensemble, if it has named them.
-    members: watch::Sender<Vec<ServerAddress>>,
-    /// A session that another client shall continue, because the members have changed.
-    interrupted: Option<SessionInfo>,
 }
 
-/// A client with the servers that it knows.
-struct ZooKeeperConnection {
-    client: Client,
-    task: ClientTask,
-    servers: Vec<ServerAddress>,
-    /// Encrypts what the client sends, if the servers use TLS.
-    tls_relay: Option<TlsRelay>,
+impl SessionConnection {
+    /// The client, if the session is connected now.
+    pub(crate) fn current(&self) -> Option<ZooKeeperClient> {
+        self.0.borrow().clone().filter(|client| !client.is_closed())
+    }
+
+    /// Waits until the session is connected.
+    pub(crate) async fn client(&mut self) -> ZooKeeperClient {
+        loop {
+            if let Some(client) = self.current() {
+                return client;
+            }
+            self.changed().await;
+        }
+    }
+
+    /// Waits until the connection is lost or established.
+    pub(crate) async fn changed(&mut self) {
+        if self.0.changed().await.is_err() {
+            // The session has ended, and the caller will be dropped.
+            std::future::pending::<()>().await;
+        }
+    }
 }
 
 /// Starts to connect on a new thread. `handler` processes the requests of each session.
@@ -81,13 +93,11 @@ struct ZooKeeperConnection {
 pub(crate) fn start<H: ZooKeeperSessionHandler>(
     settings: &Arc<ZooKeeperSettings>,
     handler: H,
-) -> Result<SessionHandle<Client, H::WatchRequest>, RegistryError> {
+) -> Result<SessionHandle<ZooKeeperClient, H::WatchRequest>, RegistryError> {
     let protocol = ZooKeeperProtocol {
-        settings: Arc::clone(settings),
+        connector: SessionConnector::new(Arc::clone(settings)),
         handler,
         epoch: 0,
-        members: watch::Sender::default(),
-        interrupted: None,
     };
     let (session, connection_loop) =
         SessionHandle::new(Arc::clone(&settings.address), settings.request_timeout, protocol);
@@ -107,219 +117,110 @@ pub(crate) fn start<H: ZooKeeperSessionHandler>(
 }
 
 impl<H: ZooKeeperSessionHandler> SessionProtocol for ZooKeeperProtocol<H> {
-    type Connection = ZooKeeperConnection;
-    type Client = Client;
+    type Connection = ZooKeeperClient;
+    type Client = ZooKeeperClient;
     type Request = H::WatchRequest;
 
-    async fn connect(&mut self) -> Result<ZooKeeperConnection, SessionError> {
-        // The configured servers are the last resort: the members may have addresses that this client cannot
-        // reach.
-        let tls = self.settings.tls.as_ref();
-        let mut servers = self.members.borrow().clone();
-        if servers.is_empty() || check_reachable(&servers, tls).await.is_err() {
-            servers.clone_from(&self.settings.servers);
-            // The client retries silently for a whole session timeout. This check reports an unreachable
-            // server at once.
-            check_reachable(&servers, tls).await?;
+    async fn connect(&mut self) -> Result<ZooKeeperClient, SessionError> {
+        let client = self.connector.open().await?;
+        self.handler.prepare(&client).await;
+        if !client.is_closed() {
+            return Ok(client);
         }
-        if let Some(session) = self.interrupted.clone() {
-            match connect(&self.settings, &servers, Some(session)).await {
-                Err(ConnectError::Client(Error::SessionExpired)) => {}
-                connected => {
-                    let connection = connected?;
-                    self.interrupted = None;
-                    return Ok(connection);
-                }
-            }
-            self.interrupted = None;
-        }
-        Ok(connect(&self.settings, &servers, None).await?)
+        let mut backoff = RESUME_BACKOFF;
+        resume(&mut self.connector, client.session(), &mut backoff, |_| {}).await
     }
 
     async fn serve(
         &mut self,
-        connection: ZooKeeperConnection,
+        mut client: ZooKeeperClient,
         requests: mpsc::Receiver<H::WatchRequest>,
-        publisher: &SessionPublisher<Client, H::WatchRequest>,
+        publisher: &SessionPublisher<ZooKeeperClient, H::WatchRequest>,
         closing: &mut CloseSignal,
     ) -> SessionError {
-        let ZooKeeperConnection {
-            client,
-            task,
-            servers,
-            tls_relay,
-        } = connection;
         self.epoch += 1;
         let epoch = self.epoch;
-        tracing::info!(registry = &*self.settings.address, epoch, "session started");
-        let states = client.state_watcher();
-        let published = client.clone();
-        let on_connection = move |connected| match connected {
-            true => publisher.set_connected(published.clone(), epoch),
-            false => publisher.set_disconnected("connection lost"),
-        };
-        let session = client.session().clone();
-        let following = {
-            let (client, members, is_enabled) = (client.clone(), &self.members, self.settings.follows_members);
-            async move {
-                match is_enabled {
-                    true => follow_members(&client, &servers, members).await,
-                    false => std::future::pending().await,
-                }
+        tracing::info!(registry = &*self.connector.settings.address, epoch, "session started");
+        let (clients, connection) = watch::channel(None);
+        let publish = |state: Result<&ZooKeeperClient, String>| {
+            clients.send_replace(state.as_ref().ok().copied().cloned());
+            match state {
+                Ok(client) => publisher.set_connected(client.clone(), epoch),
+                Err(reason) => publisher.set_disconnected(reason),
             }
         };
-        let (end, is_closing) = tokio::select! {
-            end = self.handler.serve(client, requests, on_connection) => (end, false),
-            () = closing.wait() => (SessionError::Unreachable(SESSION_CLOSED.into()), true),
-            () = following => {
-                task.abort();
-                self.interrupted = Some(session);
-                let reason = "connection lost, and the members of the ensemble have changed; the session continues";
-                return SessionError::Unreachable(reason.into());
+        tokio::select! {
+            end = keep_connected(&mut self.connector, &mut client, publish) => return end,
+            never = self.handler.serve(SessionConnection(connection), requests) => match never {},
+            () = closing.wait() => {}
+        }
+        publisher.set_disconnected(SESSION_CLOSED);
+        if timeout(CLOSE_TIMEOUT, close_session(&mut self.connector, &client)).await != Ok(true) {
+            let registry = &*self.connector.settings.address;
+            tracing::warn!(registry, "cannot close the session; its nodes remain until it expires");
+        }
+        SessionError::Unreachable(SESSION_CLOSED.into())
+    }
+}
+
+/// Replaces `client` after each lost connection, until the session has ended. `publish` gets each client, and the
+/// reason while there is none.
+async fn keep_connected(
+    connector: &mut SessionConnector,
+    client: &mut ZooKeeperClient,
+    publish: impl Fn(Result<&ZooKeeperClient, String>),
+) -> SessionError {
+    let mut backoff = RESUME_BACKOFF;
+    loop {
+        publish(Ok(&*client));
+        let connected_at = Instant::now();
+        if connector.settings.follows_members {
+            follow_members(client, &mut connector.members).await;
+        }
+        let reason = client.closed().await;
+        publish(Err(format!("connection lost: {reason}")));
+        if connected_at.elapsed() >= MIN_CONNECTION_LIFETIME {
+            backoff.reset();
+        } else {
+            sleep(with_jitter(backoff.next_delay())).await;
+        }
+        match resume(connector, client.session(), &mut backoff, |reason| publish(Err(reason))).await {
+            Ok(next) => *client = next,
+            Err(end) => return end,
+        }
+    }
+}
+
+/// Tries to continue a session until a server accepts or refuses it. `on_failure` gets the reason of each attempt.
+async fn resume(
+    connector: &mut SessionConnector,
+    session: ResumableSession,
+    backoff: &mut Backoff,
+    on_failure: impl Fn(String),
+) -> Result<ZooKeeperClient, SessionError> {
+    // No server may be able to say that the session has expired, while one still grants new sessions.
+    let deadline = Instant::now() + session.timeout * 7 / 5;
+    loop {
+        match connector.resume(&session).await {
+            ResumeOutcome::Resumed(client) => return Ok(client),
+            ResumeOutcome::Ended(end) => return Err(end),
+            ResumeOutcome::Failed(reason) if Instant::now() >= deadline => {
+                return Err(SessionError::Unreachable(format!("the session expired: {reason}")));
             }
-        };
-        if is_closing || tls_relay.is_some() {
-            // Dropping the last client closes the session, which removes its ephemeral nodes.
-            publisher.set_disconnected(SESSION_CLOSED);
-            wait_closed(states, &task, tls_relay).await;
+            ResumeOutcome::Failed(reason) => on_failure(reason),
         }
-        end
-    }
-
-    async fn close(&mut self) {
-        // The session would keep its nodes until it expires.
-        if self.interrupted.is_some()
-            && let Ok(Ok(connection)) = timeout(CLOSE_TIMEOUT, self.connect()).await
-        {
-            let states = connection.client.state_watcher();
-            drop(connection.client);
-            wait_closed(states, &connection.task, connection.tls_relay).await;
-        }
+        sleep(with_jitter(backoff.next_delay())).await;
     }
 }
 
-/// Why a client could not connect.
-enum ConnectError {
-    Client(Error),
-    Relay(std::io::Error),
-    Silent,
-}
-
-impl From<Error> for ConnectError {
-    fn from(error: Error) -> ConnectError {
-        ConnectError::Client(error)
+/// Closes the session, which removes its ephemeral nodes. Returns whether it has ended.
+async fn close_session(connector: &mut SessionConnector, client: &ZooKeeperClient) -> bool {
+    if client.close_session().await {
+        return true;
     }
-}
-
-impl From<ConnectError> for SessionError {
-    fn from(error: ConnectError) -> SessionError {
-        match error {
-            ConnectError::Client(error) => error.into(),
-            ConnectError::Relay(error) => SessionError::Unreachable(format!("cannot use TLS: {error}")),
-            ConnectError::Silent => {
-                SessionError::Unreachable("the server accepts connections but does not respond".into())
-            }
-        }
+    match connector.resume(&client.session()).await {
+        ResumeOutcome::Resumed(client) => client.close_session().await,
+        ResumeOutcome::Ended(_) => true,
+        ResumeOutcome::Failed(_) => false,
     }
-}
-
-impl From<Error> for SessionError {
-    fn from(error: Error) -> SessionError {
-        match error {
-            Error::AuthFailed => SessionError::Refused(error.to_string()),
-            error => SessionError::Unreachable(error.to_string()),
-        }
-    }
-}
-
-/// Waits until the session is closed, or for [`CLOSE_TIMEOUT`].
-async fn wait_closed(mut states: zookeeper_client::StateWatcher, task: &ClientTask, tls_relay: Option<TlsRelay>) {
-    let ended = async {
-        let mut state = states.state();
-        while !state.is_terminated() {
-            state = states.changed().await;
-        }
-    };
-    if timeout(CLOSE_TIMEOUT, ended).await.is_err() {
-        tracing::warn!("the session did not close within {CLOSE_TIMEOUT:?}, it will expire");
-        // The client would go on to send its password to the port of the relay, which another process can
-        // have by then.
-        task.abort();
-    }
-    if let Some(relay) = tls_relay {
-        relay.close().await;
-    }
-}
-
-/// Opens a session, or continues `session`.
-async fn connect(
-    settings: &ZooKeeperSettings,
-    servers: &[ServerAddress],
-    session: Option<SessionInfo>,
-) -> Result<ZooKeeperConnection, ConnectError> {
-    let silence = MAX_SILENCE.min(settings.session_timeout * 2 / 5);
-    let mut connector = Client::connector()
-        .with_session_timeout(settings.session_timeout)
-        .with_connection_timeout(silence)
-        .with_fail_eagerly();
-    if let Some(credentials) = &settings.credentials {
-        connector = connector.with_auth("digest", credentials.as_bytes());
-    }
-    let is_resumed = session.is_some();
-    if let Some(session) = session {
-        connector = connector.with_session(session);
-    }
-    let tls_relay = match &settings.tls {
-        Some(files) => Some(TlsRelay::start(servers, files).await.map_err(ConnectError::Relay)?),
-        None => None,
-    };
-    let addresses = tls_relay
-        .as_ref()
-        .map_or_else(|| join_servers(servers), |relay| relay.addresses.clone());
-    let rounds = MIN_SERVER_LIST_LENGTH.div_ceil(servers.len().max(1));
-    let cluster = vec![addresses; rounds].join(",");
-    let task = ClientTask::default();
-    let connecting = async {
-        let client = task.start(connector.connect(&cluster)).await?;
-        if is_resumed {
-            // The new client does not know what the previous one has seen, and this server may lack it.
-            client.sync("/").await?;
-        }
-        Ok::<_, Error>(client)
-    };
-    let error = match timeout(silence * 2, connecting).await {
-        Ok(Ok(client)) => {
-            return Ok(ZooKeeperConnection {
-                client,
-                task,
-                servers: servers.to_vec(),
-                tls_relay,
-            });
-        }
-        Ok(Err(error)) => error.into(),
-        Err(_) => ConnectError::Silent,
-    };
-    // Without its client, the task would close the session, which the next attempt can still continue.
-    task.abort();
-    Err(error)
-}
-
-/// Succeeds if any server accepts a connection.
-async fn check_reachable(servers: &[ServerAddress], tls: Option<&TlsClientFiles>) -> Result<(), SessionError> {
-    let mut reasons = Vec::new();
-    for server in servers {
-        let connected = async {
-            match tls {
-                None => TcpStream::connect((&*server.host, server.port)).await.map(drop),
-                Some(files) => tls_relay::check(server, files).await,
-            }
-        };
-        let reason = match timeout(CONNECT_TIMEOUT, connected).await {
-            Ok(Ok(())) => return Ok(()),
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => "no response".to_owned(),
-        };
-        reasons.push(format!("{server}: {reason}"));
-    }
-    Err(SessionError::Unreachable(reasons.join("; ")))
 }

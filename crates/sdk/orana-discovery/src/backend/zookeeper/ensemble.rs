@@ -1,16 +1,11 @@
 //! Follows the members of the ensemble. `/zookeeper/config` lists them with their addresses for clients, if
-//! the operators have declared some. The client library keeps the servers that it was created with. So when
-//! the connection is lost and the members have changed, the session continues with another client.
+//! the operators have declared some. After a lost connection, the session continues at one of them.
 
-use std::pin::pin;
-use std::task::{Context, Poll};
-
-use parking_lot::Mutex;
-use tokio::sync::watch;
-use tokio::task::AbortHandle;
-use zookeeper_client::{Client, Error, EventType, SessionState};
+use orana_zookeeper::ZooKeeperClient;
 
 use crate::backend::server_address::ServerAddress;
+
+const ENSEMBLE_PATH: &str = "/zookeeper/config";
 
 /// The port of a server whose text names none.
 const DEFAULT_PORT: u16 = 2181;
@@ -45,80 +40,23 @@ fn peer_host(peer: &str) -> &str {
     end.and_then(|end| peer.get(..end)).unwrap_or(peer)
 }
 
-/// Reads and watches the members. Returns when the connection is lost and `known`, the servers of the client,
-/// are no longer the members.
-pub(super) async fn follow_members(
-    client: &Client,
-    known: &[ServerAddress],
-    members: &watch::Sender<Vec<ServerAddress>>,
-) {
-    let mut states = client.state_watcher();
-    let is_outdated = || {
-        let members = members.borrow();
-        !members.is_empty() && (members.len() != known.len() || members.iter().any(|member| !known.contains(member)))
-    };
-    let lost = async { while states.changed().await != SessionState::Disconnected || !is_outdated() {} };
-    tokio::select! {
-        () = lost => {}
-        () = read_members(client, members) => {}
-    }
-}
-
-/// Publishes the members at each change. Never returns.
-async fn read_members(client: &Client, members: &watch::Sender<Vec<ServerAddress>>) {
-    let mut states = client.state_watcher();
-    // The client sets the watch again after a reconnect, and the server reports what was missed.
+/// Updates `members` at each change. Returns when the connection has ended, or if the server does not name them.
+pub(super) async fn follow_members(client: &ZooKeeperClient, members: &mut Vec<ServerAddress>) {
     loop {
-        match client.get_and_watch_config().await {
-            Ok((text, _, watcher)) => {
-                let servers = parse_ensemble(&String::from_utf8_lossy(&text));
-                // A text without addresses says nothing about the members.
-                if !servers.is_empty() {
-                    members.send_replace(servers);
-                }
-                if watcher.changed().await.event_type == EventType::Session {
-                    return std::future::pending().await;
-                }
-            }
-            // The server is too old, or the client may not read the node.
-            Err(error @ (Error::NoNode | Error::NoAuth)) => {
+        let (text, watch) = match client.watch_data(ENSEMBLE_PATH).await {
+            Ok(read) => read,
+            // The server can be too old, or the client may not read the node.
+            Err(error) => {
                 tracing::debug!(%error, "cannot follow the members of the ensemble");
-                return std::future::pending().await;
+                return;
             }
-            Err(_) => _ = states.changed().await,
+        };
+        let servers = parse_ensemble(&String::from_utf8_lossy(&text));
+        // A text without addresses says nothing about the members.
+        if !servers.is_empty() {
+            *members = servers;
         }
-    }
-}
-
-/// Runs the task in which a client serves its session. The task ends by itself when the session does. To
-/// continue the session with another client, it must end before: it would take the session back, or close it.
-#[derive(Default)]
-pub(super) struct ClientTask(Mutex<Option<AbortHandle>>);
-
-impl ClientTask {
-    /// Runs `connecting`, which starts the task.
-    pub(super) async fn start<F: Future>(&self, connecting: F) -> F::Output {
-        let mut connecting = pin!(connecting);
-        std::future::poll_fn(|context: &mut Context<'_>| -> Poll<F::Output> {
-            let _scope = spawns_core::enter(self);
-            connecting.as_mut().poll(context)
-        })
-        .await
-    }
-
-    /// Ends the task without closing the session. No watcher of the client may exist any more, because it
-    /// would panic.
-    pub(super) fn abort(&self) {
-        if let Some(task) = self.0.lock().take() {
-            task.abort();
-        }
-    }
-}
-
-impl spawns_core::Spawn for ClientTask {
-    fn spawn(&self, task: spawns_core::Task) {
-        let running = tokio::spawn(Box::into_pin(task.future));
-        *self.0.lock() = Some(running.abort_handle());
+        watch.changed().await;
     }
 }
 

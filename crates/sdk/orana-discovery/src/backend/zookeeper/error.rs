@@ -1,14 +1,15 @@
 //! Maps the errors of the ZooKeeper client to [`RegistryErrorKind`]. The only place for this mapping.
 
-use zookeeper_client::Error;
+use orana_wire::zookeeper::ErrorCode;
+use orana_zookeeper::ReplyError;
 
 use super::settings::ZooKeeperSettings;
 use crate::error::{RegistryError, RegistryErrorKind};
 
 impl ZooKeeperSettings {
     /// The error of a failed request. `what` describes the request (`cannot …`), `path` is the node.
-    pub(crate) fn request_error(&self, what: &str, path: &str, error: Error) -> RegistryError {
-        let kind = error_kind(&error);
+    pub(crate) fn request_error(&self, what: &str, path: &str, error: ReplyError) -> RegistryError {
+        let kind = error_kind(error);
         let what = match (kind, self.user()) {
             (RegistryErrorKind::Refused, Some(user)) => {
                 format!("{what}: {error}, user `{user}` has no permission")
@@ -24,22 +25,17 @@ impl ZooKeeperSettings {
     }
 }
 
-fn error_kind(error: &Error) -> RegistryErrorKind {
+fn error_kind(error: ReplyError) -> RegistryErrorKind {
     match error {
         // `InvalidAcl`: the ACL `auth` matches no identity, because the server has not accepted the
         // credentials.
-        Error::NoAuth | Error::AuthFailed | Error::InvalidAcl => RegistryErrorKind::Refused,
-        Error::ConnectionLoss
-        | Error::SessionExpired
-        | Error::SessionMoved
-        | Error::ClientClosed
-        | Error::NoHosts
-        // The client reconnected before the response arrived.
-        | Error::UnexpectedError(_)
-        | Error::Custom(_) => RegistryErrorKind::Unreachable,
-        Error::Timeout => RegistryErrorKind::TimedOut,
-        Error::BadArguments(_) => RegistryErrorKind::Invalid,
-        Error::Unimplemented => RegistryErrorKind::Unsupported,
+        ReplyError::NoAuth | ReplyError::InvalidAcl => RegistryErrorKind::Refused,
+        ReplyError::ConnectionLost | ReplyError::Other(ErrorCode::ConnectionLoss | ErrorCode::SessionMoved) => {
+            RegistryErrorKind::Unreachable
+        }
+        ReplyError::Other(ErrorCode::OperationTimeout) => RegistryErrorKind::TimedOut,
+        ReplyError::BadArguments => RegistryErrorKind::Invalid,
+        ReplyError::Unimplemented => RegistryErrorKind::Unsupported,
         _ => RegistryErrorKind::Failed,
     }
 }

@@ -17,8 +17,8 @@
 //! 3. A server reports a change before it answers a read that includes the change. So when the list
 //!    arrives, all changes that it includes have arrived too. They are applied before subscribers are
 //!    notified, and no subscriber sees an older state after a newer one.
-//! 4. Changes during a disconnect are not reported. After a reconnect, all watches are set again and all
-//!    lists are read again. Pending events of the old watches are ignored.
+//! 4. Changes during a disconnect are not reported. Watches end with their connection. With the next
+//!    one, all watches are set again and all lists are read again.
 //! 5. Newer servers do not report nodes that the client may not read. Therefore the number of children
 //!    of every category node is checked once per minute. If it is wrong, the whole list is read at each
 //!    change from then on.
@@ -37,20 +37,22 @@ pub(crate) mod error;
 mod node_path;
 pub(crate) mod node_session;
 pub(crate) mod node_watcher;
+pub(crate) mod removal_watch;
 pub(crate) mod request;
 mod session;
-pub(crate) mod session_state;
+mod session_connector;
 pub(crate) mod settings;
-mod tls_relay;
 mod watch_audit;
 mod watch_list;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
+use orana_zookeeper::ZooKeeperClient;
 use tokio::sync::watch;
-use zookeeper_client::Client;
 
+use self::node_watcher::WatchedServer;
 use self::session::{ZooKeeperRegistryHandler, ZooKeeperWatchRequest};
 use self::settings::ZooKeeperSettings;
 use super::reconnect_loop::SessionHandle;
@@ -102,14 +104,17 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
 struct ZooKeeperBackend {
     settings: Arc<ZooKeeperSettings>,
     pool: Arc<UrlPool>,
-    session: SessionHandle<Client, ZooKeeperWatchRequest>,
+    session: SessionHandle<ZooKeeperClient, ZooKeeperWatchRequest>,
 }
 
 fn connect(url: &ServiceUrl) -> Result<Arc<dyn RegistryBackend>, RegistryError> {
     let settings = Arc::new(ZooKeeperSettings::from_url(url)?);
     let pool = Arc::new(UrlPool::new());
     let handler = ZooKeeperRegistryHandler {
-        settings: Arc::clone(&settings),
+        server: Arc::new(WatchedServer {
+            settings: Arc::clone(&settings),
+            persistent_watches: AtomicBool::new(false),
+        }),
         pool: Arc::clone(&pool),
     };
     Ok(Arc::new(ZooKeeperBackend {
@@ -130,15 +135,32 @@ impl ZooKeeperBackend {
 
 impl RegistryBackend for ZooKeeperBackend {
     fn register<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(self.session.with_client("cannot register", async |client: Client| {
-            request::register(&client, &self.settings, url).await
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot register", async |client: ZooKeeperClient| {
+                    request::register(&client, &self.settings, url).await
+                }),
+        )
     }
 
     fn unregister<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(self.session.with_client("cannot unregister", async |client: Client| {
-            request::unregister(&client, &self.settings, url).await
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot unregister", async |client: ZooKeeperClient| {
+                    request::unregister(&client, &self.settings, url).await
+                }),
+        )
+    }
+
+    fn wait_removed<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, ()> {
+        Box::pin(async {
+            match self.settings.node(url) {
+                Ok((directory, name)) => {
+                    removal_watch::wait_deleted(&self.session, &format!("{directory}/{name}")).await
+                }
+                Err(_) => std::future::pending().await,
+            }
+        })
     }
 
     fn watch<'a>(&'a self, query: &'a ServiceQuery) -> BoxFuture<'a, Result<SnapshotReceiver, RegistryError>> {
@@ -153,10 +175,13 @@ impl RegistryBackend for ZooKeeperBackend {
     }
 
     fn lookup<'a>(&'a self, query: &'a ServiceQuery) -> BoxFuture<'a, Result<Vec<ServiceSnapshot>, RegistryError>> {
-        Box::pin(self.session.with_client("cannot look up", async |client: Client| {
-            self.check_query(query)?;
-            request::look_up(&client, &self.settings, &self.pool, query).await
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot look up", async |client: ZooKeeperClient| {
+                    self.check_query(query)?;
+                    request::look_up(&client, &self.settings, &self.pool, query).await
+                }),
+        )
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use futures_util::future::join;
-use orana_core::BoxFuture;
-use tokio::sync::watch;
+use orana_wire::zookeeper::ErrorCode;
+use orana_zookeeper::{EventWatch, OneShotWatch, ReplyError, WatchEvent, ZooKeeperClient};
 use tokio::time::{sleep, timeout};
-use zookeeper_client::{AddWatchMode, Client, Error, EventType, PersistentWatcher, SessionState, WatchedEvent};
 
+use super::connection_loop::SessionConnection;
 use super::node_path::WatchedPath;
 use super::settings::ZooKeeperSettings;
 use crate::backend::reconnect_loop::with_jitter;
@@ -20,17 +19,18 @@ use crate::error::{RegistryError, RegistryErrorKind};
 /// The delay before a failed read is repeated.
 const READ_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// How long an old server may take to close the connection after an unknown request and to resume the
-/// session.
+/// How long an old server may take to close the connection after an unknown request.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A node that hardly ever changes.
+const DETECTION_PATH: &str = "/zookeeper/quota";
 
 /// The maximum number of events in one update.
 const MAX_EVENTS: usize = 4096;
 
-/// The server, as all watchers of a session see it.
+/// The server, as all watchers see it.
 pub(super) struct WatchedServer {
     pub(super) settings: Arc<ZooKeeperSettings>,
-    pub(super) client: Client,
     /// Whether the server supports persistent watches, which remain and name the changed child. Servers
     /// before 3.6 have only watches that fire once and report that something has changed.
     pub(super) persistent_watches: AtomicBool,
@@ -40,26 +40,24 @@ pub(super) struct WatchedServer {
 pub(super) struct NodeWatcher {
     pub(super) server: Arc<WatchedServer>,
     pub(super) node: WatchedPath,
-    /// Whether the client is connected. After any change, the watches are invalid.
-    pub(super) connected: watch::Receiver<bool>,
+    pub(super) connection: SessionConnection,
     /// Whether the persistent watch of this node is known to miss changes.
     pub(super) unreliable: bool,
-    /// Kept until the next watch is set. Otherwise the client could treat the new watch as unused.
     pub(super) watch: Option<ArmedWatch>,
 }
 
 pub(super) enum ArmedWatch {
-    Persistent(PersistentWatcher),
-    OneShot(BoxFuture<'static, WatchedEvent>),
+    Persistent(EventWatch),
+    OneShot(OneShotWatch),
 }
 
 /// News about a node.
 pub(super) enum NodeUpdate {
     /// The names of the children, `None` if the node does not exist, and the changes reported since the
     /// watch was set. All changes that the list includes are among them or were reported before.
-    List(Option<Vec<String>>, Vec<WatchedEvent>),
+    List(Option<Vec<String>>, Vec<WatchEvent>),
     /// Changes since the last update.
-    Changes(Vec<WatchedEvent>),
+    Changes(Vec<WatchEvent>),
     /// The client may not read the node. No update follows.
     Refused(RegistryError),
     /// The number of children, for the audit of the watch.
@@ -68,64 +66,35 @@ pub(super) enum NodeUpdate {
 
 impl WatchedServer {
     /// Detects what the server supports. A server without persistent watches reports an error and closes
-    /// the connection. The session survives and is connected again on return.
-    pub(super) async fn detect(settings: &Arc<ZooKeeperSettings>, client: Client) -> Result<WatchedServer, Error> {
-        let root = settings.path(&WatchedPath::Root);
-        let mut states = client.state_watcher();
-        let supported = match client.watch(&root, AddWatchMode::Persistent).await {
-            Ok(_) => true,
-            Err(Error::Unimplemented | Error::BadArguments(_) | Error::MarshallingError) => false,
-            Err(error) => return Err(error),
-        };
-        if !supported {
-            let resumed = async {
-                loop {
-                    match states.changed().await {
-                        SessionState::Disconnected => {}
-                        // The client may have merged disconnect and reconnect into one change.
-                        state => return state,
-                    }
-                }
-            };
+    /// the connection. The session survives.
+    pub(super) async fn detect(&self, client: &ZooKeeperClient) {
+        let persistent_watches = !client.watch_subtree(DETECTION_PATH).await.is_err_and(is_unsupported);
+        self.persistent_watches.store(persistent_watches, Ordering::Relaxed);
+        tracing::info!(
+            registry = &*self.settings.address,
+            persistent_watches,
+            "server detected"
+        );
+        if !persistent_watches {
             // Some servers do not close the connection.
-            if timeout(DETECTION_TIMEOUT, resumed)
-                .await
-                .is_ok_and(SessionState::is_terminated)
-            {
-                return Err(Error::SessionExpired);
-            }
+            let _ = timeout(DETECTION_TIMEOUT, client.closed()).await;
         }
-        Ok(WatchedServer {
-            settings: Arc::clone(settings),
-            client,
-            persistent_watches: AtomicBool::new(supported),
-        })
     }
 }
 
 impl NodeWatcher {
     /// Waits for the next update.
     pub(super) async fn next_update(&mut self) -> NodeUpdate {
-        if let Some(watch) = &mut self.watch {
-            let changes = async {
-                match watch {
-                    ArmedWatch::Persistent(watcher) => {
-                        let first = watcher.changed().await;
-                        Some(take_events(watcher, vec![first]).await)
-                    }
-                    ArmedWatch::OneShot(event) => {
-                        event.await;
-                        None
-                    }
-                }
-            };
-            tokio::select! {
-                biased;
-                _ = self.connected.changed() => {}
-                changes = changes => if let Some(changes) = changes {
-                    return NodeUpdate::Changes(changes);
+        match self.watch.take() {
+            Some(ArmedWatch::Persistent(mut watch)) => {
+                if let Some(first) = watch.next().await {
+                    let events = take_events(&mut watch, vec![first]);
+                    self.watch = Some(ArmedWatch::Persistent(watch));
+                    return NodeUpdate::Changes(events);
                 }
             }
+            Some(ArmedWatch::OneShot(watch)) => watch.changed().await,
+            None => {}
         }
         // Boxed, because most watchers wait for changes, and there are thousands.
         Box::pin(self.read_list()).await
@@ -136,30 +105,27 @@ impl NodeWatcher {
         let server = Arc::clone(&self.server);
         let path = server.settings.path(&self.node);
         loop {
-            if self.connected.wait_for(|connected| *connected).await.is_err() {
-                // The session has ended, and the watcher will be dropped.
-                return std::future::pending().await;
-            }
+            let client = self.connection.client().await;
             let supported = server.persistent_watches.load(Ordering::Relaxed);
             let persistent = supported && !self.unreliable && self.node != WatchedPath::Root;
-            let result = match persistent {
-                true => watch_children(&server.client, &path).await,
-                false => {
-                    let watched = watch_children_once(&server.client, &path).await;
-                    watched.map(|(event, names)| (ArmedWatch::OneShot(event), names))
-                }
+            let result = if persistent {
+                watch_children(&client, &path).await
+            } else {
+                let watched = watch_children_once(&client, &path).await;
+                watched.map(|(watch, names)| (ArmedWatch::OneShot(watch), names))
             };
             let error = match result {
                 Ok((watch, names)) => {
                     let events = match self.watch.insert(watch) {
-                        ArmedWatch::Persistent(watcher) => take_events(watcher, Vec::new()).await,
+                        ArmedWatch::Persistent(watch) => take_events(watch, Vec::new()),
                         ArmedWatch::OneShot(_) => Vec::new(),
                     };
                     return NodeUpdate::List(names, events);
                 }
+                Err(ReplyError::ConnectionLost) => continue,
                 Err(error) => error,
             };
-            if persistent && matches!(error, Error::Unimplemented | Error::BadArguments(_)) {
+            if persistent && is_unsupported(error) {
                 // The client is now connected to an older server of the ensemble.
                 server.persistent_watches.store(false, Ordering::Relaxed);
                 continue;
@@ -169,24 +135,27 @@ impl NodeWatcher {
                 return NodeUpdate::Refused(error);
             }
             tracing::debug!(%error, "read failed, retrying");
-            tokio::select! {
-                () = sleep(with_jitter(READ_RETRY_DELAY)) => {}
-                _ = self.connected.changed() => {}
-            }
+            sleep(with_jitter(READ_RETRY_DELAY)).await;
         }
     }
 }
 
+/// Whether this is the answer of a server without persistent watches.
+fn is_unsupported(error: ReplyError) -> bool {
+    matches!(
+        error,
+        ReplyError::Unimplemented | ReplyError::BadArguments | ReplyError::Other(ErrorCode::MarshallingError)
+    )
+}
+
 /// Sets a persistent watch and reads the children behind it.
-async fn watch_children(client: &Client, path: &str) -> Result<(ArmedWatch, Option<Vec<String>>), Error> {
-    // The client sends a request when its future is created. So the watch is set first, and both take
-    // one round trip.
-    let watch = client.watch(path, AddWatchMode::PersistentRecursive);
-    let (watcher, names) = join(watch, client.list_children(path)).await;
-    let watch = ArmedWatch::Persistent(watcher?);
+async fn watch_children(client: &ZooKeeperClient, path: &str) -> Result<(ArmedWatch, Option<Vec<String>>), ReplyError> {
+    // `join` polls in this order. So the watch is set first, and both take one round trip.
+    let (watch, names) = join(client.watch_subtree(path), client.children(path)).await;
+    let watch = ArmedWatch::Persistent(watch?);
     match names {
         Ok(names) => Ok((watch, Some(names))),
-        Err(Error::NoNode) => Ok((watch, None)),
+        Err(ReplyError::NoNode) => Ok((watch, None)),
         Err(error) => Err(error),
     }
 }
@@ -194,38 +163,24 @@ async fn watch_children(client: &Client, path: &str) -> Result<(ArmedWatch, Opti
 /// Reads the children together with a one-shot watch. If the node does not exist, watches for its
 /// creation.
 pub(crate) async fn watch_children_once(
-    client: &Client,
+    client: &ZooKeeperClient,
     path: &str,
-) -> Result<(BoxFuture<'static, WatchedEvent>, Option<Vec<String>>), Error> {
+) -> Result<(OneShotWatch, Option<Vec<String>>), ReplyError> {
     loop {
-        match client.list_and_watch_children(path).await {
-            Ok((names, watcher)) => {
-                return Ok((watcher.changed().boxed(), Some(names)));
-            }
-            Err(Error::NoNode) => {}
+        match client.watch_children(path).await {
+            Ok((names, watch)) => return Ok((watch, Some(names))),
+            Err(ReplyError::NoNode) => {}
             Err(error) => return Err(error),
         }
-        if let (None, watcher) = client.check_and_watch_stat(path).await? {
-            return Ok((watcher.changed().boxed(), None));
+        if let (None, watch) = client.watch_stat(path).await? {
+            return Ok((watch, None));
         }
         // The node was created in between.
     }
 }
 
-/// Appends all pending events to `events`. Never returns after the end of the session, because it is an error
-/// to use the watcher after its last event.
-async fn take_events(watcher: &mut PersistentWatcher, mut events: Vec<WatchedEvent>) -> Vec<WatchedEvent> {
-    loop {
-        let last = events.last();
-        if last.is_some_and(|event| event.event_type == EventType::Session && event.session_state.is_terminated()) {
-            return std::future::pending().await;
-        }
-        if events.len() == MAX_EVENTS {
-            return events;
-        }
-        match watcher.changed().now_or_never() {
-            Some(event) => events.push(event),
-            None => return events,
-        }
-    }
+/// Appends the pending events to `events`.
+fn take_events(watch: &mut EventWatch, mut events: Vec<WatchEvent>) -> Vec<WatchEvent> {
+    events.extend(std::iter::from_fn(|| watch.try_next()).take(MAX_EVENTS));
+    events
 }

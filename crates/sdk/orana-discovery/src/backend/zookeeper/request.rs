@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use orana_core::{ServiceUrl, UrlPool};
-use zookeeper_client::{Acls, Client, CreateMode, CreateOptions, Error, MultiWriteError};
+use orana_zookeeper::{NodeAccess, NodeOptions, ReplyError, ZooKeeperClient};
 
 use super::node_path::{WatchedPath, check_interface, interface_of};
 use super::settings::ZooKeeperSettings;
@@ -21,7 +21,7 @@ const MAX_CREATE_ATTEMPTS: usize = 5;
 /// session: a node of an earlier session is replaced in one transaction, so that the URL never
 /// disappears from the list.
 pub(super) async fn register(
-    client: &Client,
+    client: &ZooKeeperClient,
     settings: &ZooKeeperSettings,
     url: &ServiceUrl,
 ) -> Result<(), RegistryError> {
@@ -44,73 +44,62 @@ pub(super) async fn register(
 
 /// Creates all four directories of an interface, if `directory` is one of them. Tools for Dubbo Java expect
 /// them.
-async fn create_categories(client: &Client, settings: &ZooKeeperSettings, directory: &str) {
+async fn create_categories(client: &ZooKeeperClient, settings: &ZooKeeperSettings, directory: &str) {
     let Some((interface, name)) = directory.rsplit_once('/') else {
         return;
     };
     if orana_core::Category::from_name(name).is_some() {
-        let options = settings.create_options(CreateMode::Persistent);
+        let options = settings.persistent_node();
         let paths = orana_core::Category::ALL.map(|category| format!("{interface}/{}", category.name()));
         // Most of them exist, and the registration needs none of them.
-        futures_util::future::join_all(paths.iter().map(|path| client.create(path, b"", &options))).await;
+        futures_util::future::join_all(paths.iter().map(|path| client.create(path, b"", options))).await;
     }
 }
 
 /// Creates a node with its parents, or updates the data of the existing one. With `own`, the node belongs to
 /// the current session. Returns `false` if another client changed the node during all attempts.
 pub(crate) async fn create(
-    client: &Client,
+    client: &ZooKeeperClient,
     settings: &ZooKeeperSettings,
     path: &str,
     data: &[u8],
     own: bool,
-) -> Result<bool, Error> {
-    let options = settings.create_options(if own {
-        CreateMode::Ephemeral
-    } else {
-        CreateMode::Persistent
-    });
+) -> Result<bool, ReplyError> {
+    let options = NodeOptions {
+        is_ephemeral: own,
+        ..settings.persistent_node()
+    };
     for _ in 0..MAX_CREATE_ATTEMPTS {
-        match client.create(path, data, &options).await {
-            Ok(_) => return Ok(true),
-            Err(Error::NoNode) => {
+        match client.create(path, data, options).await {
+            Ok(()) => return Ok(true),
+            Err(ReplyError::NoNode) => {
                 let (directory, _) = path.rsplit_once('/').unwrap_or_default();
-                client
-                    .mkdir(directory, &settings.create_options(CreateMode::Persistent))
-                    .await?;
+                client.create_parents(path, options.access).await?;
                 create_categories(client, settings, directory).await;
                 continue;
             }
-            Err(Error::NodeExists) => {}
+            Err(ReplyError::NodeExists) => {}
             Err(error) => return Err(error),
         }
-        let Some(stat) = client.check_stat(path).await? else {
+        let Some(stat) = client.stat(path).await? else {
             continue;
         };
-        let expected_owner = if own { client.session_id().0 } else { 0 };
+        let expected_owner = if own { client.session().id } else { 0 };
         if stat.ephemeral_owner == expected_owner {
             if data.is_empty() {
                 return Ok(true);
             }
             match client.set_data(path, data, None).await {
-                Ok(_) => return Ok(true),
-                Err(Error::NoNode) => continue,
+                Ok(()) => return Ok(true),
+                Err(ReplyError::NoNode) => continue,
                 Err(error) => return Err(error),
             }
         }
-        let mut writer = client.new_multi_writer();
-        writer.add_delete(path, None)?;
-        writer.add_create(path, data, &options)?;
-        match writer.commit().await {
-            Ok(_) => return Ok(true),
+        match client.replace(path, data, options).await {
+            Ok(()) => return Ok(true),
             // Another client changed the node in between.
-            Err(MultiWriteError::OperationFailed {
-                source: Error::NoNode | Error::NodeExists,
-                ..
-            }) => {}
-            Err(MultiWriteError::OperationFailed { source, .. } | MultiWriteError::RequestFailed { source }) => {
-                return Err(source);
-            }
+            Err(ReplyError::NoNode | ReplyError::NodeExists) => {}
+            Err(error) => return Err(error),
         }
     }
     Ok(false)
@@ -118,21 +107,21 @@ pub(crate) async fn create(
 
 /// Deletes the node of a URL, whatever session owns it.
 pub(super) async fn unregister(
-    client: &Client,
+    client: &ZooKeeperClient,
     settings: &ZooKeeperSettings,
     url: &ServiceUrl,
 ) -> Result<(), RegistryError> {
     let (directory, name) = settings.node(url)?;
     let path = format!("{directory}/{name}");
-    match client.delete(&path, None).await {
-        Ok(()) | Err(Error::NoNode) => Ok(()),
+    match client.delete(&path).await {
+        Ok(()) | Err(ReplyError::NoNode) => Ok(()),
         Err(error) => Err(settings.request_error("cannot unregister", &path, error)),
     }
 }
 
 /// Reads the result of a query once. All lists are requested concurrently.
 pub(super) async fn look_up(
-    client: &Client,
+    client: &ZooKeeperClient,
     settings: &ZooKeeperSettings,
     pool: &Arc<UrlPool>,
     query: &ServiceQuery,
@@ -169,7 +158,7 @@ pub(super) async fn look_up(
 
 /// Reads one interface. Also returns whether any of its category nodes exists.
 async fn look_up_interface(
-    client: &Client,
+    client: &ZooKeeperClient,
     settings: &ZooKeeperSettings,
     pool: &Arc<UrlPool>,
     query: &ServiceQuery,
@@ -206,13 +195,13 @@ async fn look_up_interface(
 
 /// The names of the children; `None` if the node does not exist.
 async fn read_children(
-    client: &Client,
+    client: &ZooKeeperClient,
     settings: &ZooKeeperSettings,
     path: &str,
 ) -> Result<Option<Vec<String>>, RegistryError> {
-    match client.list_children(path).await {
+    match client.children(path).await {
         Ok(names) => Ok(Some(names)),
-        Err(Error::NoNode) => Ok(None),
+        Err(ReplyError::NoNode) => Ok(None),
         Err(error) => Err(settings.request_error("cannot read", path, error)),
     }
 }
@@ -220,10 +209,13 @@ async fn read_children(
 impl ZooKeeperSettings {
     /// With credentials, a node is accessible only for its creator, as in Dubbo 3. Otherwise it is
     /// public.
-    pub(crate) fn create_options(&self, mode: CreateMode) -> CreateOptions<'static> {
-        mode.with_acls(match self.credentials {
-            Some(_) => Acls::creator_all(),
-            None => Acls::anyone_all(),
-        })
+    pub(crate) fn persistent_node(&self) -> NodeOptions {
+        NodeOptions {
+            is_ephemeral: false,
+            access: match self.credentials {
+                Some(_) => NodeAccess::Creator,
+                None => NodeAccess::Anyone,
+            },
+        }
     }
 }

@@ -4,6 +4,7 @@
 //! One task handles all interfaces. The watchers are streams of one set. They end with the session.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -11,19 +12,18 @@ use std::time::Duration;
 use futures_util::future::FutureExt;
 use futures_util::stream::{self, AbortHandle, BoxStream, SelectAll, StreamExt};
 use orana_core::UrlPool;
-use tokio::sync::{mpsc, watch};
+use orana_wire::zookeeper::EventKind;
+use orana_zookeeper::{WatchEvent, ZooKeeperClient};
+use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval};
-use zookeeper_client::{Client, EventType, WatchedEvent};
 
-use super::connection_loop::ZooKeeperSessionHandler;
+use super::connection_loop::{SessionConnection, ZooKeeperSessionHandler};
 use super::node_path::WatchedPath;
 use super::node_watcher::{NodeUpdate, NodeWatcher, WatchedServer};
-use super::session_state::{check_watch_limit, is_connected};
-use super::settings::ZooKeeperSettings;
 use super::watch_audit::WatchAudit;
 use super::watch_list::{ZooKeeperWatchDelta, ZooKeeperWatchList};
 use crate::backend::child_list::ChildChange;
-use crate::backend::reconnect_loop::{SessionError, unreachable_error};
+use crate::backend::reconnect_loop::unreachable_error;
 use crate::backend::{ReadySender, SnapshotSender};
 use crate::error::RegistryError;
 use crate::query::ServiceQuery;
@@ -44,15 +44,14 @@ pub(super) struct ZooKeeperWatchRequest {
 
 /// Watches the lists of a registry in each session.
 pub(super) struct ZooKeeperRegistryHandler {
-    pub(super) settings: Arc<ZooKeeperSettings>,
+    pub(super) server: Arc<WatchedServer>,
     pub(super) pool: Arc<UrlPool>,
 }
 
 /// The watched paths and their updates.
 struct ZooKeeperSession {
     server: Arc<WatchedServer>,
-    /// Tells the watchers about changes of the connection.
-    connected: watch::Sender<bool>,
+    connection: SessionConnection,
     watch_list: ZooKeeperWatchList,
     /// Aborts the watcher of each path.
     watchers: HashMap<WatchedPath, AbortHandle>,
@@ -63,67 +62,38 @@ struct ZooKeeperSession {
 impl ZooKeeperSessionHandler for ZooKeeperRegistryHandler {
     type WatchRequest = ZooKeeperWatchRequest;
 
+    async fn prepare(&self, client: &ZooKeeperClient) {
+        self.server.detect(client).await;
+    }
+
     async fn serve(
         &self,
-        client: Client,
+        connection: SessionConnection,
         requests: mpsc::Receiver<ZooKeeperWatchRequest>,
-        on_connection: impl FnMut(bool) + Send,
-    ) -> SessionError {
-        let server = match WatchedServer::detect(&self.settings, client).await {
-            Ok(server) => server,
-            Err(error) => return error.into(),
-        };
-        let persistent_watches = server.persistent_watches.load(Ordering::Relaxed);
-        tracing::info!(
-            registry = &*self.settings.address,
-            persistent_watches,
-            "server detected"
-        );
+    ) -> Infallible {
         let session = ZooKeeperSession {
-            server: Arc::new(server),
-            connected: watch::Sender::new(false),
-            watch_list: ZooKeeperWatchList::new(Arc::clone(&self.settings), Arc::clone(&self.pool)),
+            server: Arc::clone(&self.server),
+            connection,
+            watch_list: ZooKeeperWatchList::new(Arc::clone(&self.server.settings), Arc::clone(&self.pool)),
             watchers: HashMap::new(),
             updates: SelectAll::new(),
             audit: WatchAudit::default(),
         };
-        match session.serve(requests, on_connection).await {
-            Ok(never) => match never {},
-            Err(end) => end,
-        }
+        session.serve(requests).await
     }
 }
 
 impl ZooKeeperSession {
-    async fn serve(
-        mut self,
-        mut requests: mpsc::Receiver<ZooKeeperWatchRequest>,
-        mut on_connection: impl FnMut(bool),
-    ) -> Result<std::convert::Infallible, SessionError> {
-        let mut states = self.server.client.state_watcher();
-        // The detection may have caused a disconnect that is still in progress.
-        if is_connected(states.peek_state()) == Ok(true) {
-            self.connected.send_replace(true);
-            on_connection(true);
-        }
+    async fn serve(mut self, mut requests: mpsc::Receiver<ZooKeeperWatchRequest>) -> Infallible {
         let mut timer = interval(MAINTENANCE_INTERVAL);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 biased;
-                state = states.changed() => {
-                    let connected = is_connected(state)?;
-                    // Sent even if the disconnect was not noticed: persistent watches do not report changes
-                    // during a disconnect, so all are set again and all children are read again.
-                    self.connected.send_replace(connected);
-                    if !connected {
+                () = self.connection.changed() => {
+                    if self.connection.current().is_none() {
                         let delta = self.watch_list.fail_waiting(&self.unreachable_error());
                         self.apply_delta(delta);
-                    }
-                    on_connection(connected);
-                    if !connected {
-                        let paths = self.watchers.keys().map(|node| self.server.settings.path(node).len());
-                        check_watch_limit(paths.sum())?;
                     }
                 }
                 Some(request) = requests.recv() => self.handle_request(request),
@@ -141,7 +111,7 @@ impl ZooKeeperSession {
     }
 
     fn handle_request(&mut self, request: ZooKeeperWatchRequest) {
-        if !*self.connected.borrow() {
+        if self.connection.current().is_none() {
             // The caller may have stopped waiting.
             let _ = request.ready.send(Err(self.unreachable_error()));
             return;
@@ -172,7 +142,7 @@ impl ZooKeeperSession {
     fn start_watcher(&mut self, node: WatchedPath) {
         let watcher = NodeWatcher {
             server: Arc::clone(&self.server),
-            connected: self.connected.subscribe(),
+            connection: self.connection.clone(),
             unreliable: self.audit.is_unreliable(&node),
             node: node.clone(),
             watch: None,
@@ -205,21 +175,21 @@ impl ZooKeeperSession {
     }
 
     /// Applies the events of a persistent watch.
-    fn apply_events(&mut self, node: &WatchedPath, events: &[WatchedEvent]) {
+    fn apply_events(&mut self, node: &WatchedPath, events: &[WatchEvent]) {
         let path = self.server.settings.path(node);
         for event in events {
             let Some(rest) = event.path.strip_prefix(path.as_str()) else {
                 continue;
             };
             let name = rest.strip_prefix('/').filter(|name| !name.contains('/'));
-            match (event.event_type, name) {
-                (EventType::NodeCreated, Some(name)) => self.watch_list.apply_change(node, ChildChange::Added(name)),
-                (EventType::NodeDeleted, Some(name)) => self.watch_list.apply_change(node, ChildChange::Removed(name)),
-                (EventType::NodeCreated, None) if rest.is_empty() => self.watch_list.path_created(node),
-                (EventType::NodeDeleted, None) if rest.is_empty() => {
+            match (event.kind, name) {
+                (EventKind::NodeCreated, Some(name)) => self.watch_list.apply_change(node, ChildChange::Added(name)),
+                (EventKind::NodeDeleted, Some(name)) => self.watch_list.apply_change(node, ChildChange::Removed(name)),
+                (EventKind::NodeCreated, None) if rest.is_empty() => self.watch_list.path_created(node),
+                (EventKind::NodeDeleted, None) if rest.is_empty() => {
                     self.watch_list.apply_change(node, ChildChange::ParentRemoved)
                 }
-                // The session follows its state without the events about it.
+                // Data and deeper nodes are no part of a list.
                 _ => {}
             }
         }
@@ -228,18 +198,20 @@ impl ZooKeeperSession {
     fn run_maintenance(&mut self) {
         let delta = self.watch_list.remove_closed();
         self.apply_delta(delta);
-        if *self.connected.borrow() && self.server.persistent_watches.load(Ordering::Relaxed) {
+        if let Some(client) = self.connection.current()
+            && self.server.persistent_watches.load(Ordering::Relaxed)
+        {
             for node in self.audit.next_paths(self.watch_list.category_paths()) {
-                self.request_child_count(node);
+                self.request_child_count(client.clone(), node);
             }
         }
     }
 
     /// Requests the number of children of a path for the audit.
-    fn request_child_count(&mut self, node: WatchedPath) {
+    fn request_child_count(&mut self, client: ZooKeeperClient, node: WatchedPath) {
         let server = Arc::clone(&self.server);
         let count = async move {
-            let stat = server.client.check_stat(&server.settings.path(&node)).await.ok()?;
+            let stat = client.stat(&server.settings.path(&node)).await.ok()?;
             let count = stat.map_or(0, |stat| usize::try_from(stat.num_children).unwrap_or(0));
             Some((node, NodeUpdate::ChildCount(count)))
         };

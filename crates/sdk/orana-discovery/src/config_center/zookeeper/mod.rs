@@ -10,16 +10,14 @@
 //! 3. Changes during a disconnect are not reported. After a reconnect, all watches are set again and all
 //!    texts are read again. When the session ends, all watches end, and the policy starts them again in
 //!    the next session.
-//! 4. Two kinds of events can be missed: those about nodes that the client may not read
-//!    (`backend/zookeeper/watch_audit.rs`), and those of a watch that the client wrongly considers
-//!    unused. Therefore each text is read again after some minutes without an event.
+//! 4. Events about nodes that the client may not read can be missed (`backend/zookeeper/watch_audit.rs`).
+//!    Therefore each text is read again after some minutes without an event.
 //!
 //! # Sessions
 //!
 //! The configuration center has its own session, even at the same address as the registry. The session
 //! of the registry must end as soon as the registry is closed, because its registrations end with it,
-//! while texts are needed until the program ends. Also, the client can restore only a limited number of
-//! watches after a reconnect, and the registry needs them.
+//! while texts are needed until the program ends.
 
 mod node_path;
 mod node_watcher;
@@ -27,8 +25,8 @@ mod node_watcher;
 use std::sync::Arc;
 
 use orana_core::{BoxFuture, ServiceUrl};
+use orana_zookeeper::{ReplyError, ZooKeeperClient};
 use tokio::sync::watch;
-use zookeeper_client::{Client, CreateMode, Error};
 
 use self::node_watcher::{ZooKeeperConfigWatchRequest, read_text};
 use super::{ConfigBackend, ConfigContent, ConfigKey, ConfigReceiver};
@@ -76,7 +74,7 @@ const MAX_WRITE_ATTEMPTS: usize = 5;
 /// A ZooKeeper server or ensemble.
 struct ZooKeeperConfigBackend {
     settings: Arc<ZooKeeperSettings>,
-    session: SessionHandle<Client, ZooKeeperConfigWatchRequest>,
+    session: SessionHandle<ZooKeeperClient, ZooKeeperConfigWatchRequest>,
 }
 
 fn connect(url: &ServiceUrl) -> Result<Arc<dyn ConfigBackend>, RegistryError> {
@@ -90,40 +88,49 @@ fn connect(url: &ServiceUrl) -> Result<Arc<dyn ConfigBackend>, RegistryError> {
 
 impl ConfigBackend for ZooKeeperConfigBackend {
     fn get<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<ConfigContent, RegistryError>> {
-        Box::pin(self.session.with_client("cannot read", async |client: Client| {
-            let path = node_path::node_path(&self.settings, key)?;
-            read_text(&self.settings, &path, client.get_data(&path).await)?
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot read", async |client: ZooKeeperClient| {
+                    let path = node_path::node_path(&self.settings, key)?;
+                    read_text(&self.settings, &path, client.data(&path).await)?
+                }),
+        )
     }
 
     fn publish<'a>(&'a self, key: &'a ConfigKey, text: &'a str) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(self.session.with_client("cannot publish", async |client: Client| {
-            let path = node_path::node_path(&self.settings, key)?;
-            match write_node(&client, &self.settings, &path, text.as_bytes()).await {
-                Ok(true) => Ok(()),
-                Ok(false) => {
-                    let message = "cannot publish: another client keeps creating and removing the same node";
-                    let address = Arc::clone(&self.settings.address);
-                    Err(RegistryError::new(RegistryErrorKind::Failed, address, message).with_path(path))
-                }
-                Err(error) => Err(self.settings.request_error("cannot publish", &path, error)),
-            }
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot publish", async |client: ZooKeeperClient| {
+                    let path = node_path::node_path(&self.settings, key)?;
+                    match write_node(&client, &self.settings, &path, text.as_bytes()).await {
+                        Ok(true) => Ok(()),
+                        Ok(false) => {
+                            let message = "cannot publish: another client keeps creating and removing the same node";
+                            let address = Arc::clone(&self.settings.address);
+                            Err(RegistryError::new(RegistryErrorKind::Failed, address, message).with_path(path))
+                        }
+                        Err(error) => Err(self.settings.request_error("cannot publish", &path, error)),
+                    }
+                }),
+        )
     }
 
     fn remove<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(self.session.with_client("cannot remove", async |client: Client| {
-            let path = node_path::node_path(&self.settings, key)?;
-            let removed = match client.delete(&path, None).await {
-                // The node has children, which are other keys. Without data it counts as absent.
-                Err(Error::NotEmpty) => client.set_data(&path, b"", None).await.map(drop),
-                removed => removed,
-            };
-            match removed {
-                Ok(()) | Err(Error::NoNode) => Ok(()),
-                Err(error) => Err(self.settings.request_error("cannot remove", &path, error)),
-            }
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot remove", async |client: ZooKeeperClient| {
+                    let path = node_path::node_path(&self.settings, key)?;
+                    let removed = match client.delete(&path).await {
+                        // The node has children, which are other keys. Without data it counts as absent.
+                        Err(ReplyError::NotEmpty) => client.set_data(&path, b"", None).await,
+                        removed => removed,
+                    };
+                    match removed {
+                        Ok(()) | Err(ReplyError::NoNode) => Ok(()),
+                        Err(error) => Err(self.settings.request_error("cannot remove", &path, error)),
+                    }
+                }),
+        )
     }
 
     fn watch<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<ConfigReceiver, RegistryError>> {
@@ -147,21 +154,23 @@ impl ConfigBackend for ZooKeeperConfigBackend {
 
 /// Writes a node and creates it if necessary, including its parents. Idempotent. Returns `false` if
 /// another client created and removed the node during all attempts.
-async fn write_node(client: &Client, settings: &ZooKeeperSettings, path: &str, data: &[u8]) -> Result<bool, Error> {
-    let options = settings.create_options(CreateMode::Persistent);
+async fn write_node(
+    client: &ZooKeeperClient,
+    settings: &ZooKeeperSettings,
+    path: &str,
+    data: &[u8],
+) -> Result<bool, ReplyError> {
+    let options = settings.persistent_node();
     for _ in 0..MAX_WRITE_ATTEMPTS {
         match client.set_data(path, data, None).await {
-            Ok(_) => return Ok(true),
-            Err(Error::NoNode) => {}
+            Ok(()) => return Ok(true),
+            Err(ReplyError::NoNode) => {}
             Err(error) => return Err(error),
         }
-        match client.create(path, data, &options).await {
-            Ok(_) => return Ok(true),
-            Err(Error::NodeExists) => {}
-            Err(Error::NoNode) => {
-                let (parent, _) = path.rsplit_once('/').unwrap_or_default();
-                client.mkdir(parent, &options).await?;
-            }
+        match client.create(path, data, options).await {
+            Ok(()) => return Ok(true),
+            Err(ReplyError::NodeExists) => {}
+            Err(ReplyError::NoNode) => client.create_parents(path, options.access).await?,
             Err(error) => return Err(error),
         }
     }

@@ -4,14 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use futures_util::future::join;
-use tokio::time::sleep;
-use zookeeper_client::{Error, OneshotWatcher, Stat};
+use orana_wire::zookeeper::Stat;
+use orana_zookeeper::{OneShotWatch, ReplyError, ZooKeeperClient};
+use tokio::time::{sleep, timeout};
 
 use crate::backend::ReadySender;
 use crate::backend::reconnect_loop::with_jitter;
-use crate::backend::zookeeper::node_session::{NodeConnection, NodeWatchRequest};
+use crate::backend::zookeeper::connection_loop::SessionConnection;
+use crate::backend::zookeeper::node_session::NodeWatchRequest;
 use crate::backend::zookeeper::settings::ZooKeeperSettings;
 use crate::config_center::{ConfigSender, ConfigUpdate};
 use crate::error::{RegistryError, RegistryErrorKind};
@@ -29,16 +30,11 @@ pub(super) struct ZooKeeperConfigWatchRequest {
     pub(super) ready: ReadySender,
 }
 
-/// Watches a node.
-struct ConfigNodeWatcher(NodeConnection);
-
 impl NodeWatchRequest for ZooKeeperConfigWatchRequest {
-    async fn run(self, mut connection: NodeConnection) {
+    async fn run(self, settings: &ZooKeeperSettings, connection: SessionConnection) {
         let ZooKeeperConfigWatchRequest { path, sender, ready } = self;
-        connection.watched_bytes.set(path.len());
-        let mut watcher = ConfigNodeWatcher(connection);
         tokio::select! {
-            () = watcher.watch_node(&path, &sender, ready) => {}
+            () = watch_node(settings, connection, &path, &sender, ready) => {}
             () = sender.closed() => {}
         }
     }
@@ -49,54 +45,52 @@ impl NodeWatchRequest for ZooKeeperConfigWatchRequest {
     }
 }
 
-impl ConfigNodeWatcher {
-    async fn watch_node(&mut self, path: &str, sender: &ConfigSender, ready: ReadySender) {
-        let mut ready = Some(ready);
-        // Kept until the next watch is set. Otherwise the client could treat the new watch as unused.
-        let mut event = None;
-        while self.0.connected.wait_for(|connected| *connected).await.is_ok() {
-            let error = match self.watch_and_read(path).await {
-                Ok((watcher, update)) => {
-                    let event = event.insert(watcher.changed().boxed());
-                    sender.send(update);
-                    if let Some(ready) = ready.take() {
-                        // The caller may have stopped waiting.
-                        let _ = ready.send(Ok(()));
-                    }
-                    tokio::select! {
-                        _ = event => {}
-                        _ = self.0.connected.changed() => {}
-                        () = sleep(with_jitter(REFRESH_INTERVAL)) => {}
-                    }
-                    continue;
+async fn watch_node(
+    settings: &ZooKeeperSettings,
+    mut connection: SessionConnection,
+    path: &str,
+    sender: &ConfigSender,
+    ready: ReadySender,
+) {
+    let mut ready = Some(ready);
+    loop {
+        let client = connection.client().await;
+        let error = match watch_and_read(settings, &client, path).await {
+            Ok((watch, update)) => {
+                sender.send(update);
+                if let Some(ready) = ready.take() {
+                    // The caller may have stopped waiting.
+                    let _ = ready.send(Ok(()));
                 }
-                Err(error) => error,
-            };
-            if let Some(ready) = ready.take() {
-                let _ = ready.send(Err(error));
-                return;
+                // The watch also fires at the end of its connection.
+                let _ = timeout(with_jitter(REFRESH_INTERVAL), watch.changed()).await;
+                continue;
             }
-            if error.kind() == RegistryErrorKind::Refused {
-                sender.send(Err(error));
-                return;
-            }
-            tracing::debug!(%error, "read failed, retrying");
-            tokio::select! {
-                () = sleep(with_jitter(READ_RETRY_DELAY)) => {}
-                _ = self.0.connected.changed() => {}
-            }
+            Err(error) => error,
+        };
+        if let Some(ready) = ready.take() {
+            let _ = ready.send(Err(error));
+            return;
         }
+        if error.kind() == RegistryErrorKind::Refused {
+            sender.send(Err(error));
+            return;
+        }
+        tracing::debug!(%error, "read failed, retrying");
+        sleep(with_jitter(READ_RETRY_DELAY)).await;
     }
+}
 
-    /// Sets a watch and reads the data behind it. The watch reports the next creation, change or deletion.
-    async fn watch_and_read(&self, path: &str) -> Result<(OneshotWatcher, ConfigUpdate), RegistryError> {
-        // The client sends a request when its future is created. So the watch is set first, and both
-        // take one round trip.
-        let watch = self.0.client.check_and_watch_stat(path);
-        let (watch, data) = join(watch, self.0.client.get_data(path)).await;
-        let (_, watcher) = watch.map_err(|error| self.0.settings.request_error("cannot read", path, error))?;
-        Ok((watcher, read_text(&self.0.settings, path, data)?))
-    }
+/// Sets a watch and reads the data behind it. The watch reports the next creation, change or deletion.
+async fn watch_and_read(
+    settings: &ZooKeeperSettings,
+    client: &ZooKeeperClient,
+    path: &str,
+) -> Result<(OneShotWatch, ConfigUpdate), RegistryError> {
+    // `join` polls in this order. So the watch is set first, and both take one round trip.
+    let (watch, data) = join(client.watch_stat(path), client.data(path)).await;
+    let (_, watch) = watch.map_err(|error| settings.request_error("cannot read", path, error))?;
+    Ok((watch, read_text(settings, path, data)?))
 }
 
 /// Interprets the response to a read. Empty data means no text: the node is a parent, or an operator has
@@ -107,11 +101,11 @@ impl ConfigNodeWatcher {
 pub(super) fn read_text(
     settings: &ZooKeeperSettings,
     path: &str,
-    response: Result<(Vec<u8>, Stat), Error>,
+    response: Result<(Vec<u8>, Stat), ReplyError>,
 ) -> Result<ConfigUpdate, RegistryError> {
     let data = match response {
         Ok((data, _)) => data,
-        Err(Error::NoNode) => Vec::new(),
+        Err(ReplyError::NoNode) => Vec::new(),
         Err(error) => return Err(settings.request_error("cannot read", path, error)),
     };
     Ok(match String::from_utf8(data) {

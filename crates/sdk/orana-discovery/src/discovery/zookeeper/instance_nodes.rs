@@ -7,10 +7,9 @@ use std::sync::Arc;
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use orana_wire::discovery::{CuratorInstance, ServiceInstance};
-use zookeeper_client::{Client, Error};
+use orana_zookeeper::{ReplyError, ZooKeeperClient};
 
 use super::watches::{NodeEvent, NodeReader};
-use crate::backend::zookeeper::node_session::NodeConnection;
 use crate::backend::zookeeper::node_watcher::watch_children_once;
 use crate::discovery::instance_store::{InstanceFormat, InstanceList};
 use crate::discovery::spring_metadata;
@@ -25,7 +24,7 @@ pub(super) struct InstanceNodes {
     format: InstanceFormat,
     /// The children by name. The error says why a child is not an instance.
     children: BTreeMap<String, Result<Arc<ServiceInstance>, Arc<str>>>,
-    /// Completes when a child appears or disappears.
+    /// Completes when a child appears or disappears, or the connection ends.
     child_event: Option<NodeEvent>,
     /// Each returns the name of a child that has changed.
     data_events: FuturesUnordered<BoxFuture<'static, String>>,
@@ -61,14 +60,11 @@ impl InstanceNodes {
 impl NodeReader for InstanceNodes {
     type Value = Arc<InstanceList>;
 
-    async fn read(&mut self, connection: &mut NodeConnection) -> Result<Arc<InstanceList>, Error> {
-        let client = &connection.client;
+    async fn read(&mut self, client: &ZooKeeperClient) -> Result<Arc<InstanceList>, ReplyError> {
         let (event, names) = watch_children_once(client, &self.path).await?;
-        self.child_event = Some(event.map(drop).boxed());
+        self.child_event = Some(event.changed().boxed());
         let names: BTreeSet<String> = names.into_iter().flatten().collect();
         self.children.retain(|name, _| names.contains(name));
-        let path_bytes = names.iter().map(|name| self.path.len() + 1 + name.len()).sum::<usize>();
-        connection.watched_bytes.set(self.path.len() + path_bytes);
         let unread = names.into_iter().filter(|name| !self.children.contains_key(name));
         let unread: Vec<_> = unread.collect();
         let (path, format) = (&self.path, self.format);
@@ -106,7 +102,7 @@ impl NodeReader for InstanceNodes {
         }
     }
 
-    fn disconnected(&mut self) {
+    fn reset(&mut self) {
         self.children.clear();
         self.data_events = FuturesUnordered::new();
     }
@@ -120,16 +116,16 @@ type ReadChild = (
 );
 
 async fn read_child(
-    client: &Client,
+    client: &ZooKeeperClient,
     path: &str,
     name: String,
     format: InstanceFormat,
-) -> Result<Option<ReadChild>, Error> {
-    let (data, _, watcher) = match client.get_and_watch_data(&format!("{path}/{name}")).await {
+) -> Result<Option<ReadChild>, ReplyError> {
+    let (data, watcher) = match client.watch_data(&format!("{path}/{name}")).await {
         Ok(read) => read,
-        Err(Error::NoNode) => return Ok(None),
+        Err(ReplyError::NoNode) => return Ok(None),
         // Applications of other users are invisible, and so are their changes.
-        Err(Error::NoAuth) => {
+        Err(ReplyError::NoAuth) => {
             let reason = "this client has no permission to read it";
             return Ok(Some((name, Err(reason.into()), std::future::pending().boxed())));
         }

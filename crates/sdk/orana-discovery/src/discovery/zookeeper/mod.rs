@@ -19,8 +19,8 @@ use futures_util::stream::BoxStream;
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl};
 use orana_wire::discovery::{MetadataInfo, ServiceInstance};
+use orana_zookeeper::{ReplyError, ZooKeeperClient};
 use tokio::sync::watch;
-use zookeeper_client::{Client, CreateMode, Error};
 
 use self::watches::{DiscoveryWatchKind, DiscoveryWatchRequest};
 use super::DefinitionRecord;
@@ -30,6 +30,7 @@ use crate::backend::ConnectionStatus;
 use crate::backend::reconnect_loop::SessionHandle;
 use crate::backend::zookeeper::connection_loop;
 use crate::backend::zookeeper::node_session::NodeSessionHandler;
+use crate::backend::zookeeper::removal_watch;
 use crate::backend::zookeeper::request::create;
 use crate::backend::zookeeper::settings::ZooKeeperSettings;
 use crate::error::{RegistryError, RegistryErrorKind};
@@ -45,7 +46,7 @@ pub(super) struct ZooKeeperDiscovery {
     instances_root: Arc<str>,
     /// The parent of `mapping` and `metadata`.
     metadata_root: Arc<str>,
-    session: SessionHandle<Client, DiscoveryWatchRequest>,
+    session: SessionHandle<ZooKeeperClient, DiscoveryWatchRequest>,
 }
 
 impl ZooKeeperDiscovery {
@@ -92,7 +93,7 @@ impl ZooKeeperDiscovery {
     }
 
     /// Creates or updates a node.
-    async fn write(&self, client: &Client, path: &str, data: &[u8], own: bool) -> Result<(), RegistryError> {
+    async fn write(&self, client: &ZooKeeperClient, path: &str, data: &[u8], own: bool) -> Result<(), RegistryError> {
         match create(client, &self.settings, path, data, own).await {
             Ok(true) => Ok(()),
             Ok(false) => {
@@ -100,6 +101,14 @@ impl ZooKeeperDiscovery {
                 Err(self.error(RegistryErrorKind::Failed, message).with_path(path))
             }
             Err(error) => Err(self.settings.request_error("cannot write", path, error)),
+        }
+    }
+
+    /// Returns when the node does not exist. A node with an invalid name was never written.
+    async fn wait_deleted(&self, root: &str, names: &[&str]) {
+        match self.path(root, names) {
+            Ok(path) => removal_watch::wait_deleted(&self.session, &path).await,
+            Err(_) => std::future::pending().await,
         }
     }
 
@@ -118,33 +127,47 @@ impl ZooKeeperDiscovery {
 
 impl InstanceStore for ZooKeeperDiscovery {
     fn put<'a>(&'a self, instance: &'a ServiceInstance) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(self.session.with_client("cannot register", async |client: Client| {
-            let path = self.path(&self.instances_root, &[&instance.application, &instance.id()])?;
-            let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-            let now = i64::try_from(now.as_millis()).unwrap_or_default();
-            let record = match self.format {
-                InstanceFormat::Dubbo => instance.to_curator_json(now),
-                InstanceFormat::Plain => super::spring_metadata::to_node(instance, now),
-            };
-            self.write(&client, &path, record.as_bytes(), true).await
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot register", async |client: ZooKeeperClient| {
+                    let path = self.path(&self.instances_root, &[&instance.application, &instance.id()])?;
+                    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+                    let now = i64::try_from(now.as_millis()).unwrap_or_default();
+                    let record = match self.format {
+                        InstanceFormat::Dubbo => instance.to_curator_json(now),
+                        InstanceFormat::Plain => super::spring_metadata::to_node(instance, now),
+                    };
+                    self.write(&client, &path, record.as_bytes(), true).await
+                }),
+        )
     }
 
     fn remove<'a>(&'a self, instance: &'a ServiceInstance) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(self.session.with_client("cannot unregister", async |client: Client| {
-            let path = self.path(&self.instances_root, &[&instance.application, &instance.id()])?;
-            let removed = async {
-                match client.check_stat(&path).await? {
-                    // Another process may have taken over the address.
-                    Some(stat) if stat.ephemeral_owner == client.session_id().0 => client.delete(&path, None).await,
-                    _ => Ok(()),
-                }
-            };
-            match removed.await {
-                Ok(()) | Err(Error::NoNode) => Ok(()),
-                Err(error) => Err(self.settings.request_error("cannot unregister", &path, error)),
-            }
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot unregister", async |client: ZooKeeperClient| {
+                    let path = self.path(&self.instances_root, &[&instance.application, &instance.id()])?;
+                    let removed = async {
+                        match client.stat(&path).await? {
+                            // Another process may have taken over the address.
+                            Some(stat) if stat.ephemeral_owner == client.session().id => client.delete(&path).await,
+                            _ => Ok(()),
+                        }
+                    };
+                    match removed.await {
+                        Ok(()) | Err(ReplyError::NoNode) => Ok(()),
+                        Err(error) => Err(self.settings.request_error("cannot unregister", &path, error)),
+                    }
+                }),
+        )
+    }
+
+    fn wait_removed<'a>(&'a self, instance: &'a ServiceInstance) -> BoxFuture<'a, ()> {
+        Box::pin(async {
+            let id = instance.id();
+            self.wait_deleted(&self.instances_root, &[&instance.application, &id])
+                .await;
+        })
     }
 
     fn watch<'a>(&'a self, application: &'a str) -> BoxFuture<'a, Result<InstanceStream, RegistryError>> {
@@ -179,7 +202,7 @@ impl InstanceStore for ZooKeeperDiscovery {
 
 impl MetadataReport for ZooKeeperDiscovery {
     fn put_document<'a>(&'a self, document: &'a MetadataInfo) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(self.session.with_client("cannot publish", async |client: Client| {
+        Box::pin(self.session.with_client("cannot publish", async |client: ZooKeeperClient| {
             let path = self.path(&self.metadata_root, &["metadata", &document.app, &document.revision])?;
             let text = document.to_json();
             if text.len() > MAX_DOCUMENT_BYTES {
@@ -194,10 +217,13 @@ impl MetadataReport for ZooKeeperDiscovery {
     }
 
     fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(self.session.with_client("cannot publish", async |client: Client| {
-            let path = format!("{}/metadata/{}", self.metadata_root, definition.path);
-            self.write(&client, &path, definition.json.as_bytes(), false).await
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot publish", async |client: ZooKeeperClient| {
+                    let path = format!("{}/metadata/{}", self.metadata_root, definition.path);
+                    self.write(&client, &path, definition.json.as_bytes(), false).await
+                }),
+        )
     }
 
     fn document<'a>(
@@ -205,29 +231,42 @@ impl MetadataReport for ZooKeeperDiscovery {
         application: &'a str,
         revision: &'a str,
     ) -> BoxFuture<'a, Result<Option<MetadataInfo>, RegistryError>> {
-        Box::pin(self.session.with_client("cannot read", async |client: Client| {
-            let path = self.path(&self.metadata_root, &["metadata", application, revision])?;
-            let data = match client.get_data(&path).await {
-                Ok((data, _)) => data,
-                Err(Error::NoNode) => return Ok(None),
-                Err(error) => return Err(self.settings.request_error("cannot read", &path, error)),
-            };
-            parse_document(&String::from_utf8_lossy(&data), &self.settings.address, path).map(Some)
-        }))
+        Box::pin(
+            self.session
+                .with_client("cannot read", async |client: ZooKeeperClient| {
+                    let path = self.path(&self.metadata_root, &["metadata", application, revision])?;
+                    let data = match client.data(&path).await {
+                        Ok((data, _)) => data,
+                        Err(ReplyError::NoNode) => return Ok(None),
+                        Err(error) => return Err(self.settings.request_error("cannot read", &path, error)),
+                    };
+                    parse_document(&String::from_utf8_lossy(&data), &self.settings.address, path).map(Some)
+                }),
+        )
+    }
+
+    fn wait_document_removed<'a>(&'a self, application: &'a str, revision: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.wait_deleted(&self.metadata_root, &["metadata", application, revision])
+                .await;
+        })
     }
 
     fn mapping<'a>(&'a self, interface: &'a str) -> BoxFuture<'a, Result<MappingRecord, RegistryError>> {
-        Box::pin(self.session.with_client("cannot read", async |client: Client| {
-            let path = self.path(&self.metadata_root, &["mapping", interface])?;
-            match client.get_data(&path).await {
-                Ok((data, stat)) => Ok(MappingRecord {
-                    text: Some(String::from_utf8_lossy(&data).into()),
-                    version: stat.version,
+        Box::pin(
+            self.session
+                .with_client("cannot read", async |client: ZooKeeperClient| {
+                    let path = self.path(&self.metadata_root, &["mapping", interface])?;
+                    match client.data(&path).await {
+                        Ok((data, stat)) => Ok(MappingRecord {
+                            text: Some(String::from_utf8_lossy(&data).into()),
+                            version: stat.version,
+                        }),
+                        Err(ReplyError::NoNode) => Ok(MappingRecord::default()),
+                        Err(error) => Err(self.settings.request_error("cannot read", &path, error)),
+                    }
                 }),
-                Err(Error::NoNode) => Ok(MappingRecord::default()),
-                Err(error) => Err(self.settings.request_error("cannot read", &path, error)),
-            }
-        }))
+        )
     }
 
     fn replace_mapping<'a>(
@@ -236,32 +275,33 @@ impl MetadataReport for ZooKeeperDiscovery {
         before: &'a MappingRecord,
         text: &'a str,
     ) -> BoxFuture<'a, Result<bool, RegistryError>> {
-        Box::pin(self.session.with_client("cannot publish", async |client: Client| {
-            let path = self.path(&self.metadata_root, &["mapping", interface])?;
-            let options = self.settings.create_options(CreateMode::Persistent);
-            let written = match before.text {
-                Some(_) => client
-                    .set_data(&path, text.as_bytes(), Some(before.version))
-                    .await
-                    .map(drop),
-                None => {
-                    let created = client.create(&path, text.as_bytes(), &options).await.map(drop);
-                    if created == Err(Error::NoNode) {
-                        let (directory, _) = path.rsplit_once('/').unwrap_or_default();
-                        let made = client.mkdir(directory, &options).await;
-                        made.map_err(|error| self.settings.request_error("cannot create", directory, error))?;
-                        client.create(&path, text.as_bytes(), &options).await.map(drop)
-                    } else {
-                        created
+        Box::pin(
+            self.session
+                .with_client("cannot publish", async |client: ZooKeeperClient| {
+                    let path = self.path(&self.metadata_root, &["mapping", interface])?;
+                    let options = self.settings.persistent_node();
+                    let written = match before.text {
+                        Some(_) => client.set_data(&path, text.as_bytes(), Some(before.version)).await,
+                        None => {
+                            let created = client.create(&path, text.as_bytes(), options).await;
+                            if created == Err(ReplyError::NoNode) {
+                                let made = client.create_parents(&path, options.access).await;
+                                made.map_err(|error| {
+                                    self.settings.request_error("cannot create the parent", &path, error)
+                                })?;
+                                client.create(&path, text.as_bytes(), options).await
+                            } else {
+                                created
+                            }
+                        }
+                    };
+                    match written {
+                        Ok(()) => Ok(true),
+                        Err(ReplyError::BadVersion | ReplyError::NodeExists | ReplyError::NoNode) => Ok(false),
+                        Err(error) => Err(self.settings.request_error("cannot publish", &path, error)),
                     }
-                }
-            };
-            match written {
-                Ok(()) => Ok(true),
-                Err(Error::BadVersion | Error::NodeExists | Error::NoNode) => Ok(false),
-                Err(error) => Err(self.settings.request_error("cannot publish", &path, error)),
-            }
-        }))
+                }),
+        )
     }
 
     fn watch_mapping<'a>(&'a self, interface: &'a str) -> BoxFuture<'a, Result<NameStream, RegistryError>> {

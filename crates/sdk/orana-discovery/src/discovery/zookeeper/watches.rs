@@ -6,15 +6,17 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt, join};
 use orana_wire::discovery::ApplicationNames;
+use orana_zookeeper::{ReplyError, ZooKeeperClient};
 use tokio::sync::watch;
-use tokio::time::sleep;
-use zookeeper_client::Error;
+use tokio::time::{sleep, timeout};
 
 use super::instance_nodes::InstanceNodes;
 use crate::backend::ReadySender;
 use crate::backend::reconnect_loop::with_jitter;
-use crate::backend::zookeeper::node_session::{NodeConnection, NodeWatchRequest};
+use crate::backend::zookeeper::connection_loop::SessionConnection;
+use crate::backend::zookeeper::node_session::NodeWatchRequest;
 use crate::backend::zookeeper::node_watcher::watch_children_once;
+use crate::backend::zookeeper::settings::ZooKeeperSettings;
 use crate::discovery::instance_store::{InstanceFormat, InstanceList};
 use crate::error::{RegistryError, RegistryErrorKind};
 
@@ -49,13 +51,13 @@ pub(super) trait NodeReader: Send {
     type Value: PartialEq + Send + Sync;
 
     /// Sets the watches and reads the nodes.
-    fn read(&mut self, connection: &mut NodeConnection) -> impl Future<Output = Result<Self::Value, Error>> + Send;
+    fn read(&mut self, client: &ZooKeeperClient) -> impl Future<Output = Result<Self::Value, ReplyError>> + Send;
 
-    /// Waits for the next change. Cancel safe.
+    /// Waits for the next change, or for the end of the connection. Cancel safe.
     fn changed(&mut self) -> impl Future<Output = ()> + Send;
 
-    /// The connection has changed. All watches are invalid.
-    fn disconnected(&mut self);
+    /// Forgets what was read, so that the next read sets all watches again.
+    fn reset(&mut self);
 }
 
 #[derive(Default)]
@@ -65,20 +67,20 @@ struct ApplicationNodes(Option<NodeEvent>, String);
 struct MappingNode(Option<NodeEvent>, String);
 
 impl NodeWatchRequest for DiscoveryWatchRequest {
-    async fn run(self, connection: NodeConnection) {
+    async fn run(self, settings: &ZooKeeperSettings, connection: SessionConnection) {
         let DiscoveryWatchRequest { path, kind, ready } = self;
         match kind {
             DiscoveryWatchKind::Instances(format, sender) => {
                 let reader = InstanceNodes::new(path.clone(), format);
-                run(connection, &path, reader, sender, ready).await;
+                run(settings, connection, &path, reader, sender, ready).await;
             }
             DiscoveryWatchKind::Applications(sender) => {
                 let reader = ApplicationNodes(None, path.clone());
-                run(connection, &path, reader, sender, ready).await;
+                run(settings, connection, &path, reader, sender, ready).await;
             }
             DiscoveryWatchKind::Mapping(sender) => {
                 let reader = MappingNode(None, path.clone());
-                run(connection, &path, reader, sender, ready).await;
+                run(settings, connection, &path, reader, sender, ready).await;
             }
         }
     }
@@ -90,29 +92,31 @@ impl NodeWatchRequest for DiscoveryWatchRequest {
 }
 
 async fn run<R: NodeReader>(
-    connection: NodeConnection,
+    settings: &ZooKeeperSettings,
+    connection: SessionConnection,
     path: &str,
     reader: R,
     sender: watch::Sender<R::Value>,
     ready: ReadySender,
 ) {
     tokio::select! {
-        () = watch_nodes(connection, path, reader, &sender, ready) => {}
+        () = watch_nodes(settings, connection, path, reader, &sender, ready) => {}
         () = sender.closed() => {}
     }
 }
 
 async fn watch_nodes<R: NodeReader>(
-    mut connection: NodeConnection,
+    settings: &ZooKeeperSettings,
+    mut connection: SessionConnection,
     path: &str,
     mut reader: R,
     sender: &watch::Sender<R::Value>,
     ready: ReadySender,
 ) {
     let mut ready = Some(ready);
-    connection.watched_bytes.set(path.len());
-    while connection.connected.wait_for(|connected| *connected).await.is_ok() {
-        let error = match reader.read(&mut connection).await {
+    loop {
+        let client = connection.client().await;
+        let error = match reader.read(&client).await {
             Ok(value) => {
                 sender.send_if_modified(|known| {
                     let changed = *known != value;
@@ -122,15 +126,13 @@ async fn watch_nodes<R: NodeReader>(
                 if let Some(ready) = ready.take() {
                     let _ = ready.send(Ok(()));
                 }
-                tokio::select! {
-                    biased;
-                    _ = connection.connected.changed() => reader.disconnected(),
-                    () = reader.changed() => {}
-                    () = sleep(with_jitter(REFRESH_INTERVAL)) => reader.disconnected(),
+                let waited = timeout(with_jitter(REFRESH_INTERVAL), reader.changed()).await;
+                if waited.is_err() || client.is_closed() {
+                    reader.reset();
                 }
                 continue;
             }
-            Err(error) => connection.settings.request_error("cannot read", path, error),
+            Err(error) => settings.request_error("cannot read", path, error),
         };
         if let Some(ready) = ready.take() {
             let _ = ready.send(Err(error));
@@ -141,20 +143,17 @@ async fn watch_nodes<R: NodeReader>(
             return;
         }
         tracing::debug!(%error, "read failed, retrying");
-        reader.disconnected();
-        tokio::select! {
-            () = sleep(with_jitter(READ_RETRY_DELAY)) => {}
-            _ = connection.connected.changed() => {}
-        }
+        reader.reset();
+        sleep(with_jitter(READ_RETRY_DELAY)).await;
     }
 }
 
 impl NodeReader for ApplicationNodes {
     type Value = Arc<ApplicationNames>;
 
-    async fn read(&mut self, connection: &mut NodeConnection) -> Result<Arc<ApplicationNames>, Error> {
-        let (event, children) = watch_children_once(&connection.client, &self.1).await?;
-        self.0 = Some(event.map(drop).boxed());
+    async fn read(&mut self, client: &ZooKeeperClient) -> Result<Arc<ApplicationNames>, ReplyError> {
+        let (event, children) = watch_children_once(client, &self.1).await?;
+        self.0 = Some(event.changed().boxed());
         let mut names = ApplicationNames::default();
         for name in children.iter().flatten() {
             names.add(name);
@@ -166,21 +165,20 @@ impl NodeReader for ApplicationNodes {
         wait(&mut self.0).await;
     }
 
-    fn disconnected(&mut self) {}
+    fn reset(&mut self) {}
 }
 
 impl NodeReader for MappingNode {
     type Value = Arc<ApplicationNames>;
 
-    async fn read(&mut self, connection: &mut NodeConnection) -> Result<Arc<ApplicationNames>, Error> {
-        // The client sends a request when its future is created. So the watch is set first.
-        let watch = connection.client.check_and_watch_stat(&self.1);
-        let (watch, data) = join(watch, connection.client.get_data(&self.1)).await;
+    async fn read(&mut self, client: &ZooKeeperClient) -> Result<Arc<ApplicationNames>, ReplyError> {
+        // `join` polls in this order. So the watch is set first.
+        let (watch, data) = join(client.watch_stat(&self.1), client.data(&self.1)).await;
         let (_, watcher) = watch?;
-        self.0 = Some(watcher.changed().map(drop).boxed());
+        self.0 = Some(watcher.changed().boxed());
         let data = match data {
             Ok((data, _)) => data,
-            Err(Error::NoNode) => Vec::new(),
+            Err(ReplyError::NoNode) => Vec::new(),
             Err(error) => return Err(error),
         };
         Ok(Arc::new(ApplicationNames::parse(&String::from_utf8_lossy(&data))))
@@ -190,11 +188,9 @@ impl NodeReader for MappingNode {
         wait(&mut self.0).await;
     }
 
-    fn disconnected(&mut self) {}
+    fn reset(&mut self) {}
 }
 
-/// Waits for an event. It is kept until the next watch is set. Otherwise the client could treat the new watch
-/// as unused.
 async fn wait(event: &mut Option<NodeEvent>) {
     match event {
         Some(event) => event.await,

@@ -1,0 +1,163 @@
+//! Finds a server for a session: tries each one once. It neither waits nor retries.
+//!
+//! A server closes the connection without a reply if the session has seen a transaction that the server lacks.
+//! That protects the client from a member that lags. But a server that has lost its data lacks the transaction for
+//! good, and would never say that it does not know the session. So if no server accepts the session, the connector
+//! asks again without naming a transaction. It uses only the answer, not that connection.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_tls::TlsClient;
+use orana_zookeeper::{ConnectionError, ConnectionOptions, ResumableSession, ZooKeeperClient};
+
+use super::settings::ZooKeeperSettings;
+use crate::backend::reconnect_loop::{SessionError, connect_first};
+use crate::backend::server_address::ServerAddress;
+
+/// The maximum silence of a server before the connection counts as lost, if the session timeout allows it.
+const MAX_SILENCE: Duration = Duration::from_secs(8);
+
+/// Timeout for the connection to one server, if the session timeout allows it.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The maximum length of a reply: the names of 100,000 providers with 2 KB each fit.
+const MAX_REPLY_BYTES: usize = 256 << 20;
+
+/// The servers that a back-end knows.
+pub(super) struct SessionConnector {
+    pub(super) settings: Arc<ZooKeeperSettings>,
+    /// The members of the ensemble, if it has named them.
+    pub(super) members: Vec<ServerAddress>,
+    /// The server of the last connection.
+    last_server: Option<ServerAddress>,
+}
+
+/// The result of one attempt to continue a session.
+pub(super) enum ResumeOutcome {
+    Resumed(ZooKeeperClient),
+    /// The session cannot be continued.
+    Ended(SessionError),
+    /// No server has decided; with the reason of each.
+    Failed(String),
+}
+
+impl SessionConnector {
+    pub(super) fn new(settings: Arc<ZooKeeperSettings>) -> SessionConnector {
+        SessionConnector {
+            settings,
+            members: Vec::new(),
+            last_server: None,
+        }
+    }
+
+    /// Opens a new session.
+    pub(super) async fn open(&mut self) -> Result<ZooKeeperClient, SessionError> {
+        let options = &self.options().map_err(SessionError::Unreachable)?;
+        let servers = self.candidates();
+        let connect = |server: &ServerAddress| {
+            let address = server.to_string();
+            async move {
+                let connected = ZooKeeperClient::connect(&address, options, None).await;
+                connected.map_err(|error| session_error(&error))
+            }
+        };
+        let (index, client) = connect_first(servers.iter().enumerate(), connect).await?;
+        self.last_server = servers.get(index).cloned();
+        Ok(client)
+    }
+
+    /// Continues a session at the first server that accepts it.
+    pub(super) async fn resume(&mut self, session: &ResumableSession) -> ResumeOutcome {
+        let options = match self.options() {
+            Ok(options) => options,
+            Err(reason) => return ResumeOutcome::Failed(reason),
+        };
+        let mut reasons = Vec::new();
+        let mut refusing = Vec::new();
+        for server in self.candidates() {
+            // A former member does not know the session, so it is asked only if no member runs.
+            if !self.members.contains(&server) && refusing.iter().any(|other| self.members.contains(other)) {
+                break;
+            }
+            let error = match ZooKeeperClient::connect(&server.to_string(), &options, Some(session)).await {
+                Ok(client) => {
+                    self.last_server = Some(server);
+                    return ResumeOutcome::Resumed(client);
+                }
+                Err(error) => error,
+            };
+            reasons.push(format!("{server}: {error}"));
+            match error {
+                ConnectionError::SessionRefused => {
+                    return ResumeOutcome::Ended(SessionError::Unreachable("the session expired".into()));
+                }
+                ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => {
+                    return ResumeOutcome::Ended(session_error(&error));
+                }
+                ConnectionError::ClosedByServer => refusing.push(server),
+                _ => {}
+            }
+        }
+        if is_forgotten(&refusing, options, session).await {
+            let reason = "the server has lost its data, and the session with it";
+            return ResumeOutcome::Ended(SessionError::Unreachable(reason.into()));
+        }
+        ResumeOutcome::Failed(reasons.join("; "))
+    }
+
+    /// The servers in the order in which they are tried. A random order distributes the clients. The configured
+    /// servers follow the members, which may have addresses that this client cannot reach.
+    fn candidates(&self) -> Vec<ServerAddress> {
+        let mut servers = self.members.clone();
+        let configured = self.settings.servers.iter();
+        servers.extend(configured.filter(|server| !self.members.contains(server)).cloned());
+        fastrand::shuffle(&mut servers);
+        servers.sort_by_key(|server| {
+            (
+                !self.members.contains(server),
+                self.last_server.as_ref() == Some(server),
+            )
+        });
+        servers
+    }
+
+    /// Reads the files for TLS each time, so that renewed certificates are used.
+    fn options(&self) -> Result<ConnectionOptions, String> {
+        let settings = &self.settings;
+        let tls = settings.tls.as_ref().map(TlsClient::load).transpose();
+        let silence_timeout = MAX_SILENCE.min(settings.session_timeout * 2 / 5);
+        Ok(ConnectionOptions {
+            tls: tls.map_err(|error| format!("cannot use TLS: {error}"))?,
+            logins: settings.credentials.iter().map(|login| login.to_string()).collect(),
+            session_timeout: settings.session_timeout,
+            connect_timeout: CONNECT_TIMEOUT.min(silence_timeout),
+            silence_timeout,
+            fails_over: true,
+            max_reply_bytes: MAX_REPLY_BYTES,
+        })
+    }
+}
+
+/// Whether one of `servers` says that it does not know the session, and none knows it.
+async fn is_forgotten(servers: &[ServerAddress], mut options: ConnectionOptions, session: &ResumableSession) -> bool {
+    let mut session = *session;
+    session.last_zxid = 0;
+    options.logins.clear();
+    let mut is_refused = false;
+    for server in servers {
+        match ZooKeeperClient::connect(&server.to_string(), &options, Some(&session)).await {
+            Ok(_) | Err(ConnectionError::LoginRequired) => return false,
+            Err(ConnectionError::SessionRefused) => is_refused = true,
+            Err(_) => {}
+        }
+    }
+    is_refused
+}
+
+fn session_error(error: &ConnectionError) -> SessionError {
+    match error {
+        ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => SessionError::Refused(error.to_string()),
+        _ => SessionError::Unreachable(error.to_string()),
+    }
+}
