@@ -46,7 +46,7 @@ mod source_args;
 mod suggestion;
 mod table_cell;
 mod tls_args;
-mod zookeeper_client;
+mod zookeeper_failure;
 mod zookeeper_move;
 
 use std::process::ExitCode;

@@ -9,7 +9,6 @@ mod journal;
 mod live_copies;
 mod nacos;
 mod old_clients;
-mod pipelined_session;
 mod polling;
 mod report;
 mod stat_copier;
@@ -17,6 +16,7 @@ mod stateful_clients;
 mod tree_copier;
 mod zookeeper;
 mod zookeeper_data;
+mod zookeeper_session;
 
 use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};

@@ -2,6 +2,7 @@
 
 mod source;
 mod stat;
+mod zookeeper;
 
 use std::io::{self, IsTerminal};
 

@@ -1,14 +1,14 @@
 //! Connections of clients to servers with TLS. The name of the server is always checked.
 
 use std::env;
-use std::io::{self, Read, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::client::WantsClientCert;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, ClientConnection, ConfigBuilder, RootCertStore, StreamOwned};
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
@@ -115,23 +115,6 @@ impl TlsClient {
     pub async fn connect(&self, host: &str, stream: TcpStream) -> io::Result<TlsClientStream> {
         let connector = TlsConnector::from(self.0.clone());
         connector.connect(server_name(host)?, stream).await
-    }
-
-    /// The same for code that is not asynchronous.
-    ///
-    /// # Errors
-    /// The server speaks no TLS, or its certificate is not valid for `host`.
-    pub fn connect_blocking(
-        &self,
-        host: &str,
-        mut stream: std::net::TcpStream,
-    ) -> io::Result<impl Read + Write + use<>> {
-        let connection = ClientConnection::new(self.0.clone(), server_name(host)?);
-        let mut connection = connection.map_err(io::Error::other)?;
-        while connection.is_handshaking() {
-            connection.complete_io(&mut stream)?;
-        }
-        Ok(StreamOwned::new(connection, stream))
     }
 }
 

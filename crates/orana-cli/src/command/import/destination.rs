@@ -1,11 +1,12 @@
 //! The tree to which nodes are copied. Remembers in the journal what it writes, and removes only that.
 
 use orana_wire::zookeeper::request::{CreateRequest, PathAndVersion, PathAndWatch};
-use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp, MultiResult, ServerReply, Stat};
+use orana_wire::zookeeper::{ClientRequest, MultiOp, MultiResult, ServerReply, Stat};
+use orana_zookeeper::{RawReply, ReplyError};
 
 use super::journal::ImportJournal;
-use super::pipelined_session::{PipelinedSession, Reply, ReplyError};
 use super::report::{ImportAction, ImportReport};
+use super::zookeeper_session::{ImportSession, describe};
 use crate::failure::CommandError;
 
 /// Number of nodes in one request, and of requests that wait for replies.
@@ -16,7 +17,7 @@ const MAX_MULTI_BYTES: usize = 600 << 10;
 pub(super) const SERVER_NODES: &str = "/zookeeper";
 
 pub(super) struct DestinationTree {
-    pub(super) session: PipelinedSession,
+    pub(super) session: ImportSession,
     pub(super) journal: ImportJournal,
     pub(super) is_dry_run: bool,
 }
@@ -64,7 +65,7 @@ impl DestinationTree {
     }
 
     /// Returns false if the transaction had no effect.
-    fn read_transaction(&mut self, count: usize, reply: &Reply) -> bool {
+    fn read_transaction(&mut self, count: usize, reply: &RawReply) -> bool {
         let Ok(ServerReply::Multi(results)) = reply.result() else {
             return false;
         };
@@ -94,7 +95,7 @@ impl DestinationTree {
                 None
             }
             Ok(_) => None,
-            Err(error) if error.is(ErrorCode::NodeExists) => None,
+            Err(ReplyError::NodeExists) => None,
             Err(error) => Some(error),
         });
         Ok(outcomes.collect())
@@ -137,8 +138,8 @@ impl DestinationTree {
             for (path, reply) in batch.iter().zip(&replies) {
                 let (names, stat) = match reply.result() {
                     Ok(ServerReply::ChildrenStat(names, stat)) => (names, stat),
-                    Err(error) if !error.is(ErrorCode::NoNode) => {
-                        report.fail(path, &error.describe());
+                    Err(error) if error != ReplyError::NoNode => {
+                        report.fail(path, &describe(error));
                         continue;
                     }
                     _ => continue,
@@ -159,9 +160,9 @@ impl DestinationTree {
                 for ((path, _), reply) in nodes.zip(&replies) {
                     match reply.result() {
                         Ok(_) => report.count(ImportAction::Remove, path)?,
-                        Err(error) if error.is(ErrorCode::NoNode) => {}
-                        Err(error) if error.is(ErrorCode::NotEmpty) || error.is(ErrorCode::BadVersion) => kept += 1,
-                        Err(error) => report.fail(path, &error.describe()),
+                        Err(ReplyError::NoNode) => {}
+                        Err(ReplyError::NotEmpty | ReplyError::BadVersion) => kept += 1,
+                        Err(error) => report.fail(path, &describe(error)),
                     }
                 }
             } else {

@@ -4,10 +4,12 @@
 //! below it is copied.
 
 use orana_api::imports::{ImportStats, ImportedStats, NodeStatCopy, OriginalStat};
-use orana_wire::zookeeper::{ClientRequest, ErrorCode, ServerReply, Stat};
+use orana_wire::zookeeper::{ClientRequest, ServerReply, Stat};
+use orana_zookeeper::ReplyError;
 
 use super::destination::{BATCH_NODES, DestinationTree, read};
 use super::report::ImportReport;
+use super::zookeeper_session::describe;
 use crate::failure::CommandError;
 use crate::server_args::{CHANGE_TIMEOUT, ServerArgs};
 
@@ -195,8 +197,8 @@ async fn compare(
                 differences.extend(difference(node, &copy, is_imported));
             }
             // A client has deleted it, with its counter.
-            Err(error) if error.is(ErrorCode::NoNode) => {}
-            Err(error) => report.fail(&node.path, &error.describe()),
+            Err(ReplyError::NoNode) => {}
+            Err(error) => report.fail(&node.path, &describe(error)),
             Ok(_) => report.fail(&node.path, "the server did not answer with its stat"),
         }
     }

@@ -13,17 +13,18 @@ use std::net::IpAddr;
 
 use orana_api::imports::RegistrationCopy;
 use orana_wire::zookeeper::request::{CreateRequest, SetAclRequest, SetDataRequest};
-use orana_wire::zookeeper::{Acl, ClientRequest, ErrorCode, MultiOp, ServerReply, Stat};
+use orana_wire::zookeeper::{Acl, ClientRequest, MultiOp, ServerReply, Stat};
+use orana_zookeeper::{RawReply, ReplyError};
 
 use super::destination::{
     BATCH_NODES, DestinationTree, SERVER_NODES, WriteOutcome, child_path, creation, is_ephemeral, read,
 };
 use super::live_copies::LiveCopies;
 use super::old_clients::{OldClients, is_registration};
-use super::pipelined_session::{PipelinedSession, Reply};
 use super::report::{ImportAction, ImportReport};
 use super::stat_copier::{CopiedContent, CopiedNode, StatCopier};
 use super::stateful_clients::StatefulClients;
+use super::zookeeper_session::{ImportSession, describe};
 use crate::failure::CommandError;
 use crate::server_args::ServerArgs;
 
@@ -32,7 +33,7 @@ const MAX_PART_BYTES: usize = 8 << 20;
 
 pub(super) struct TreeCopier<'a> {
     pub(super) server: &'a ServerArgs,
-    pub(super) source: PipelinedSession,
+    pub(super) source: ImportSession,
     pub(super) destination: DestinationTree,
     pub(super) live: LiveCopies,
     pub(super) stats: StatCopier,
@@ -71,15 +72,15 @@ struct ListedNode {
     stat: Stat,
     children: Vec<String>,
     /// None for ephemeral nodes.
-    acl: Option<Reply>,
+    acl: Option<RawReply>,
 }
 
 /// What both trees contain.
 struct NodeReplies {
     /// `None` if the node is ephemeral and has no data.
-    data: Option<Reply>,
+    data: Option<RawReply>,
     /// Data, access list and children in the destination.
-    existing: Option<((Reply, Reply), Reply)>,
+    existing: Option<((RawReply, RawReply), RawReply)>,
 }
 
 /// What is to be written for a node.
@@ -238,7 +239,7 @@ impl TreeCopier<'_> {
             };
             let (names, stat) = match children.result() {
                 Ok(ServerReply::ChildrenStat(names, stat)) => (names, stat),
-                Err(error) if error.is(ErrorCode::NoNode) => {
+                Err(ReplyError::NoNode) => {
                     self.watched.remove(&hash(&pending.path));
                     match pending.scope {
                         Scope::Changed => vanished.push(pending.path),
@@ -251,7 +252,7 @@ impl TreeCopier<'_> {
                     continue;
                 }
                 Err(error) => {
-                    self.report.fail(&pending.path, &error.describe());
+                    self.report.fail(&pending.path, &describe(error));
                     continue;
                 }
                 Ok(_) => continue,
@@ -266,7 +267,7 @@ impl TreeCopier<'_> {
                 (true, _) => None,
                 (false, Ok(_)) => Some(acl),
                 (false, Err(error)) => {
-                    self.report.fail(&pending.path, &error.describe());
+                    self.report.fail(&pending.path, &describe(error));
                     continue;
                 }
             };
@@ -337,7 +338,7 @@ impl TreeCopier<'_> {
             let mut write = |action, outcome: Option<WriteOutcome>| match outcome.flatten() {
                 None => self.report.count(action, path).map(|()| Some(CopiedContent::Written)),
                 Some(error) => {
-                    self.report.fail(path, &error.describe());
+                    self.report.fail(path, &describe(error));
                     Ok(None)
                 }
             };
@@ -415,13 +416,13 @@ impl TreeCopier<'_> {
     /// Decides what is to be written for a node.
     fn plan<'r>(&mut self, node: &'r ListedNode, replies: &'r NodeReplies) -> NodePlan<'r> {
         let path = node.pending.path.as_str();
-        let data = match replies.data.as_ref().map(Reply::result) {
+        let data = match replies.data.as_ref().map(RawReply::result) {
             Some(Ok(ServerReply::Data(data, _))) => data,
             None | Some(Ok(_)) => Some(&[][..]),
             // Its parent has changed, too, so this is noticed if the import follows.
-            Some(Err(error)) if error.is(ErrorCode::NoNode) => return NodePlan::Skip,
+            Some(Err(ReplyError::NoNode)) => return NodePlan::Skip,
             Some(Err(error)) => {
-                self.report.fail(path, &error.describe());
+                self.report.fail(path, &describe(error));
                 return NodePlan::Skip;
             }
         };
@@ -434,7 +435,7 @@ impl TreeCopier<'_> {
             self.report.other_ephemerals += 1;
             return NodePlan::Skip;
         }
-        let Some(Ok(ServerReply::Acl(acl, _))) = node.acl.as_ref().map(Reply::result) else {
+        let Some(Ok(ServerReply::Acl(acl, _))) = node.acl.as_ref().map(RawReply::result) else {
             return NodePlan::Skip;
         };
         if is_hidden(&acl) {
@@ -451,8 +452,8 @@ impl TreeCopier<'_> {
                     acl,
                     stat,
                 }),
-                (Err(error), _) | (_, Err(error)) if !error.is(ErrorCode::NoNode) => {
-                    let reason = format!("it exists here, but {}", error.describe());
+                (Err(error), _) | (_, Err(error)) if error != ReplyError::NoNode => {
+                    let reason = format!("it exists here, but {}", describe(error));
                     self.report.fail(path, &reason);
                     return NodePlan::Skip;
                 }
@@ -552,7 +553,7 @@ impl TreeCopier<'_> {
 /// The node can change between two reads. So the version is the one of the data that were read, and the counter
 /// the one of the list of children.
 fn original_stat(node: &ListedNode, replies: &NodeReplies) -> Stat {
-    match replies.data.as_ref().map(Reply::result) {
+    match replies.data.as_ref().map(RawReply::result) {
         Some(Ok(ServerReply::Data(_, of_data))) => Stat {
             cversion: node.stat.cversion,
             num_children: node.stat.num_children,

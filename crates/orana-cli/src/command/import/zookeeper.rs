@@ -6,17 +6,18 @@ use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use orana_core::ServiceUrl;
-use orana_wire::zookeeper::{ClientRequest, ErrorCode, ServerReply};
+use orana_wire::zookeeper::{ClientRequest, ServerReply};
+use orana_zookeeper::{RawReply, ReplyError};
 
 use super::destination::{DestinationTree, read};
 use super::journal::ImportJournal;
 use super::live_copies::{COPY_TTL, LiveCopies};
 use super::old_clients::OldClients;
-use super::pipelined_session::{PipelinedSession, Reply, ServerEndpoints};
 use super::report::ImportReport;
 use super::stat_copier::StatCopier;
 use super::stateful_clients::StatefulClients;
 use super::tree_copier::{PendingNode, TreeCopier};
+use super::zookeeper_session::{ImportSession, ServerEndpoints};
 use super::{ImportCommand, stop_signal};
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
@@ -75,9 +76,9 @@ impl ZooKeeperImport<'_> {
     }
 
     async fn open_destination(&self) -> Result<DestinationTree, CommandError> {
-        let mut session = PipelinedSession::open(&self.destination).await?;
+        let session = ImportSession::open(&self.destination).await?;
         let replies = session.exchange(&[ClientRequest::Exists(read("/", false))]).await?;
-        let is_refused = |reply: &Reply| reply.result().is_err_and(|error| error.is(ErrorCode::NoAuth));
+        let is_refused = |reply: &RawReply| reply.result().is_err_and(|error| error == ReplyError::NoAuth);
         if replies.iter().any(is_refused) {
             let message = "the port for ZooKeeper clients needs a login; use `--user NAME` or ORANA_TOKEN, and \
                            `--allow-plain` if that port has no TLS";
@@ -116,7 +117,7 @@ impl ZooKeeperImport<'_> {
 
     /// Copies everything, and with `--follow` the changes until this process is stopped.
     pub(super) async fn run(&self) -> Result<(), CommandError> {
-        let source = PipelinedSession::open(&self.source).await?;
+        let source = ImportSession::open(&self.source).await?;
         let mut copier = TreeCopier {
             server: &self.command.server,
             source,
@@ -130,7 +131,7 @@ impl ZooKeeperImport<'_> {
             watched: HashSet::new(),
             is_copying: false,
         };
-        if is_same_tree(&mut copier.source, &mut copier.destination.session).await? {
+        if is_same_tree(&copier.source, &copier.destination.session).await? {
             let message = "source and destination are the same server, or one has started from the data of the other; \
                            name Orana with `--server` and the other one with `--from`, or import into an Orana \
                            without these data";
@@ -229,8 +230,8 @@ impl ZooKeeperImport<'_> {
         let _ = copier.live.renew(&self.command.server).await;
         loop {
             tokio::time::sleep(RETRY_DELAY).await;
-            let source = PipelinedSession::open(&self.source).await;
-            match (source, PipelinedSession::open(&self.destination).await) {
+            let source = ImportSession::open(&self.source).await;
+            match (source, ImportSession::open(&self.destination).await) {
                 (Ok(source), Ok(destination)) => {
                     copier.source = source;
                     // The journal stays: it has marks that are not saved yet.
@@ -252,10 +253,10 @@ fn is_below(path: &str, ancestor: &str) -> bool {
 
 /// Whether both sessions see one tree. The transaction that has created a node of another server can have the
 /// same number, but not the same time.
-async fn is_same_tree(source: &mut PipelinedSession, destination: &mut PipelinedSession) -> Result<bool, CommandError> {
+async fn is_same_tree(source: &ImportSession, destination: &ImportSession) -> Result<bool, CommandError> {
     let root = [ClientRequest::GetChildren2(read("/", false))];
     let mut children = Vec::new();
-    for session in [&mut *source, &mut *destination] {
+    for session in [source, destination] {
         let replies = session.exchange(&root).await?;
         let names = match replies.first().map(|reply| reply.result()) {
             Some(Ok(ServerReply::ChildrenStat(names, _))) => names,

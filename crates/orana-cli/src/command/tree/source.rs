@@ -6,16 +6,16 @@ use orana_wire::zookeeper::request::PathAndWatch;
 use orana_wire::zookeeper::{ClientRequest, ServerReply};
 
 use super::stat::StatDocument;
+use super::zookeeper::ZooKeeperSource;
 use crate::failure::{CommandError, FailureKind};
 use crate::operator_args::OperatorArgs;
 use crate::source_args::REGISTRY_VARIABLE;
-use crate::zookeeper_client::ZooKeeperClient;
 
 const SCHEME: &str = "zookeeper://";
 
 pub(super) enum TreeSource<'a> {
     Server(&'a OperatorArgs),
-    ZooKeeper(ZooKeeperClient<'a>),
+    ZooKeeper(ZooKeeperSource<'a>),
 }
 
 /// `HOST:PORT` of the URL of a registry.
@@ -65,7 +65,7 @@ impl<'a> TreeSource<'a> {
         let inherited = std::env::var(REGISTRY_VARIABLE).ok();
         let inherited = inherited.filter(|url| !url.is_empty() && !server.is_given());
         Ok(match registry.or(inherited) {
-            Some(url) => TreeSource::ZooKeeper(ZooKeeperClient {
+            Some(url) => TreeSource::ZooKeeper(ZooKeeperSource {
                 address: zookeeper_address(&url)?,
                 tls: server.tls(),
             }),

@@ -1,0 +1,72 @@
+//! Sends one request to a ZooKeeper server, in a session of its own.
+
+use std::time::Duration;
+
+use orana_wire::zookeeper::{ClientRequest, ServerReply};
+use orana_zookeeper::{ConnectionOptions, ReplyError, ZooKeeperClient};
+
+use crate::failure::{CommandError, FailureKind};
+use crate::registry::block_on;
+use crate::server_args::SILENCE_TIMEOUT;
+use crate::tls_args::TlsArgs;
+use crate::zookeeper_failure::{MAX_REPLY_BYTES, connection_failure};
+
+/// The session of a command that was killed ends after this time.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A ZooKeeper server.
+pub(super) struct ZooKeeperSource<'a> {
+    /// `HOST:PORT`.
+    pub(super) address: String,
+    pub(super) tls: &'a TlsArgs,
+}
+
+impl ZooKeeperSource<'_> {
+    /// Opens a session, sends the request about `path` and closes the session. `read` extracts the result from the
+    /// reply.
+    pub(super) fn send_request<T>(
+        &self,
+        path: &str,
+        request: &ClientRequest<'_>,
+        read: impl FnOnce(ServerReply<'_>) -> Option<T>,
+    ) -> Result<T, CommandError> {
+        let address = &self.address;
+        let port = address.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
+        if !matches!(port, Some(Ok(_))) {
+            let message = format!("invalid address `{address}`: expected `HOST:PORT`");
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
+        let options = ConnectionOptions {
+            tls: self.tls.client_for(address)?,
+            logins: Vec::new(),
+            session_timeout: SESSION_TIMEOUT,
+            connect_timeout: SILENCE_TIMEOUT,
+            silence_timeout: SILENCE_TIMEOUT,
+            fails_over: false,
+            max_reply_bytes: MAX_REPLY_BYTES,
+        };
+        let failure = |error| connection_failure(address, &error);
+        let replies = block_on(async {
+            let client = ZooKeeperClient::connect(address, &options, None)
+                .await
+                .map_err(failure)?;
+            let replies = client.exchange(std::slice::from_ref(request)).await.map_err(failure)?;
+            // Without this request, the server keeps the session until it expires.
+            client.close_session().await;
+            Ok(replies)
+        })?;
+        let reply = replies.first().ok_or(ReplyError::InvalidReply);
+        let result = reply.and_then(|reply| read(reply.result()?).ok_or(ReplyError::InvalidReply));
+        result.map_err(|error| reply_failure(error, path))
+    }
+}
+
+fn reply_failure(error: ReplyError, path: &str) -> CommandError {
+    let (kind, message) = match error {
+        ReplyError::NoNode => (FailureKind::NotFound, format!("node `{path}` does not exist")),
+        ReplyError::NoAuth => (FailureKind::Forbidden, format!("no permission to read `{path}`")),
+        ReplyError::BadArguments => (FailureKind::Usage, format!("invalid path `{path}`")),
+        _ => (FailureKind::Failed, format!("cannot read `{path}`: {error}")),
+    };
+    CommandError::new(kind, message)
+}
