@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use orana_core::ServiceUrl;
-use orana_tls::{TlsClient, TlsClientFiles};
+use orana_tls::TlsClient;
 use orana_wire::zookeeper::ClientRequest;
 use orana_wire::zookeeper::request::PathAndWatch;
 use orana_zookeeper::{ConnectionError, ConnectionOptions, EventWatch, RawReply, ReplyError, ZooKeeperClient};
@@ -15,6 +15,7 @@ use crate::failure::{CommandError, FailureKind};
 use crate::registry::credentials;
 use crate::server_args::ServerArgs;
 use crate::server_target::Credentials;
+use crate::tls_args::client_of_url;
 use crate::zookeeper_failure::{MAX_REPLY_BYTES, connection_failure};
 
 /// The beginning of the ticket that `orana login` saves for a user.
@@ -46,19 +47,7 @@ pub(super) struct ServerEndpoints {
 impl ServerEndpoints {
     /// The servers of a registry URL, with its parameters for TLS and its user.
     pub(super) fn from_url(url: &ServiceUrl) -> Result<ServerEndpoints, CommandError> {
-        let file = |name| url.parameter(name).map(Into::into);
-        let tls = match url.parameter("ssl-enabled") {
-            Some("true") => {
-                let files = TlsClientFiles {
-                    authority: file("ssl-ca"),
-                    certificate: file("ssl-certificate"),
-                    key: file("ssl-key"),
-                };
-                let client = TlsClient::load(&files);
-                Some(client.map_err(|error| CommandError::new(FailureKind::Usage, error))?)
-            }
-            _ => None,
-        };
+        let tls = client_of_url(url)?;
         let addresses = url.addresses().into_iter().map(|address| {
             let has_port = address
                 .rsplit_once(':')
