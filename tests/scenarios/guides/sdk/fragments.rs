@@ -146,6 +146,26 @@ async fn a_direct_consumer_gets_the_exception_of_the_provider() -> Result<()> {
     Ok(())
 }
 
+#[tier(basic)]
+#[tokio::main]
+#[allow(dead_code, reason = "nothing provides the mistaken declaration")]
+async fn an_unknown_method_and_a_wrong_result_have_the_codes_of_the_page() -> Result<()> {
+    #[orana::service(interface = "com.example.api.Greeter")]
+    trait Mistaken {
+        async fn say_hello(&self, name: String) -> Result<i32>;
+    }
+
+    let app = application("codes")?;
+    let _provider = provide(&app, GreeterService::new(Reception)).await?;
+    let mistaken = app.consumer().refer::<MistakenClient>().await?;
+    let error = mistaken.say_hello("Ada".into()).await.unwrap_err();
+    assert_eq!(error.code(), ErrorCode::Serialization, "{error}");
+    let error = mistaken.reference().call("wave", &[], &[]).await.unwrap_err();
+    assert_eq!(error.code(), ErrorCode::Network, "{error}");
+    assert!(error.message().contains("no method wave"), "{error}");
+    Ok(())
+}
+
 async fn describe(greeter: &GreeterClient, name: &str) -> String {
     let error = match greeter.say_hello(name.into()).await {
         Ok(greeting) => return greeting,
@@ -200,6 +220,8 @@ fn a_bean_has_the_fields_of_its_parent_and_defaults_for_null() -> anyhow::Result
     let customer: Customer = from_value(&Value::object("com.example.api.Customer", fields))?;
     assert_eq!(to_value(&customer)?.get("createdBy"), Some(&"ada".into()));
     assert_eq!((customer.home_url.as_str(), customer.phones.len()), ("here", 0));
+    let without_url = Value::object("com.example.api.Customer", [("homeURL", Value::Null)]);
+    assert!(from_value::<Customer>(&without_url).is_err_and(|error| error.to_string().contains("homeURL")));
     let tier: Tier = from_value(&Value::enumerated("com.example.api.Tier", "IRON"))?;
     assert!(matches!(tier, Tier::Unknown(name) if name == "IRON"));
     Ok(())

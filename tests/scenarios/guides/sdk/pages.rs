@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use orana::ErrorCode;
 use orana_tests::manual_page::ManualPage;
 use orana_tests::{paths, tier};
 
@@ -124,6 +125,22 @@ fn the_page_about_features_lists_each_feature() -> Result<()> {
     let page = read("docs/sdk/features.md")?;
     for name in names.filter(|name| *name != "default") {
         ensure!(page.contains(&format!("\n| `{name}` |")), "the page lacks `{name}`");
+    }
+    Ok(())
+}
+
+#[tier(basic)]
+fn the_table_of_error_codes_has_their_numbers_and_retries() -> Result<()> {
+    let page = read("docs/sdk/calls.md")?;
+    let table = page.split("\n\n").find(|part| part.starts_with("| `ErrorCode` |"));
+    for row in table.context("no table of codes")?.lines().skip(2) {
+        let is_in_row = |code: &ErrorCode| row.starts_with(&format!("| `{code:?}` | {} |", code.number()));
+        let code = ErrorCode::ALL.into_iter().find(is_in_row);
+        let code = code.with_context(|| format!("no code fits {row}"))?;
+        ensure!(
+            orana::Error::new(code, "").retryable() == row.ends_with("| yes |"),
+            "{row}"
+        );
     }
     Ok(())
 }
