@@ -161,6 +161,26 @@ fn clients_log_in_over_tls_and_learn_what_their_address_lacks() {
 }
 
 #[tier(basic)]
+fn a_dubbo_registry_pushes_its_lists_over_mutual_tls() {
+    run_scenario("registry-tls-dubbo", 0, |scenario| {
+        let certificates = Certificates::create(scenario, "certificates")?;
+        let of_server = certificates.path("localhost");
+        let settings = [
+            ("certificates", of_server.as_str()),
+            ("dubbo-tls", "required"),
+            ("client-certificates", "required"),
+        ];
+        let cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let registry = format!("dubbo://127.0.0.1:{}", cluster.ports[0].dubbo);
+        Runtime::new()?.block_on(async {
+            let anonymous = format!("{registry}?{}", certificates.trust());
+            ensure_advice(&anonymous, "may require a client certificate").await?;
+            ensure_registry_works(&format!("{registry}?{}", certificates.identity())).await
+        })
+    });
+}
+
+#[tier(basic)]
 fn clients_show_their_certificates_and_read_renewed_files() {
     run_scenario("registry-tls-mutual", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;

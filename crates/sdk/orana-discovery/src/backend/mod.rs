@@ -26,6 +26,7 @@ mod simple;
 mod snapshot_channel;
 mod table;
 #[cfg(any(
+    feature = "dubbo",
     feature = "eureka",
     feature = "nacos",
     feature = "orana",

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::{RpcError, ServiceUrl};
+use orana_rpc::ProviderTls;
 use orana_rpc::dubbo::{ClientOptions, DubboConnector};
+use orana_tls::TlsClient;
 use orana_wire::dubbo::JavaPackage;
 use tokio::sync::mpsc;
 
@@ -38,10 +40,24 @@ pub(super) struct SimpleProtocol {
 impl SimpleProtocol {
     pub(super) fn new(settings: SimpleSettings) -> Result<SimpleProtocol, RegistryError> {
         let probe = ServiceUrl::builder("consumer", "0.0.0.0").path(PROBE_INTERFACE).build();
+        let mut connector = DubboConnector::new(ClientOptions::default());
+        if let Some(files) = &settings.tls {
+            let client = TlsClient::load(files).map_err(|error| {
+                RegistryError::new(
+                    RegistryErrorKind::Invalid,
+                    Arc::clone(&settings.address),
+                    error.to_string(),
+                )
+            })?;
+            connector = connector.with_tls(ProviderTls {
+                client,
+                server_name: None,
+            });
+        }
         Ok(SimpleProtocol {
             settings,
             probe: ServiceQuery::from_url(&probe)?,
-            connector: DubboConnector::new(ClientOptions::default()),
+            connector,
             epoch: 0,
             server_index: 0,
         })

@@ -29,6 +29,7 @@ use self::connection_loop::SimpleProtocol;
 use self::session::SimpleSession;
 use self::settings::SimpleSettings;
 use super::reconnect_loop::SessionHandle;
+use super::tls::TLS_PARAMETERS;
 use super::{
     BackendDescription, BackendEntry, ConnectionStatus, RegistryBackend, SnapshotReceiver, parameter, service_location,
 };
@@ -68,6 +69,10 @@ pub(super) const ENTRY: BackendEntry = BackendEntry {
                 "3000 ms",
                 "longest delay between two connection attempts",
             ),
+            TLS_PARAMETERS[0],
+            TLS_PARAMETERS[1],
+            TLS_PARAMETERS[2],
+            TLS_PARAMETERS[3],
             parameter("token", "", "access token, if the registry requires one"),
         ],
     },

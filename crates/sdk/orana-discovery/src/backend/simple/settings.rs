@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::ServiceUrl;
+use orana_tls::TlsClientFiles;
 use orana_wire::dubbo::JavaPackage;
 
 use crate::backend::parameter_reader::ParameterReader;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls::parse_tls;
 use crate::error::RegistryError;
 
 /// Settings of one registry. They do not change while the back-end runs.
@@ -22,6 +24,8 @@ pub(super) struct SimpleSettings {
     /// The longest delay between two connection attempts.
     pub(super) max_retry_delay: Duration,
     pub(super) request_timeout: Duration,
+    /// The files for TLS; `None` for plain text.
+    pub(super) tls: Option<TlsClientFiles>,
     connect_timeout: Duration,
     heartbeat_interval: Duration,
     max_callbacks: usize,
@@ -57,6 +61,7 @@ impl SimpleSettings {
             java_package: package,
             max_retry_delay: parameters.duration("reconnect.period")?,
             request_timeout: parameters.duration("timeout")?,
+            tls: parse_tls(&parameters)?,
             connect_timeout: parameters.duration("connect.timeout")?,
             heartbeat_interval: parameters.duration("heartbeat")?,
             max_callbacks: parameters.positive("callbacks")?,
