@@ -1,5 +1,5 @@
-//! The back-ends for Nacos and Eureka over TLS with a private authority: against Orana, the Eureka server of
-//! Spring Cloud, and r-nacos behind HAProxy. A wrong address gets an error that says what to change.
+//! The back-ends for ZooKeeper, Nacos and Eureka over TLS with a private authority: against Orana, Apache ZooKeeper,
+//! the Eureka server of Spring Cloud, and r-nacos behind HAProxy. A wrong address gets an error that says what to change.
 
 use std::fs;
 use std::net::TcpStream;
@@ -19,7 +19,7 @@ use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_server::{GRPC_PORT_OFFSET, NacosServer};
 use orana_tests::process::{ChildProcess, LogFile};
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, run_scenario, tier};
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, run_scenario, tier};
 use orana_tls::{CertificateRequest, create_certificates};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
@@ -215,6 +215,51 @@ fn clients_show_their_certificates_and_read_renewed_files() {
                 timeout(TIMEOUT, status.wait_for(|status| status.is_connected())).await??;
             }
             Ok(())
+        })
+    });
+}
+
+#[tier(basic, originals)]
+fn a_zookeeper_port_is_reached_with_tls_and_a_client_certificate() {
+    run_scenario("registry-tls-zookeeper", 0, |scenario| {
+        let certificates = Certificates::create(scenario, "certificates")?;
+        let stranger = Certificates::create(scenario, "stranger")?;
+        let file = |name: &str| certificates.path(&format!("localhost/{name}"));
+        let key_store = certificates.path("key-store.pem");
+        fs::write(
+            &key_store,
+            [fs::read(file("key.pem"))?, fs::read(file("certificate.pem"))?].concat(),
+        )?;
+        let secure_port = scenario.reserve_port()?;
+        let mut setup = ServerSetup::new(ServerProduct::under_test())
+            .setting(ServerProduct::Orana, "certificates", &certificates.path("localhost"))
+            .setting(ServerProduct::Orana, "zookeeper-tls", "required")
+            .setting(ServerProduct::Orana, "client-certificates", "required");
+        for (key, value) in [
+            ("secureClientPort", secure_port.to_string().as_str()),
+            ("secureClientPortAddress", "127.0.0.1"),
+            (
+                "serverCnxnFactory",
+                "org.apache.zookeeper.server.NettyServerCnxnFactory",
+            ),
+            ("ssl.keyStore.location", key_store.as_str()),
+            ("ssl.trustStore.location", file("ca.pem").as_str()),
+        ] {
+            setup = setup.setting(ServerProduct::Zookeeper, key, value);
+        }
+        let server = scenario.start_server(setup)?;
+        let port = match server.product() {
+            ServerProduct::Orana => server.port(),
+            ServerProduct::Zookeeper => secure_port,
+        };
+        // Apache ZooKeeper opens this port after the other one.
+        eventually(TIMEOUT, || Ok(TcpStream::connect(("127.0.0.1", port))?))?;
+        let registry = format!("zookeeper://127.0.0.1:{port}");
+        Runtime::new()?.block_on(async {
+            ensure_registry_works(&format!("{registry}?{}", certificates.identity())).await?;
+            ensure_advice(&format!("{registry}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
+            ensure_advice(&format!("{registry}?{}", stranger.identity()), "set `ssl-ca`").await?;
+            ensure_advice(&format!("{registry}?{}", certificates.trust()), "set `ssl-certificate`").await
         })
     });
 }

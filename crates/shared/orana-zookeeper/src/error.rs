@@ -83,7 +83,9 @@ pub enum ReplyError {
 impl From<io::Error> for ConnectionError {
     fn from(error: io::Error) -> ConnectionError {
         match error.kind() {
-            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => ConnectionError::ClosedByServer,
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
+                ConnectionError::ClosedByServer
+            }
             _ => ConnectionError::Io(error.to_string().into()),
         }
     }

@@ -34,7 +34,7 @@ mod table;
     feature = "zookeeper"
 ))]
 pub(crate) mod tls;
-#[cfg(any(feature = "eureka", feature = "nacos", feature = "redis"))]
+#[cfg(any(feature = "eureka", feature = "nacos", feature = "redis", feature = "zookeeper"))]
 mod tls_advice;
 #[cfg(any(feature = "nacos", feature = "orana", feature = "redis", feature = "zookeeper"))]
 mod watch_list;

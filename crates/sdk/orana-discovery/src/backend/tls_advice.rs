@@ -38,7 +38,7 @@ pub(super) fn with_tls_advice(cause: &str, tls: Option<&TlsClientFiles>) -> Stri
 }
 
 /// The same for a server that has closed a connection before its first response. Its reason is often lost.
-#[cfg(any(feature = "nacos", feature = "redis"))]
+#[cfg(any(feature = "nacos", feature = "redis", feature = "zookeeper"))]
 pub(super) fn with_advice_after_close(cause: &str, tls: Option<&TlsClientFiles>) -> String {
     let guess = if tls.is_some() { NAME_CERTIFICATE } else { ENABLE_TLS };
     format!("{cause}; {}", advice(cause, tls).unwrap_or(guess))

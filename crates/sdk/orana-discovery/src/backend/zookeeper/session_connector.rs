@@ -8,12 +8,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_tls::TlsClient;
+use orana_tls::{TlsClient, TlsClientFiles};
 use orana_zookeeper::{ConnectionError, ConnectionOptions, ResumableSession, ZooKeeperClient};
 
 use super::settings::ZooKeeperSettings;
 use crate::backend::reconnect_loop::{SessionError, connect_first};
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls_advice::{with_advice_after_close, with_tls_advice};
 
 /// The maximum silence of a server before the connection counts as lost, if the session timeout allows it.
 const MAX_SILENCE: Duration = Duration::from_secs(8);
@@ -54,12 +55,13 @@ impl SessionConnector {
     /// Opens a new session.
     pub(super) async fn open(&mut self) -> Result<ZooKeeperClient, SessionError> {
         let options = &self.options().map_err(SessionError::Unreachable)?;
+        let tls = self.settings.tls.as_ref();
         let servers = self.candidates();
         let connect = |server: &ServerAddress| {
             let address = server.to_string();
             async move {
                 let connected = ZooKeeperClient::connect(&address, options, None).await;
-                connected.map_err(|error| session_error(&error))
+                connected.map_err(|error| session_error(&error, tls))
             }
         };
         let (index, client) = connect_first(servers.iter().enumerate(), connect).await?;
@@ -93,7 +95,7 @@ impl SessionConnector {
                     return ResumeOutcome::Ended(SessionError::Unreachable("the session expired".into()));
                 }
                 ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => {
-                    return ResumeOutcome::Ended(session_error(&error));
+                    return ResumeOutcome::Ended(SessionError::Refused(error.to_string()));
                 }
                 ConnectionError::ClosedByServer => refusing.push(server),
                 _ => {}
@@ -155,9 +157,14 @@ async fn is_forgotten(servers: &[ServerAddress], mut options: ConnectionOptions,
     is_refused
 }
 
-fn session_error(error: &ConnectionError) -> SessionError {
+/// Why a server has granted no new session.
+fn session_error(error: &ConnectionError, tls: Option<&TlsClientFiles>) -> SessionError {
+    let cause = error.to_string();
     match error {
-        ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => SessionError::Refused(error.to_string()),
-        _ => SessionError::Unreachable(error.to_string()),
+        ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => SessionError::Refused(cause),
+        ConnectionError::ClosedByServer | ConnectionError::OtherProtocol => {
+            SessionError::Unreachable(with_advice_after_close(&cause, tls))
+        }
+        _ => SessionError::Unreachable(with_tls_advice(&cause, tls)),
     }
 }
