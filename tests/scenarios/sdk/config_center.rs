@@ -134,8 +134,7 @@ fn a_registry_is_also_a_configuration_centre_in_its_own_group() {
     });
 }
 
-/// More keys than fit into one request of the client. The session cannot be resumed after a disconnect,
-/// and a new session must restore all subscriptions.
+/// The paths are longer than one request to restore watches may be. The session continues nevertheless.
 #[tier(peers, originals)]
 fn two_thousand_subscriptions_are_restored_after_a_disconnect() {
     run_scenario("config-two-thousand", 0, |scenario| {
@@ -165,8 +164,8 @@ fn two_thousand_subscriptions_are_restored_after_a_disconnect() {
                 .await
                 .context("not connected again")??;
             ensure!(
-                centre.connection_status().borrow().epoch() > before,
-                "the session was resumed"
+                centre.connection_status().borrow().epoch() == before,
+                "the session has ended"
             );
             let [changed, other] = subscriptions.get_disjoint_mut([7, 1999])?;
             wait_for_value(changed, |value| value.text.as_deref() == Some("meanwhile")).await?;

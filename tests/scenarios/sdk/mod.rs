@@ -26,6 +26,7 @@ mod registry_orana;
 mod registry_redis;
 mod registry_redis_deployments;
 mod registry_redis_java;
+mod registry_restore;
 mod registry_simple;
 mod registry_tls;
 mod registry_zookeeper;

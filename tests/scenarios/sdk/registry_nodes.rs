@@ -198,8 +198,7 @@ fn deleted_directories_are_created_again() {
     });
 }
 
-/// More keys than fit into one request of the client. The session cannot be resumed after a disconnect,
-/// and a new session must restore everything.
+/// The paths are longer than one request to restore watches may be. The session continues nevertheless.
 #[tier(peers, originals)]
 fn a_thousand_subscriptions_share_their_tasks_and_are_restored_after_a_disconnect() {
     run_scenario("registry-thousand-interfaces", 0, |scenario| {
@@ -220,7 +219,7 @@ fn a_thousand_subscriptions_share_their_tasks_and_are_restored_after_a_disconnec
             let own = url(&format!("consumer://127.0.0.1/{}?category=consumers", interface(0)))?;
             subscriber.register(&own).await?;
             let before = tokio::runtime::Handle::current().metrics().num_alive_tasks();
-            let watches = watch_all(&subscriber, &queries).await?;
+            let mut watches = watch_all(&subscriber, &queries).await?;
             let tasks = tokio::runtime::Handle::current().metrics().num_alive_tasks();
             ensure!(tasks <= before, "{tasks} tasks instead of {before}");
 
@@ -235,15 +234,8 @@ fn a_thousand_subscriptions_share_their_tasks_and_are_restored_after_a_disconnec
                 .await
                 .context("not connected again")??;
             eprintln!("    connected again in {:?}", start.elapsed());
-            for mut watching in watches {
-                timeout(REACTION_TIMEOUT, async { while watching.recv().await.is_some() {} })
-                    .await
-                    .context("a watch of the expired session has not ended")?;
-            }
-            let mut watches = watch_all(&subscriber, &queries).await?;
             wait_for_providers(watches.get_mut(500).context("a watch")?, &[1]).await?;
-            // The new session owns the registration of the old one.
-            subscriber.register(&own).await?;
+            ensure!(link.borrow().epoch() == Some(1), "the session has ended");
             let listed = registrant
                 .lookup(&query(&format!("admin://h/{}?category=consumers", interface(0)))?)
                 .await?;

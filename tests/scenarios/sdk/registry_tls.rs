@@ -231,7 +231,10 @@ fn a_zookeeper_port_is_reached_with_tls_and_a_client_certificate() {
             [fs::read(file("key.pem"))?, fs::read(file("certificate.pem"))?].concat(),
         )?;
         let secure_port = scenario.reserve_port()?;
+        // The manifest of Debian's ZooKeeper lacks a part of Netty.
+        let jars = ["zookeeper", "slf4j-simple", "netty-codec"].map(|name| format!("/usr/share/java/{name}.jar"));
         let mut setup = ServerSetup::new(ServerProduct::under_test())
+            .class_path(jars.join(":"))
             .setting(ServerProduct::Orana, "certificates", &certificates.path("localhost"))
             .setting(ServerProduct::Orana, "zookeeper-tls", "required")
             .setting(ServerProduct::Orana, "client-certificates", "required");
