@@ -309,7 +309,8 @@ fn print(item: Item) -> String {
     };
     let text = prettyplease::unparse(&file);
     // Whether a function changes its own argument is not part of its interface.
-    text.replace(" {}\n", ";\n")
+    text.replace("    {}\n", "    ;\n")
+        .replace(" {}\n", ";\n")
         .replace("(mut self", "(self")
         .replace(" mut self,", " self,")
 }

@@ -18,14 +18,18 @@ pub struct ServiceSnapshot {
     /// Categories with their complete lists, without duplicates, in the order of the registry.
     pub categories: Vec<(Category, Arc<[ServiceUrl]>)>,
     /// Invalid entries of the registry.
+    #[doc(hidden)]
     pub skipped: SkippedEntries,
     /// Why the client may not read the service. The snapshot has no lists then. Only a lookup of `*` sets
     /// this, every other request fails.
+    #[doc(hidden)]
     pub refused: Option<RegistryError>,
     /// The source of the lists.
+    #[doc(hidden)]
     pub origin: SnapshotOrigin,
     /// Whether the registry may have lost data since the last snapshot, although neither connection nor
     /// session ended. Missing providers may be alive and register again.
+    #[doc(hidden)]
     pub data_lost: bool,
 }
 

@@ -41,6 +41,7 @@ impl<'a> RoutingCall<'a> {
     }
 
     /// The same call with another random number, for a second choice that is independent of the first.
+    #[doc(hidden)]
     pub fn with_random(&self, random: u64) -> RoutingCall<'a> {
         RoutingCall { random, ..self.clone() }
     }

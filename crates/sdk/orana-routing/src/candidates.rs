@@ -139,6 +139,7 @@ impl<'l> Candidates<'l> {
     }
 
     /// The addresses of candidates that are missing in `after`, a subset of these candidates.
+    #[doc(hidden)]
     pub fn removed_in(&self, after: &Candidates<'_>) -> Vec<Arc<str>> {
         let mut remaining = after.iter().peekable();
         let mut removed = Vec::new();

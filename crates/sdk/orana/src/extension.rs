@@ -23,9 +23,10 @@
 
 use std::sync::Arc;
 
+pub use orana_core::percent::DecodeError as PercentError;
 pub use orana_core::{
-    BoxFuture, CallOptions, Category, EncodedArguments, Invocation, Invoker, ReplyFuture, RpcReply, ServiceKey,
-    ServiceMethod, ServiceUrl, UrlBuilder, UrlError,
+    BoxFuture, CallOptions, Category, EncodedArguments, Invocation, Invoker, MessageStream, MethodKind, ParameterError,
+    ReplyFuture, RpcReply, ServiceKey, ServiceMethod, ServiceUrl, UrlBuilder, UrlError, ValueEncoding,
 };
 pub use orana_discovery::backend::{ConnectionStatus, RegistryBackend, SnapshotReceiver, SnapshotSender};
 pub use orana_discovery::{RegistryError, RegistryErrorKind, ServiceQuery, ServiceSnapshot};

@@ -8,6 +8,7 @@
 //! To encode a type in another way, implement [`ToHessian`], [`FromHessian`] and [`java::JavaType`].
 
 pub use orana_wire::hessian::{
-    BackReference, Class, ConvertError, DecodeError, Decoder, EncodeError, Encoder, FromHessian, HessianKind, List,
-    Map, NodeContent, Object, ToHessian, TypedList, ValueNode, from_bytes, from_value, java, to_bytes, to_value,
+    BackReference, Class, ConvertError, DecodeError, Decoder, EncodeError, Encoder, FieldError, FromHessian,
+    HasJavaClass, HessianKind, List, Map, NodeContent, Object, ToHessian, TypedList, UnknownName, ValueNode,
+    from_bytes, from_value, java, to_bytes, to_value,
 };

@@ -5,9 +5,6 @@
 //! [provides](Application::provider) services at a port and [consumes](Application::consumer) remote
 //! services.
 //!
-//! Each registry product is a cargo feature with the name of its URL scheme: `zookeeper` and `nacos` are
-//! enabled by default, `full` enables all.
-//!
 //! ```no_run
 //! #[orana::service(interface = "org.example.Greeter", version = "1.0.0")]
 //! trait Greeter {
@@ -36,9 +33,40 @@
 //! # }
 //! ```
 //!
-//! Failures are [`Error`]s: they name the call, the provider, the rule and the cause.
-//! [`Error::exception`](orana_core::RpcError::exception) holds an exception that the remote
-//! implementation threw.
+//! A call fails with an [`Error`], which names the method, the provider and the cause. Everything before the first
+//! call fails with a [`SetupError`].
+//!
+//! # Where to look
+//!
+//! | to | see |
+//! |---|---|
+//! | set time-outs, retries, tags and load balancing | [`consumer::ReferenceBuilder`], and [`Client::with`] for one call |
+//! | choose the address and the protocol of a provider, and stop it | [`provider::ProviderBuilder`], [`Provider`] |
+//! | send Java's beans, enums and exceptions | [`Hessian`], [`hessian`], [`exception`] |
+//! | read the caller and the attachments of a call | [`Context`], [`call`] |
+//! | call a method without a trait | [`Reference`], [`Value`], [`json`] |
+//! | be an instance of Spring Cloud, or call one | [`instance`] |
+//! | read `dubbo.properties` and variables | [`config`] |
+//! | encrypt calls | [`tls`] |
+//! | get traces and metrics | [`telemetry`] |
+//! | learn why a call goes where it goes | [`Reference::explain`] |
+//! | write a filter, a router, a load balancer or a back-end | [`extension`] |
+//! | test a program without a registry | [`testing`] |
+//!
+//! # Cargo features
+//!
+//! | feature | adds |
+//! |---|---|
+//! | `zookeeper`, `nacos`, `orana` | the registry with this URL scheme; these three are the default |
+//! | `eureka`, `redis`, `multicast`, `dubbo` | the registry with this URL scheme |
+//! | `full` | all registries |
+//! | `tower` | the module `tower`: clients as services, and layers as filters; balancing for HTTP clients |
+//! | `axum` | `Application::serve`, for axum routers and tonic servers |
+//! | `tonic` | the module `grpc`: code that tonic has generated, exported and called through a registry |
+//! | `protobuf-json` | calls of protobuf methods with JSON over HTTP |
+//! | `opentelemetry` | `Application::export_traces` |
+//!
+//! The protocols `dubbo://` and `tri://` need no feature.
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 

@@ -68,6 +68,7 @@ pub struct Invocation {
     /// Texts that are sent with the arguments.
     pub attachments: Attachments,
     /// The callback arguments. Each is encoded as null in `arguments`.
+    #[doc(hidden)]
     pub callbacks: Vec<CallbackArgument>,
     /// Options of this call.
     pub options: CallOptions,
@@ -274,6 +275,7 @@ impl Invocation {
 
     /// For a generic call, the texts of the arguments of the target method (`RpcUtils.getArguments`).
     /// Otherwise `None`.
+    #[doc(hidden)]
     pub fn effective_argument_texts(&self) -> Option<ArgumentTexts<'_>> {
         self.is_generic()
             .then(|| (self.arguments.list_items)(&self.arguments.bytes, 2))?

@@ -99,6 +99,7 @@ impl RpcReply {
     }
 
     /// Adds the attachments that the reader of the stream collects.
+    #[doc(hidden)]
     pub fn with_stream_attachments(mut self, attachments: StreamAttachments) -> RpcReply {
         self.stream_attachments = Some(attachments);
         self

@@ -121,6 +121,7 @@ impl ServiceUrl {
 
     /// The service key of the URL in the name of a ZooKeeper node, `None` if it names no interface. Much
     /// faster than [`ServiceUrl::from_node_name`], for callers that need nothing else of many nodes.
+    #[doc(hidden)]
     pub fn service_key_of_node(name: &str) -> Result<Option<ServiceKey>, UrlError> {
         let text = parse::decode_node_name(name)?;
         let parts = parse::parse_parts(&text)?;
@@ -140,6 +141,7 @@ impl ServiceUrl {
     }
 
     /// Whether both are clones of the same URL. Compares pointers only: distinct URLs can still be equal.
+    #[doc(hidden)]
     pub fn ptr_eq(&self, other: &ServiceUrl) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
@@ -219,6 +221,7 @@ impl ServiceUrl {
     }
 
     /// The name of the category. The default is `providers`.
+    #[doc(hidden)]
     pub fn category_name(&self) -> &str {
         self.parameter("category")
             .and_then(non_empty)

@@ -79,6 +79,7 @@ pub struct MethodDefinition {
     /// Whether a call is never sent twice.
     pub once: bool,
     /// Where a provider starts the calls of the method.
+    #[doc(hidden)]
     pub placement: CallPlacement,
     /// Which sides send a stream of messages.
     pub kind: MethodKind,
@@ -120,6 +121,7 @@ impl ServiceDefinition {
     }
 
     /// The methods of `service`, which has this interface, in their order.
+    #[doc(hidden)]
     pub fn service_methods(&self, service: &Arc<ServiceKey>) -> impl Iterator<Item = Arc<ServiceMethod>> {
         let method = |method: &MethodDefinition| {
             let kind = method.kind;
@@ -201,6 +203,7 @@ impl MethodDefinition {
 
     /// Sets where a provider starts the calls of the method.
     #[must_use]
+    #[doc(hidden)]
     pub fn with_placement(mut self, placement: CallPlacement) -> MethodDefinition {
         self.placement = placement;
         self

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use orana::Application;
-use orana::config::{CodeSettings, Configuration, Layers};
+use orana::config::Layers;
 use orana_tests::manual_page::ManualPage;
 use orana_tests::tier;
 
@@ -18,18 +18,21 @@ fn an_application_without_files_keeps_its_name() -> orana::Result<()> {
 #[tier(basic)]
 fn the_files_in_all_three_formats_are_equivalent() -> Result<()> {
     let page = ManualPage::read("docs/sdk/settings.md")?;
+    let runtime = tokio::runtime::Runtime::new()?;
     for (file, format) in [
         ("orana.toml", "toml"),
         ("dubbo.yaml", "yaml"),
         ("dubbo.properties", "properties"),
     ] {
-        let configuration = Configuration::load(Layers::new().file(file, page.block(format)?)?)?;
-        assert!(configuration.warnings().is_empty(), "{file}");
-        let registry = configuration.registries(&[])?[0].url.full_text();
-        assert_eq!(registry, "zookeeper://127.0.0.1:2181", "{file}");
-        let settings = configuration.reference("org.example.Greeter", &["sayHello"], &CodeSettings::default());
-        let parameters: Vec<_> = settings.parameters().collect();
-        assert_eq!(parameters, [("sayHello.retries", "0"), ("timeout", "500")], "{file}");
+        let text = page
+            .block(format)?
+            .replace("zookeeper://127.0.0.1:2181", "memory://settings-page");
+        let app = Application::new("shop").configure(Layers::new().file(file, &text)?)?;
+        // Without a registry, there would be no reference.
+        let refer = app.consumer().refer_to("org.example.Greeter").check(false);
+        let greeter = runtime.block_on(refer.into_future())?;
+        assert_eq!(greeter.url().parameter("timeout"), Some("500"), "{file}");
+        assert_eq!(greeter.url().parameter("sayHello.retries"), Some("0"), "{file}");
     }
     Ok(())
 }

@@ -135,6 +135,7 @@ impl Endpoint {
     }
 
     /// The invoker that calls the provider.
+    #[doc(hidden)]
     pub fn invoker(&self) -> &Arc<dyn Invoker> {
         &self.invoker
     }
@@ -147,6 +148,7 @@ impl Endpoint {
 
     /// Returns true if a call of `method` should go here now: the connection is up, the circuit breaker
     /// admits the call, and outlier ejection does not exclude the provider.
+    #[doc(hidden)]
     pub fn accepts_call(&self, method: &str, now: Instant) -> bool {
         let admits = |breakers: &MethodBreakers| breakers.admits(method, now);
         self.is_available()

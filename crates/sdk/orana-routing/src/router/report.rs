@@ -46,11 +46,13 @@ impl ExplainStage {
 
 impl RouteReport {
     /// A report that records nothing.
+    #[doc(hidden)]
     pub fn disabled() -> RouteReport {
         RouteReport::default()
     }
 
     /// A report that records stages.
+    #[doc(hidden)]
     pub fn recording() -> RouteReport {
         RouteReport {
             stages: Some(Vec::new()),
@@ -67,6 +69,7 @@ impl RouteReport {
     }
 
     /// The recorded stages in order.
+    #[doc(hidden)]
     pub fn into_stages(self) -> Vec<ExplainStage> {
         self.stages.unwrap_or_default()
     }

@@ -25,7 +25,7 @@ use super::warning::{ConfigWarning, WarningList};
 
 /// A checked configuration. The default is empty.
 #[derive(Clone, Default)]
-pub struct Configuration {
+pub(crate) struct Configuration {
     /// Weakest first, with placeholders replaced.
     layers: Vec<ConfigLayer>,
     warnings: Vec<ConfigWarning>,
@@ -37,13 +37,13 @@ const MAX_IDENTIFIERS: usize = 100;
 /// Settings made in code, by the names of URL parameters (`timeout`, `say.timeout`, `reference.filter`).
 /// The last value of a key counts.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct CodeSettings<'a> {
+pub(crate) struct CodeSettings<'a> {
     /// For everything in the application.
-    pub application: &'a [(String, String)],
+    pub(crate) application: &'a [(String, String)],
     /// For all references of a consumer, or all services of a provider.
-    pub defaults: &'a [(String, String)],
+    pub(crate) defaults: &'a [(String, String)],
     /// For a single reference or service.
-    pub interface: &'a [(String, String)],
+    pub(crate) interface: &'a [(String, String)],
 }
 
 impl Configuration {
@@ -52,7 +52,7 @@ impl Configuration {
     /// # Errors
     /// A value of the wrong type, a circular placeholder, or an address that is not a URL; each with its
     /// origin.
-    pub fn load(layers: Layers) -> Result<Configuration, ConfigError> {
+    pub(crate) fn load(layers: Layers) -> Result<Configuration, ConfigError> {
         let mut layers = layers.sorted();
         let mut warnings = WarningList::default();
         check::replace_placeholders(&mut layers, &mut warnings)?;
@@ -77,20 +77,20 @@ impl Configuration {
 
     /// Warnings: unknown keys with the nearest known one, keys without effect, placeholders without a
     /// value.
-    pub fn warnings(&self) -> &[ConfigWarning] {
+    pub(crate) fn warnings(&self) -> &[ConfigWarning] {
         &self.warnings
     }
 
     /// The strongest value of a standalone key, which belongs to no section, such as
     /// `dubbo.service.shutdown.wait`.
-    pub fn property(&self, key: &str) -> Option<(&str, &Origin)> {
+    pub(crate) fn property(&self, key: &str) -> Option<(&str, &Origin)> {
         let mut entries = self.layers.iter().rev().flat_map(|layer| layer.entries.iter().rev());
         let entry = entries.find(|entry| !entry.value.trim().is_empty() && entry.matches(key))?;
         Some((entry.value.trim(), &entry.origin))
     }
 
     /// The settings of the application: `name`, `owner`, … `name` is the name set in code.
-    pub fn application(&self, name: Option<&str>) -> Settings {
+    pub(crate) fn application(&self, name: Option<&str>) -> Settings {
         let code = name.map(|name| ("name".to_owned(), name.to_owned()));
         let mut settings = Settings::default();
         self.insert_section(APPLICATION_SECTION, code.as_slice(), &mut settings);
@@ -98,7 +98,7 @@ impl Configuration {
     }
 
     /// The settings `dubbo.monitor.*`.
-    pub fn monitor(&self) -> Settings {
+    pub(crate) fn monitor(&self) -> Settings {
         let mut settings = Settings::default();
         self.insert_section(super::table::MONITOR_SECTION, &[], &mut settings);
         settings
@@ -120,7 +120,7 @@ impl Configuration {
     ///
     /// # Errors
     /// [`ConfigError::Address`] for an address in `code`.
-    pub fn registries(&self, code: &[String]) -> Result<Vec<EndpointConfig>, ConfigError> {
+    pub(crate) fn registries(&self, code: &[String]) -> Result<Vec<EndpointConfig>, ConfigError> {
         self.registries_for(&[], code)
     }
 
@@ -128,7 +128,7 @@ impl Configuration {
     ///
     /// # Errors
     /// Those of [`Configuration::registries`].
-    pub fn registries_for(
+    pub(crate) fn registries_for(
         &self,
         application: &[(String, String)],
         code: &[String],
@@ -175,7 +175,7 @@ impl Configuration {
     ///
     /// # Errors
     /// None after a successful [`Configuration::load`].
-    pub fn config_centers(&self) -> Result<Vec<EndpointConfig>, ConfigError> {
+    pub(crate) fn config_centers(&self) -> Result<Vec<EndpointConfig>, ConfigError> {
         self.endpoints(CONFIG_CENTER_SECTION)
     }
 
@@ -183,12 +183,12 @@ impl Configuration {
     ///
     /// # Errors
     /// None after a successful [`Configuration::load`].
-    pub fn metadata_reports(&self) -> Result<Vec<EndpointConfig>, ConfigError> {
+    pub(crate) fn metadata_reports(&self) -> Result<Vec<EndpointConfig>, ConfigError> {
         self.endpoints(METADATA_REPORT_SECTION)
     }
 
     /// The protocols of a provider. Empty if none is configured.
-    pub fn protocols(&self) -> Vec<ProtocolConfig> {
+    pub(crate) fn protocols(&self) -> Vec<ProtocolConfig> {
         let protocol = |(id, settings): (Option<String>, Settings)| ProtocolConfig {
             name: settings.text("name").or(id.as_deref()).unwrap_or("dubbo").to_owned(),
             id,
@@ -202,7 +202,7 @@ impl Configuration {
     /// `dubbo.reference.…`, the reference itself, its methods. `methods` are the known methods of the
     /// interface: settings of other methods are ignored (see [`Configuration::unknown_methods`]), and
     /// environment variables can name them. If it is empty, all methods are accepted.
-    pub fn reference(&self, interface: &str, methods: &[&str], code: &CodeSettings<'_>) -> Settings {
+    pub(crate) fn reference(&self, interface: &str, methods: &[&str], code: &CodeSettings<'_>) -> Settings {
         let mut settings = self.application_settings(code);
         self.insert_section(CONSUMER_SECTION, code.defaults, &mut settings);
         self.insert_interface(REFERENCE_SECTION, interface, methods, code.interface, &mut settings);
@@ -211,7 +211,7 @@ impl Configuration {
 
     /// The effective settings of a service, as for a reference. The settings of `protocol` are stronger
     /// than the settings of the provider and weaker than the settings of the service.
-    pub fn service(
+    pub(crate) fn service(
         &self,
         interface: &str,
         methods: &[&str],
@@ -231,7 +231,7 @@ impl Configuration {
     }
 
     /// Warnings about settings for methods that the interface does not have.
-    pub fn unknown_methods(&self, interface: &str, methods: &[&str]) -> Vec<ConfigWarning> {
+    pub(crate) fn unknown_methods(&self, interface: &str, methods: &[&str]) -> Vec<ConfigWarning> {
         let mut warnings = Vec::new();
         if methods.is_empty() {
             return warnings;

@@ -12,18 +12,17 @@ use super::settings::{Setting, Settings};
 
 /// A registry, a configuration centre or a metadata report.
 #[derive(Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct EndpointConfig {
+pub(crate) struct EndpointConfig {
     /// The identifier, from `dubbo.registries.ID.address`.
-    pub id: Option<String>,
+    pub(crate) id: Option<String>,
     /// The address and its parameters: `zookeeper://127.0.0.1:2181?backup=…`. Can contain credentials.
-    pub url: ServiceUrl,
+    pub(crate) url: ServiceUrl,
     /// The origin of the address.
-    pub origin: Origin,
+    pub(crate) origin: Origin,
     /// Whether services and references without `registry-ids` use it (`default`, true unless set).
-    pub default: bool,
+    pub(crate) default: bool,
     /// All settings, including settings that are not part of the URL.
-    pub settings: Settings,
+    pub(crate) settings: Settings,
 }
 
 /// The key of the address.

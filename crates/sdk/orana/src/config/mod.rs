@@ -1,20 +1,32 @@
-//! The configuration of an application: reads Dubbo's keys from all sources and decides which value is
-//! effective.
+//! Dubbo's configuration keys from files, environment variables and the configuration centre.
 //!
-//! ```text
-//!   properties, variables, documents, files ─▶ Layers ─▶ checks ─▶ Configuration ─┬─▶ Settings, each with
-//!                                                        settings in code ─────────┘   its Origin
+//! ```no_run
+//! use orana::config::Layers;
+//!
+//! # fn main() -> Result<(), orana::SetupError> {
+//! let layers = Layers::of_process(".".as_ref())?.property("dubbo.consumer.timeout", 500);
+//! let app = orana::Application::new("shop").configure(layers)?;
+//! # Ok(())
+//! # }
 //! ```
 //!
-//! Two orders apply. For the same key at the same level (such as `timeout` of a reference) the source
-//! decides, strongest first: a property set by the program, an environment variable, the configuration
-//! centre's document for the application, its document for all applications, settings in code, a file.
-//! Between levels, the more specific one wins: method, interface, application-wide default. Between a
-//! consumer, its providers and the rules of operators, the merged URL decides (`orana_routing::merge_urls`).
+//! Two orders apply. For the same key at the same level, such as `timeout` of a reference, the source decides.
+//! The strongest comes first:
 //!
-//! Except for [`Layers::of_process`] and the functions that read files, everything here is a function of
-//! its arguments. The module does not know configuration centres or registries; their documents are
-//! passed as strings.
+//! 1. a property that the program sets
+//! 2. an environment variable
+//! 3. the configuration centre's document for the application, then its document for all applications
+//! 4. a setting in code, such as [`timeout`](crate::consumer::ReferenceBuilder::timeout)
+//! 5. a file
+//!
+//! Between levels, the more specific one wins: method, interface, default of the application. A consumer's value
+//! wins over that of its providers, and an operator's rule wins over both.
+
+//   properties, variables, documents, files ─▶ Layers ─▶ checks ─▶ Configuration ─┬─▶ Settings, each with
+//                                                        settings in code ─────────┘   its Origin
+//
+// Except for the functions that read variables and files, everything here is a function of its arguments. The
+// documents of a configuration centre are passed as strings.
 
 mod attribute;
 mod check;
@@ -40,14 +52,13 @@ mod warning;
 #[cfg(test)]
 mod tests;
 
-pub use self::configuration::{CodeSettings, Configuration};
-pub use self::endpoint::EndpointConfig;
+pub(crate) use self::configuration::{CodeSettings, Configuration};
+pub(crate) use self::endpoint::EndpointConfig;
 pub(crate) use self::endpoint::NOT_AVAILABLE;
 pub use self::error::ConfigError;
 pub use self::layers::Layers;
 pub use self::origin::{ExternalScope, Origin};
 pub(crate) use self::parameter_types::check_parameters;
-pub use self::protocol::ProtocolConfig;
-pub use self::settings::{Setting, SettingLevel, Settings};
-pub use self::warning::ConfigWarning;
+pub(crate) use self::protocol::ProtocolConfig;
+pub(crate) use self::settings::Settings;
 pub use crate::setup_error::SetupErrorKind;

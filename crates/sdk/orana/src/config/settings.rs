@@ -11,8 +11,7 @@ use super::secret::redacted;
 /// How specific a setting is. More specific levels win. Settings of a method have the key `METHOD.KEY`
 /// and belong to [`SettingLevel::Interface`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum SettingLevel {
+pub(crate) enum SettingLevel {
     /// `dubbo.application.…`
     Application,
     /// `dubbo.module.…`
@@ -27,18 +26,17 @@ pub enum SettingLevel {
 
 /// A value with its origin.
 #[derive(Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Setting {
+pub(crate) struct Setting {
     /// The URL parameter, or the attribute name in kebab-case if the value is not part of a URL.
-    pub key: String,
+    pub(crate) key: String,
     /// The value. It can be secret; print [`Setting::redacted`] instead.
-    pub value: String,
+    pub(crate) value: String,
     /// The origin of the value.
-    pub origin: Origin,
+    pub(crate) origin: Origin,
     /// The level at which the value applies.
-    pub level: SettingLevel,
+    pub(crate) level: SettingLevel,
     /// Whether the value becomes a URL parameter. If not, only the SDK uses it.
-    pub in_url: bool,
+    pub(crate) in_url: bool,
     /// Whether the value is appended to a less specific value.
     pub(super) appends: bool,
 }
@@ -46,47 +44,47 @@ pub struct Setting {
 /// The settings of one reference, service, protocol or address. Each level has at most one value per
 /// key.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Settings {
+pub(crate) struct Settings {
     levels: BTreeMap<SettingLevel, BTreeMap<String, Setting>>,
 }
 
 impl Setting {
     /// The value as it can be printed: without secrets, and truncated.
-    pub fn redacted(&self) -> String {
+    pub(crate) fn redacted(&self) -> String {
         redacted(&self.key, &self.value)
     }
 }
 
 impl Settings {
     /// The setting of a key at the most specific level that has it.
-    pub fn get(&self, key: &str) -> Option<&Setting> {
+    pub(crate) fn get(&self, key: &str) -> Option<&Setting> {
         self.levels.values().rev().find_map(|level| level.get(key))
     }
 
     /// The value of a key.
-    pub fn text(&self, key: &str) -> Option<&str> {
+    pub(crate) fn text(&self, key: &str) -> Option<&str> {
         self.get(key).map(|setting| &*setting.value)
     }
 
     /// The value of a key as a flag, or `default` if it is not set. Any value other than `true` is
     /// false.
-    pub fn flag_or(&self, key: &str, default: bool) -> bool {
+    pub(crate) fn flag_or(&self, key: &str, default: bool) -> bool {
         self.text(key)
             .map_or(default, |value| value.eq_ignore_ascii_case("true"))
     }
 
     /// The value of a key as a number. `None` if it is not set or not a number.
-    pub fn number<T: FromStr>(&self, key: &str) -> Option<T> {
+    pub(crate) fn number<T: FromStr>(&self, key: &str) -> Option<T> {
         self.text(key)?.trim().parse().ok()
     }
 
     /// The value of a key as a duration in milliseconds.
-    pub fn millis(&self, key: &str) -> Option<Duration> {
+    pub(crate) fn millis(&self, key: &str) -> Option<Duration> {
         self.number(key).map(Duration::from_millis)
     }
 
     /// The effective settings, sorted by key.
-    pub fn iter(&self) -> impl Iterator<Item = &Setting> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Setting> {
         let mut merged: BTreeMap<&str, &Setting> = BTreeMap::new();
         for level in self.levels.values() {
             merged.extend(level.iter().map(|(key, setting)| (&**key, setting)));
@@ -95,7 +93,7 @@ impl Settings {
     }
 
     /// The URL parameters, sorted by key.
-    pub fn parameters(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn parameters(&self) -> impl Iterator<Item = (&str, &str)> {
         self.iter()
             .filter(|setting| setting.in_url)
             .map(|setting| (&*setting.key, &*setting.value))

@@ -6,8 +6,7 @@ use super::origin::Origin;
 
 /// A configuration entry without the expected effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ConfigWarning {
+pub(crate) enum ConfigWarning {
     /// The key is unknown.
     UnknownKey {
         /// The key as given.

@@ -48,6 +48,7 @@ impl Category {
     }
 
     /// The category of the rules with this URL protocol; `None` if the protocol is not one of a rule.
+    #[doc(hidden)]
     pub fn of_rule_protocol(protocol: &str) -> Option<Category> {
         match protocol {
             "override" | "absent" => Some(Category::Configurators),

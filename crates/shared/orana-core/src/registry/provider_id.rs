@@ -21,6 +21,7 @@ pub struct ProviderId<'a> {
 
 impl ServiceUrl {
     /// The identity of the provider that this URL describes.
+    #[doc(hidden)]
     pub fn provider_id(&self) -> ProviderId<'_> {
         ProviderId {
             protocol: self.protocol(),

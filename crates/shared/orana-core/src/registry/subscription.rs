@@ -7,6 +7,7 @@ use crate::url::{ServiceUrl, non_empty};
 
 impl ServiceUrl {
     /// Whether a subscription with this URL includes `registered`.
+    #[doc(hidden)]
     pub fn subscribes_to(&self, registered: &ServiceUrl) -> bool {
         let (interface, offered) = (self.interface(), registered.interface());
         (interface == offered || interface == Some(ANY) || offered == Some(ANY))
@@ -17,6 +18,7 @@ impl ServiceUrl {
     /// Like [`ServiceUrl::subscribes_to`], but without a check of interface and category. For URLs whose
     /// interface and category are known from their location in the registry, which has priority over the
     /// parameters of the URL.
+    #[doc(hidden)]
     pub fn accepts_parameters_of(&self, registered: &ServiceUrl) -> bool {
         if !registered.flag_or("enabled", true) && !self.is_any_value("enabled") {
             return false;
@@ -44,6 +46,7 @@ impl ServiceUrl {
 
     /// This URL of a subscriber, reduced to what decides about matching. Equal subscriptions of several
     /// subscribers are equal URLs.
+    #[doc(hidden)]
     pub fn to_subscription(&self) -> ServiceUrl {
         let interface = self.interface().unwrap_or_default();
         let mut url = ServiceUrl::builder("consumer", "0.0.0.0")
@@ -58,21 +61,25 @@ impl ServiceUrl {
     }
 
     /// Whether the value of the parameter is `*`.
+    #[doc(hidden)]
     pub fn is_any_value(&self, key: &str) -> bool {
         self.parameter(key) == Some(ANY)
     }
 
     /// Whether the protocol is one of a rule, whatever the category says.
+    #[doc(hidden)]
     pub fn has_rule_protocol(&self) -> bool {
         self.protocol().and_then(Category::of_rule_protocol).is_some()
     }
 
     /// Whether the URL is a configurator, which overrides parameters of other URLs.
+    #[doc(hidden)]
     pub fn is_configurator(&self) -> bool {
         self.is_rule_of(Category::Configurators)
     }
 
     /// Whether the URL is a routing rule.
+    #[doc(hidden)]
     pub fn is_router(&self) -> bool {
         self.is_rule_of(Category::Routers)
     }

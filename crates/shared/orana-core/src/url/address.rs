@@ -14,6 +14,7 @@ impl ServiceUrl {
 
     /// The other members of the cluster: the items of the parameter `backup`, as written. The address form
     /// `h1:p,h2:p` is equivalent.
+    #[doc(hidden)]
     pub fn backup_addresses(&self) -> Vec<String> {
         self.list("backup").map(str::to_owned).collect()
     }

@@ -28,6 +28,7 @@ impl ServiceUrl {
     }
 
     /// The name of the ZooKeeper node: the percent-encoded [`ServiceUrl::full_text`] (`java.net.URLEncoder`).
+    #[doc(hidden)]
     pub fn to_node_name(&self) -> String {
         percent::encode(&self.full_text()).into_owned()
     }

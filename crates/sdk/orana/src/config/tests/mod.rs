@@ -8,6 +8,8 @@ mod places;
 mod refusals;
 mod unknown_keys;
 
+use super::settings::SettingLevel;
+use super::warning::ConfigWarning;
 use super::*;
 
 const FILE: &str = "dubbo.properties";
