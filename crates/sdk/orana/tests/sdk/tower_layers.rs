@@ -157,11 +157,7 @@ async fn a_reference_is_a_service_of_calls_by_name() -> Result<(), BoxError> {
 
 #[tokio::test]
 async fn a_provider_sheds_the_calls_above_its_limit() {
-    // `dubbo://` has one status for most refusals.
-    for (protocol, code) in [
-        (Protocol::Triple, ErrorCode::LimitExceeded),
-        (Protocol::Dubbo, ErrorCode::Network),
-    ] {
+    for protocol in [Protocol::Triple, Protocol::Dubbo] {
         let limits = ServiceBuilder::new().load_shed().concurrency_limit(1);
         let app = application(&format!("shed-{protocol:?}")).provider_layer(limits);
         let shop = Shop::start_with(protocol, &app, |export| export).await;
@@ -169,7 +165,8 @@ async fn a_provider_sheds_the_calls_above_its_limit() {
         shop.wait_until_held(1).await;
 
         let refused = shop.greeter.add(1, 1).await.unwrap_err();
-        assert_eq!(refused.code(), code, "{refused}");
+        // Neither protocol has a status of its own for a limit.
+        assert_eq!(refused.code(), ErrorCode::Network, "{refused}");
         assert!(
             refused.retryable() && refused.message().contains("overloaded"),
             "{refused}"
