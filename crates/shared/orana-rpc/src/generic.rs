@@ -23,8 +23,8 @@ use crate::service::{MethodDefinition, ServiceDefinition};
 /// The parameter types of `$invoke`.
 pub(crate) const INVOKE_DESCRIPTOR: &str = "Ljava/lang/String;[Ljava/lang/String;[Ljava/lang/Object;";
 
-/// The method of every service that returns its argument. As in Java, it runs before the token and the limits of the
-/// service are checked, so that a monitor can tell whether a service is exported.
+/// The method of every service that returns its argument. As in Java, it runs before the limits of the service are
+/// checked, and needs the token only over Triple, whose headers are checked first.
 pub const ECHO: &str = "$echo";
 
 /// The parameter type of `$echo`.
@@ -109,7 +109,7 @@ pub(crate) fn decode_generic_call(
             values.len()
         ));
     }
-    // A generic reference of Java wraps `$echo` like every other method.
+    // Gateways and test tools wrap `$echo` like every other method.
     if name == ECHO {
         if values.len() != 1 {
             return Err(format!("`{ECHO}` takes one argument, not {}", values.len()));

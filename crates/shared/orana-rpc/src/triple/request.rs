@@ -70,7 +70,6 @@ impl RequestHead {
         let attachments = read_attachments(&parts.headers);
         if let Some(token) = &export.token
             && attachments.get("token") != Some(token)
-            && !is_echo(&export, method)
         {
             let message = format!("invalid token for service `{service}`");
             return Err(RpcError::from_status(GrpcStatus::PERMISSION_DENIED, message));
@@ -179,11 +178,6 @@ impl RequestHead {
         let message = format!("service `{interface}` has no method `{}` for {classes:?}", self.method);
         RpcError::from_status(GrpcStatus::UNIMPLEMENTED, message)
     }
-}
-
-/// Whether the request calls the built-in `$echo`, and cannot reach a method of the service.
-fn is_echo(export: &ExportEntry, method: &str) -> bool {
-    method == generic::ECHO && !export.definition.methods.iter().any(|own| own.name == method)
 }
 
 /// The attachments among the headers of a message.

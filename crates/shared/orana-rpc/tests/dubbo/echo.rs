@@ -55,11 +55,12 @@ async fn an_echo_returns_any_argument_also_in_a_generic_call() {
 }
 
 #[tokio::test]
-async fn only_a_plain_echo_needs_no_token() {
+async fn only_a_plain_echo_over_dubbo_needs_no_token() {
     let (_served, invokers) = serve("token=secret").await;
     for invoker in &invokers {
         let echo = shop::call("$echo", OBJECT, &[&"ok"]);
-        assert_eq!(result_of(&**invoker, &echo).await.unwrap(), Value::from("ok"));
+        let is_dubbo = invoker.url().protocol() == Some("dubbo");
+        assert_eq!(result_of(&**invoker, &echo).await.is_ok(), is_dubbo);
         for call in [
             shop::call("echo", shop::TEXT, &[&"ok"]),
             generic_echo(None, &["ok".into()]),
