@@ -123,7 +123,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
         compare: compare::<NacosPushes>,
     },
     Benchmark {
-        name: "sdk-dubbo",
+        name: "rpc-dubbo",
         title: "{} calls over dubbo://",
         peer: Peer::DubboJava,
         count: 60_000,
@@ -131,7 +131,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
         compare: compare::<DubboCalls>,
     },
     Benchmark {
-        name: "sdk-triple",
+        name: "rpc-triple",
         title: "{} calls over Triple",
         peer: Peer::DubboJava,
         count: 25_000,
@@ -253,7 +253,7 @@ mod tests {
     #[test]
     fn a_name_selects_one_benchmark_or_its_group() {
         assert_eq!(selected_names("nacos-beats"), ["nacos-beats"]);
-        assert_eq!(selected_names("sdk"), ["sdk-dubbo", "sdk-triple"]);
+        assert_eq!(selected_names("rpc"), ["rpc-dubbo", "rpc-triple"]);
         assert_eq!(select(None).unwrap().len(), BENCHMARKS.len());
     }
 

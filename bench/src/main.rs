@@ -47,7 +47,7 @@ struct BenchArguments {
 
 #[derive(Args)]
 struct RunArguments {
-    /// One benchmark, or all of `zookeeper`, `cluster`, `nacos` or `sdk`
+    /// One benchmark, or all of `zookeeper`, `cluster`, `nacos` or `rpc`
     name: Option<String>,
     /// Send only a few requests, to check that the benchmarks work
     #[arg(long)]
