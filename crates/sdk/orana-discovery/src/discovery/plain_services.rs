@@ -124,8 +124,11 @@ impl InstanceRegistration {
     }
 }
 
+/// ZooKeeper's list is ordered by the names of its nodes, which Spring Cloud chooses at random.
 fn to_instances(records: &[Arc<InstanceRecord>]) -> HealthyInstances {
-    records.iter().cloned().map(ServiceInstance::from_record).collect()
+    let mut records = records.to_vec();
+    records.sort_by(|one, other| (&one.host, one.port).cmp(&(&other.host, other.port)));
+    records.into_iter().map(ServiceInstance::from_record).collect()
 }
 
 async fn follow(
@@ -201,5 +204,18 @@ async fn keep_registered(store: &dyn InstanceStore, instance: &InstanceRecord) {
                 sleep(with_jitter(4 * RETRY_DELAY)).await;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_is_ordered_by_address_whatever_the_order_of_the_store() {
+        let addresses = [("b", 1), ("a", 10), ("a", 9)];
+        let records = addresses.map(|(host, port)| Arc::new(InstanceRecord::new("shop", host, port)));
+        let listed: Vec<String> = to_instances(&records).iter().map(ServiceInstance::address).collect();
+        assert_eq!(listed, ["a:9", "a:10", "b:1"]);
     }
 }
