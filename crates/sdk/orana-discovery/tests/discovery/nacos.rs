@@ -112,6 +112,25 @@ async fn a_registration_that_timed_out_can_be_removed_and_repeated() {
 }
 
 #[tokio::test]
+async fn a_health_check_does_not_wait_for_slow_requests() {
+    let server = Fake::start().await;
+    let backend = open(&format!("{}&timeout=600000", server.url()));
+    backend.register(&provider(1)).await.unwrap();
+    server.lock().unanswered = usize::MAX;
+    let url = |number| ServiceUrl::parse(&format!("dubbo://127.0.0.1:1/com.a.B{number}")).unwrap();
+    let urls: Vec<_> = (0..100).map(url).collect();
+    let before = server.count("HealthCheckRequest");
+    let checked = server.until("a health check", |shared| {
+        let checks = shared.heard.iter().filter(|(kind, _)| kind == "HealthCheckRequest");
+        checks.count() > before
+    });
+    tokio::select! {
+        _ = join_all(urls.iter().map(|url| backend.register(url))) => panic!("the session has ended"),
+        () = checked => assert_eq!(backend.connection_status().borrow().epoch(), Some(1)),
+    }
+}
+
+#[tokio::test]
 async fn persistent_urls_are_registered_over_grpc_if_supported() {
     let server = Fake::start().await;
     let backend = open(&server.url());

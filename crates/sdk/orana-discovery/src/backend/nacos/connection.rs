@@ -79,10 +79,7 @@ impl NacosConnection {
             Ok(client) => client,
             Err(why) => return Err(diagnose(settings, server, why).await),
         };
-        let check = match client
-            .call_with_timeout(&ServerCheckRequest::default(), SERVER_CHECK_TIMEOUT)
-            .await
-        {
+        let check = match client.check(&ServerCheckRequest::default(), SERVER_CHECK_TIMEOUT).await {
             Ok(check) => check,
             Err(failure) => {
                 let cause = match failure {
@@ -219,10 +216,7 @@ async fn check_health(client: &NacosGrpcClient) -> NacosSessionEnd {
         if missed == 0 {
             sleep(HEALTH_CHECK.0).await;
         }
-        match client
-            .call_with_timeout(&HealthCheckRequest::default(), HEALTH_CHECK.1)
-            .await
-        {
+        match client.check(&HealthCheckRequest::default(), HEALTH_CHECK.1).await {
             Ok(_) => missed = 0,
             Err(NacosRequestError::Lost(why)) => return NacosSessionEnd::Lost(why),
             Err(failure) => {
@@ -256,10 +250,7 @@ async fn renew_login(client: &NacosGrpcClient, mut renewal: Option<Duration>) ->
 async fn wait_registered(client: NacosGrpcClient) -> Result<(), NacosRequestError> {
     let mut backoff = Backoff::new(SETUP_POLL_DELAY, SETUP_POLL_DELAY * 32);
     loop {
-        match client
-            .call_with_timeout(&HealthCheckRequest::default(), SETUP_TIMEOUT)
-            .await
-        {
+        match client.check(&HealthCheckRequest::default(), SETUP_TIMEOUT).await {
             Ok(_) => return Ok(()),
             // The caller has its own deadline.
             Err(failure) if failure.is_connection_loss() => sleep(backoff.next_delay()).await,

@@ -80,17 +80,29 @@ impl NacosGrpcClient {
         })
     }
 
-    /// Sends a request with the default timeout.
+    /// Sends a request with the default timeout, which includes the wait for its turn.
     pub(crate) async fn call<R: NacosRequest>(&self, request: &R) -> Result<R::Response, NacosRequestError> {
-        self.call_with_timeout(request, self.settings.request_timeout).await
+        let calling = async {
+            // The semaphore is never closed.
+            let _permit = self.permits.acquire().await;
+            self.send(request).await
+        };
+        let outcome = timeout(self.settings.request_timeout, calling).await;
+        outcome.unwrap_or(Err(NacosRequestError::TimedOut))
     }
 
-    /// Sends a request with a timeout.
-    pub(super) async fn call_with_timeout<R: NacosRequest>(
+    /// Sends a check of the connection. It does not wait for other requests, because a server that is slow
+    /// with them would look like a silent one.
+    pub(super) async fn check<R: NacosRequest>(
         &self,
-        message: &R,
+        request: &R,
         limit: Duration,
     ) -> Result<R::Response, NacosRequestError> {
+        let outcome = timeout(limit, self.send(request)).await;
+        outcome.unwrap_or(Err(NacosRequestError::TimedOut))
+    }
+
+    async fn send<R: NacosRequest>(&self, message: &R) -> Result<R::Response, NacosRequestError> {
         let payload = encode_request(message, self.token.headers())
             .map_err(|what| NacosRequestError::Fault(ResponseError::Malformed(what)))?;
         // tonic's own limit would reset the call, which looks like the loss of the connection.
@@ -99,15 +111,11 @@ impl NacosGrpcClient {
             let reason = format!("the request has {size} bytes, the limit is {MAX_MESSAGE_BYTES}");
             return Err(NacosRequestError::Fault(ResponseError::Malformed(reason)));
         }
-        match timeout(limit, Box::pin(self.exchange(payload))).await {
-            Ok(response) => Ok(decode_response(&response?)?),
-            Err(_) => Err(NacosRequestError::TimedOut),
-        }
+        let response = Box::pin(self.exchange(payload)).await?;
+        Ok(decode_response(&response)?)
     }
 
     async fn exchange(&self, request: Payload) -> Result<Payload, NacosRequestError> {
-        // The semaphore is never closed.
-        let _permit = self.permits.acquire().await;
         let mut grpc = self.ready().await?;
         let codec = ProstCodec::<Payload, Payload>::default();
         let response = grpc.unary(Request::new(request), PathAndQuery::from_static(UNARY), codec);
