@@ -291,7 +291,11 @@ impl fmt::Debug for RpcError {
         write!(f, "RpcError({self}")?;
         let mut source = self.source();
         while let Some(cause) = source {
-            write!(f, ", because {cause}")?;
+            // `main` prints this form. A message often quotes its cause.
+            let text = cause.to_string();
+            if !self.message().contains(&text) {
+                write!(f, ", because {text}")?;
+            }
             source = cause.source();
         }
         f.write_str(")")
@@ -330,6 +334,9 @@ mod tests {
             "`org.Shop:1.0.buy` at 127.0.0.1:1: connection refused [network]"
         );
         assert!(format!("{error:?}").contains("because os error 111"));
+        let quoting = RpcError::new(RpcErrorCode::Network, "not connected: refused");
+        let quoting = quoting.with_source(std::io::Error::other("refused"));
+        assert_eq!(format!("{quoting:?}"), "RpcError(not connected: refused [network])");
         assert!(error.retryable());
     }
 
