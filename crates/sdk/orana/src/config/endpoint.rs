@@ -40,7 +40,7 @@ pub(super) fn endpoints(id: Option<&str>, settings: &Settings) -> Result<Vec<End
     let Some(address) = settings.get(ADDRESS) else {
         return Ok(Vec::new());
     };
-    settings.check(&[])?;
+    settings.check_of_address()?;
     let texts = address.value.split([';', '|']).map(str::trim);
     texts
         .filter(|text| !text.is_empty() && !text.eq_ignore_ascii_case(NOT_AVAILABLE))

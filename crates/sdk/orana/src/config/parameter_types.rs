@@ -108,6 +108,9 @@ const TYPES: &[(AttributeType, &[&str])] = &[
     (AttributeType::MigrationStep, &["migration.step"]),
 ];
 
+/// Keys that mean something else for a registry. There, `accepts` lists protocols, such as `dubbo,tri`.
+const TEXTS_OF_ADDRESSES: &[&str] = &["accepts"];
+
 /// The type of a key, which may begin with `default.` or with one of `methods`. Other keys belong to the program.
 fn type_of(key: &str, methods: &[&str]) -> AttributeType {
     let find = |key: &str| TYPES.iter().find(|(_, keys)| keys.contains(&key));
@@ -121,7 +124,19 @@ fn type_of(key: &str, methods: &[&str]) -> AttributeType {
 impl Settings {
     /// Refuses a value that the SDK could not read. `methods` can have settings of their own.
     pub(crate) fn check(&self, methods: &[&str]) -> Result<(), ConfigError> {
-        for setting in self.iter().filter(|setting| !setting.value.trim().is_empty()) {
+        self.check_except(&[], methods)
+    }
+
+    /// The same for the settings of a registry, a configuration centre or a metadata report.
+    pub(super) fn check_of_address(&self) -> Result<(), ConfigError> {
+        self.check_except(TEXTS_OF_ADDRESSES, &[])
+    }
+
+    fn check_except(&self, texts: &[&str], methods: &[&str]) -> Result<(), ConfigError> {
+        for setting in self.iter() {
+            if setting.value.trim().is_empty() || texts.contains(&setting.key.as_str()) {
+                continue;
+            }
             let kind = match (&*setting.key, setting.in_url) {
                 ("port", false) => AttributeType::Port,
                 ("default", false) => AttributeType::Flag,
@@ -141,7 +156,10 @@ impl Settings {
 
 /// Refuses a parameter of an address that the SDK could not read. The error is a sentence.
 pub(crate) fn check_parameters(address: &ServiceUrl) -> Result<(), String> {
-    for (key, value) in address.parameters().filter(|(_, value)| !value.trim().is_empty()) {
+    for (key, value) in address.parameters() {
+        if value.trim().is_empty() || TEXTS_OF_ADDRESSES.contains(&key) {
+            continue;
+        }
         if let Err(expected) = type_of(key, &[]).check(value.trim()) {
             let value = redacted(key, value);
             return Err(format!(
@@ -182,7 +200,21 @@ mod tests {
             let error = reference(Layers::new().file("dubbo.properties", &line).unwrap(), &[]).unwrap_err();
             assert!(error.to_string().contains("dubbo.properties:1"), "{error}");
             let address = ServiceUrl::parse(&format!("zookeeper://h?{key}=soon")).unwrap();
-            assert!(check_parameters(&address).unwrap_err().contains(key));
+            if !TEXTS_OF_ADDRESSES.contains(key) {
+                assert!(check_parameters(&address).unwrap_err().contains(key));
+            }
+        }
+    }
+
+    #[test]
+    fn a_registry_can_name_the_protocols_that_it_accepts() {
+        for lines in [
+            "dubbo.registry.address=zookeeper://h?accepts=dubbo,tri",
+            "dubbo.registry.address=zookeeper://h\ndubbo.registry.accepts=-rest",
+        ] {
+            let layers = Layers::new().file("dubbo.properties", lines).unwrap();
+            let registries = Configuration::load(layers).unwrap().registries(&[]).unwrap();
+            assert_eq!(check_parameters(&registries[0].url), Ok(()), "{lines}");
         }
     }
 
