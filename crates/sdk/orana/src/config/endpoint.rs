@@ -62,14 +62,17 @@ fn url(text: &str, settings: &Settings, address: &Setting) -> Result<ServiceUrl,
         Some((first, more)) if !text.contains("://") && !text.contains('?') => (first.trim(), Some(more)),
         _ => (text, None),
     };
+    // If a password contains `;` or `|`, the text ends within it, and only the whole value shows that.
+    let may_end_in_password = address.value.contains('@') && !text.contains('@');
+    let given = || redacted(ADDRESS, if may_end_in_password { &address.value } else { text });
     let parsed = ServiceUrl::parse(first).map_err(|error| ConfigError::Address {
-        given: redacted(ADDRESS, text),
+        given: given(),
         origin: address.origin.clone(),
         why: error.to_string(),
     })?;
     if parsed.host().is_none() {
         return Err(ConfigError::Address {
-            given: redacted(ADDRESS, text),
+            given: given(),
             origin: address.origin.clone(),
             why: "it has no host".to_owned(),
         });

@@ -50,7 +50,19 @@ fn without_credentials(value: &str) -> Cow<'_, str> {
             safe.push_str(part);
         }
     }
-    Cow::Owned(safe)
+    // A password that lacks its percent-encoding can contain any of those characters.
+    let mut urls = safe.split("://");
+    let start = urls.next().map(Cow::Borrowed);
+    let parts: Vec<_> = start.into_iter().chain(urls.map(without_user)).collect();
+    Cow::Owned(parts.join("://"))
+}
+
+/// Hides all before the last `@` of the text that follows a scheme.
+fn without_user(url: &str) -> Cow<'_, str> {
+    match url.rsplit_once('@') {
+        Some((_, host)) => Cow::Owned(format!("***@{host}")),
+        None => Cow::Borrowed(url),
+    }
 }
 
 #[cfg(test)]
@@ -82,6 +94,20 @@ mod tests {
             "zookeeper://***@h:2181?backup=h2:2181&password=***;nacos://***@g"
         );
         assert_eq!(redacted("address", "zookeeper://h:2181?a=b"), "zookeeper://h:2181?a=b");
+    }
+
+    #[test]
+    fn no_part_of_a_password_without_percent_encoding_is_shown() {
+        for password in [
+            "te/ll", "te?ll", "te&ll", "te,ll", "te;ll", "te|ll", "te/ll==", "t@e/ll",
+        ] {
+            let address = format!("zookeeper://me:{password}@h:2181");
+            assert_eq!(redacted("address", &address), "zookeeper://***@h:2181");
+        }
+        assert_eq!(
+            redacted("address", "nacos://h?password=te@ll"),
+            "nacos://h?password=***"
+        );
     }
 
     #[test]

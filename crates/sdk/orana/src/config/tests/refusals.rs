@@ -52,6 +52,7 @@ fn a_value_of_the_wrong_type_is_refused_with_its_origin_and_the_expected_type() 
     assert!(wrong("dubbo.reference.org.example.Greeter.say.0.callback=1").contains("`true` or `false`"));
     assert!(wrong("dubbo.registry.address=zookeeper://h:port").contains("invalid address"));
     assert!(wrong("dubbo.registry.address=zookeeper://").contains("has no host"));
+    assert!(wrong("dubbo.registry.address=zookeeper://me:te;ll@h").contains("`zookeeper://***@h`"));
     let variable = Layers::new().environment(pairs(&[("DUBBO_CONSUMER_TIMEOUT", "soon")]));
     assert_eq!(
         refused(variable),
