@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use orana_core::{Invocation, Invoker, ReplyFuture, RpcError, ServiceUrl};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, with_total_timeout};
 use crate::directory::Directory;
 use crate::endpoint::{OutlierDetector, OutlierSettings};
 use crate::explain::{self, ExplainRequest, Explanation};
@@ -89,6 +89,10 @@ impl Invoker for ClusterInvoker {
             return self.execute(invocation);
         }
         Box::pin(async move {
+            // The wait is a part of the total time.
+            let consumer = self.context.directory.configured_consumer();
+            let limited = with_total_timeout(invocation, self.cluster.total_timeout(&consumer, invocation));
+            let invocation = limited.as_ref().unwrap_or(invocation);
             self.wait_for_connections(invocation).await;
             self.execute(invocation).await
         })

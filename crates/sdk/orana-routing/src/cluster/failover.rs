@@ -1,12 +1,12 @@
 //! `failover`: retries a failed call at another provider (`FailoverClusterInvoker`).
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use orana_core::{Invocation, ReplyFuture, RpcError, RpcReply, ServiceUrl};
 
-use super::Cluster;
 use super::retry::{RetryBudget, retries};
+use super::{Cluster, with_total_timeout};
 use crate::endpoint::Endpoint;
 use crate::picker::Picker;
 
@@ -85,22 +85,15 @@ impl FailoverCluster {
 impl Cluster for FailoverCluster {
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a> {
         Box::pin(async move {
-            let total = picker.consumer().map_err(|error| error.with_invocation(invocation))?;
-            let total = total
-                .try_method_millis(&invocation.effective_method_name(), TOTAL_TIMEOUT)
-                .ok()
-                .flatten();
-            let Some(total_deadline) = total.and_then(|total| Instant::now().checked_add(total)) else {
-                return self.attempts(invocation, picker).await;
-            };
-            let mut limited = invocation.clone();
-            let deadline = invocation
-                .options
-                .deadline
-                .map_or(total_deadline, |deadline| deadline.min(total_deadline));
-            limited.options.deadline = Some(deadline);
-            self.attempts(&limited, picker).await
+            let consumer = picker.consumer().map_err(|error| error.with_invocation(invocation))?;
+            let limited = with_total_timeout(invocation, self.total_timeout(&consumer, invocation));
+            self.attempts(limited.as_ref().unwrap_or(invocation), picker).await
         })
+    }
+
+    fn total_timeout(&self, consumer: &ServiceUrl, invocation: &Invocation) -> Option<Duration> {
+        let total = consumer.try_method_millis(&invocation.effective_method_name(), TOTAL_TIMEOUT);
+        total.ok().flatten()
     }
 }
 

@@ -218,6 +218,16 @@ async fn a_call_waits_for_the_successor_of_the_only_provider() {
     assert_eq!(reply.bytes(), "h:2");
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_total_timeout_ends_the_wait_for_a_successor() {
+    let net = Arc::new(TestNetwork::default());
+    let directory = Arc::new(directory(&net, "consumer://me/i?timeout=60000&total.timeout=100"));
+    directory.notify(urls(&["dubbo://h:2/i?latency=500"]));
+    settle().await;
+    let error = invoker_of(&directory, "failover").invoke(&call()).await.unwrap_err();
+    assert_eq!(error.code(), RpcErrorCode::Network, "{error}");
+}
+
 fn invoker_of(directory: &Arc<Directory>, strategy: &str) -> ClusterInvoker {
     let context = ClusterContext {
         consumer: directory.consumer(),
