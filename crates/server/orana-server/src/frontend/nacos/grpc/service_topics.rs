@@ -2,7 +2,8 @@
 //! all subscribers share the message.
 //!
 //! A new subscriber gets the list as a message, too. When the Java client subscribes again on a new connection, it
-//! drops the response (`RedoScheduledTask`), and would miss each change during its absence.
+//! drops the response (`RedoScheduledTask`), and would miss each change during its absence. An empty
+//! list waits: after a loss of data, a consumer can be back before its providers, and its old list is still right.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -28,6 +29,9 @@ use crate::frontend::nacos::naming::{InstanceFilter, NameStyle, NamingError, Nam
 /// Minimum time between two messages about a service. Further changes are merged. The first one is sent at
 /// once.
 const MERGE_INTERVAL: Duration = Duration::from_millis(200);
+/// How long after its first subscription a service without instances is pushed as empty. Clients reconnect and
+/// register again within that time.
+pub(super) const EMPTY_LIST_DELAY: Duration = Duration::from_secs(15);
 
 /// At a message above 10 MiB, the Java client ends its stream, and so its own registrations. The rest is for the other
 /// fields.
@@ -109,7 +113,7 @@ impl ServiceTopics {
         })
     }
 
-    /// Sends a message to `queue` now, and after each change.
+    /// Sends a message to `queue` at first, and after each change.
     pub(super) fn subscribe(
         self: &Arc<Self>,
         caller: &Caller,
@@ -185,11 +189,14 @@ async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSub
     let mut topic: Option<Arc<ServiceTopic>> = None;
     let mut previous: Option<Bytes> = None;
     let mut next_message = Instant::now();
+    let empty_list_from = Instant::now() + EMPTY_LIST_DELAY;
+    let mut has_waiting_newcomers = false;
     loop {
         let has_changed = tokio::select! {
             biased;
             () = changes.changed() => true,
             () = has_newcomers.notified() => false,
+            () = sleep_until(empty_list_from), if has_waiting_newcomers => false,
         };
         let changed_at = std::time::Instant::now();
         if has_changed {
@@ -200,8 +207,12 @@ async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSub
         let list = changes.current(&filter, NameStyle::Plain);
         // The reading for a newcomer can contain a change that has not woken this task yet.
         let is_news = has_changed || previous.as_ref().is_some_and(|previous| *previous != list);
-        if previous.replace(list.clone()).is_some() && !is_news {
-            topics.welcome(&id, topic.as_ref());
+        let is_encoded = previous.replace(list.clone()).is_some() && !is_news;
+        has_waiting_newcomers = !is_news && Instant::now() < empty_list_from && has_no_hosts(&list);
+        if is_encoded {
+            if !has_waiting_newcomers {
+                topics.welcome(&id, topic.as_ref());
+            }
             continue;
         }
         let message = match encode_list(&id.service, &list) {
@@ -221,10 +232,16 @@ async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSub
         *topic.latest.lock() = message;
         if is_news {
             topics.publish(topic, changed_at);
-        } else {
+        } else if !has_waiting_newcomers {
             topics.welcome(&id, Some(topic));
         }
     }
+}
+
+/// Within a text of the list, the quotes would be escaped.
+fn has_no_hosts(list: &[u8]) -> bool {
+    const NO_HOSTS: &[u8] = br#""hosts":[]"#;
+    list.windows(NO_HOSTS.len()).any(|bytes| bytes == NO_HOSTS)
 }
 
 impl Drop for TopicSubscription {

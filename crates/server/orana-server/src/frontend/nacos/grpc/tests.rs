@@ -157,7 +157,6 @@ async fn instances_live_as_long_as_their_connection() {
     let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
     let first = consumer.call(subscribe).await.expect("subscribed").service_info;
     assert!(ports(&first.expect("a service")).is_empty());
-    assert!(matches!(consumer.push().await, ServerPush::Service(list) if ports(&list).is_empty()));
     provider.register(8080).await;
     let ServerPush::Service(pushed) = consumer.push().await else {
         panic!("not a service")
@@ -195,6 +194,22 @@ async fn each_new_subscriber_gets_the_list_as_a_push() {
         assert!(matches!(subscriber.push().await, ServerPush::Service(list) if ports(&list) == [8080]));
         subscribers.push(subscriber);
     }
+}
+
+#[tokio::test]
+async fn an_empty_list_is_pushed_to_a_new_subscriber_only_after_a_delay() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let frontend = frontend(dir.path()).await;
+    let mut subscriber = TestClient::connect(&frontend, 2).await;
+    let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+    let started = tokio::time::Instant::now();
+    subscriber.call(subscribe).await.expect("subscribed");
+
+    tokio::time::pause();
+    let pushed = subscriber.push().await;
+
+    assert!(matches!(pushed, ServerPush::Service(list) if ports(&list).is_empty()));
+    assert!(started.elapsed() >= super::service_topics::EMPTY_LIST_DELAY);
 }
 
 #[tokio::test]
