@@ -70,6 +70,8 @@ impl Registry {
             shared.unchecked_deadline()
         };
         match shared.wait(progress, until, checked).await {
+            // The long URL would hide the reason, and says nothing about a connection.
+            Err(error) if checked && error.kind() == RegistryErrorKind::Unreachable => Err(error),
             Err(error) if checked || error.kind() == RegistryErrorKind::Invalid => {
                 Err(error.with_path(url.to_string()))
             }

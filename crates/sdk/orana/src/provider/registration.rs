@@ -99,10 +99,22 @@ pub(super) fn record_metrics(
 }
 
 /// One error with the messages of all failures. Its source is the first failure.
-fn combine_errors(url: &ServiceUrl, failures: Vec<RegistryError>) -> Option<SetupError> {
-    let all: Vec<_> = failures.iter().map(ToString::to_string).collect();
+fn combine_errors(url: &ServiceUrl, mut failures: Vec<RegistryError>) -> Option<SetupError> {
+    let all = failures.clone();
+    failures.retain(|failure| !all.iter().any(|other| repeats(failure, other)));
+    let messages: Vec<_> = failures.iter().map(ToString::to_string).collect();
     let first = failures.into_iter().next()?;
-    Some(register_error(url, &all.join("; ")).with_source(first))
+    Some(register_error(url, &messages.join("; ")).with_source(first))
+}
+
+/// Whether `failure` is that of the registration of the application, at the server where `other` has failed alike.
+/// The program has named that server only once.
+fn repeats(failure: &RegistryError, other: &RegistryError) -> bool {
+    let Some(server) = failure.address().strip_prefix("service-discovery-registry://") else {
+        return false;
+    };
+    let is_same_server = other.address().rsplit("://").next() == Some(server);
+    is_same_server && other.address() != failure.address() && other.kind() == failure.kind()
 }
 
 fn registry_error(url: &ServiceUrl, error: RegistryError) -> SetupError {

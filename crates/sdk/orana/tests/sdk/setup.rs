@@ -226,3 +226,20 @@ async fn a_programs_router_and_load_balancer_apply_without_further_settings() {
         assert_eq!(answers(&desk, 2).await, [expected; 10]);
     }
 }
+
+#[tokio::test]
+async fn a_provider_says_once_and_briefly_that_its_registry_is_down() {
+    let app = Application::new("shop")
+        .registry("zookeeper://127.0.0.1:1?timeout=300")
+        .unwrap();
+    let builder = app.provider().listen("127.0.0.1:0");
+    let error = builder
+        .export(DeskService::new(Clerk("Ada")))
+        .start()
+        .await
+        .unwrap_err();
+    assert_eq!(error.kind(), SetupErrorKind::Registry);
+    let text = error.to_string();
+    assert_eq!(text.matches("(registry `").count(), 1, "{text}");
+    assert!(!text.contains("dubbo://"), "{text}");
+}
