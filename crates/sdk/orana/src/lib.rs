@@ -85,6 +85,7 @@ mod governance;
 pub mod grpc;
 pub mod hessian;
 pub mod instance;
+mod java_refusal;
 #[doc(hidden)]
 pub mod macros;
 mod merger;

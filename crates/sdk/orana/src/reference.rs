@@ -17,6 +17,7 @@ use crate::Result;
 use crate::config::Settings;
 use crate::context_propagation::{ForwardedAttachments, check_deadline, propagate_context};
 use crate::exception::unwrap_generic;
+use crate::java_refusal::explain_undecoded;
 use crate::registry_invoker::RegistryInvoker;
 use crate::registry_mode::RegistryMode;
 use crate::response_context;
@@ -168,7 +169,8 @@ impl Reference {
         let Some((known, defined)) = state.methods.get(method).zip(state.definition.methods.get(method)) else {
             return Err(crate::macros::no_such_method(method).with_subject(&state.service));
         };
-        let reply = self.invoke(Arc::clone(known), arguments, Some(defined)).await?;
+        let reply = self.invoke(Arc::clone(known), arguments, Some(defined)).await;
+        let reply = reply.map_err(|error| explain_undecoded(error, &defined.name, &defined.parameters))?;
         decode(&reply).map_err(|error| error.with_subject(known))
     }
 
@@ -188,7 +190,8 @@ impl Reference {
             descriptor.as_str(),
         ));
         let encoded = encode_values(arguments)?;
-        let reply = self.invoke(Arc::clone(&method), encoded, None).await?;
+        let reply = self.invoke(Arc::clone(&method), encoded, None).await;
+        let reply = reply.map_err(|error| explain_undecoded(error, &method.name, types))?;
         decode_reply(&reply).map_err(|error| error.with_subject(method))
     }
 
