@@ -21,6 +21,7 @@ use crate::extension::{Filter, custom_filter};
 use crate::governance::RuleObserver;
 use crate::instance::{InstanceRegistration, InstanceWatch, ServiceInstance};
 use crate::monitor::{self, MonitorLink};
+use crate::name_use::{NameUse, NameUses};
 use crate::provider::ProviderBuilder;
 use crate::register_mode::{self, RegisterMode, is_application_registry};
 use crate::remote_config::RemoteConfig;
@@ -33,6 +34,7 @@ pub struct Application {
     registry_urls: Vec<String>,
     registries: Arc<RegistryFactory>,
     plain_services: Arc<PlainServices>,
+    name_uses: Arc<NameUses>,
     /// The parameters that code sets for the whole application.
     pub(crate) parameters: Vec<(String, String)>,
     pub(crate) consumer_filters: Vec<CustomFilter>,
@@ -58,6 +60,7 @@ impl Application {
             registry_urls: Vec::new(),
             registries: Arc::new(RegistryFactory::default()),
             plain_services: Arc::default(),
+            name_uses: Arc::default(),
             parameters: Vec::new(),
             consumer_filters: Vec::new(),
             provider_filters: Vec::new(),
@@ -106,6 +109,17 @@ impl Application {
         self.apply_configured_name();
         self.check_configured_addresses()?;
         Ok(self)
+    }
+
+    /// Warns if callers of the HTTP port can get the Dubbo port in their list.
+    pub(crate) fn note_name_use(&self, port: NameUse) {
+        if self.name_uses.add(port) {
+            tracing::warn!(
+                application = &*self.name,
+                "the HTTP port and the Dubbo port are registered under one name, so Spring Cloud may send requests to \
+                 the Dubbo port; give the provider an `Application` with another name"
+            );
+        }
     }
 
     /// Checks the addresses that the application uses unless a service names others.

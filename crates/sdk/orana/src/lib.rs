@@ -91,6 +91,7 @@ pub mod macros;
 mod merger;
 mod mock;
 mod monitor;
+mod name_use;
 pub mod provider;
 mod provider_url;
 mod reference;

@@ -28,6 +28,7 @@ use crate::advertise;
 use crate::application::Application;
 use crate::config::ProtocolConfig;
 use crate::export::Export;
+use crate::name_use::NameUse;
 use crate::setup_error::{SetupError, SetupErrorKind, SetupResult};
 use crate::shutdown::shutdown_signal;
 use crate::tls::ServerTls;
@@ -58,6 +59,7 @@ pub struct ProviderBuilder {
 
 /// Running services. [`Provider::stop`] shuts them down gracefully; dropping the provider ends
 /// everything at once, running calls included.
+#[must_use = "the services end when this is dropped; call `run`, or keep it in a variable"]
 pub struct Provider {
     server: RpcServer,
     address: SocketAddr,
@@ -219,6 +221,9 @@ impl ProviderBuilder {
             // Consumers that learned of the provider from another registry may already be calling.
             provider.stop().await;
             return Err(error);
+        }
+        if registries.iter().any(crate::register_mode::is_application_registry) {
+            self.application.note_name_use(NameUse::DubboPort);
         }
         tracing::info!(%address, advertised = %format!("{host}:{port}"), services = enabled.len(), "provider started");
         Ok(provider)

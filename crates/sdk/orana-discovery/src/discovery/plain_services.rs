@@ -127,8 +127,14 @@ impl InstanceRegistration {
 /// ZooKeeper's list is ordered by the names of its nodes, which Spring Cloud chooses at random.
 fn to_instances(records: &[Arc<InstanceRecord>]) -> HealthyInstances {
     let mut records = records.to_vec();
+    records.retain(|record| !is_dubbo_port(record));
     records.sort_by(|one, other| (&one.host, one.port).cmp(&(&other.host, other.port)));
     records.into_iter().map(ServiceInstance::from_record).collect()
+}
+
+/// Nacos lists the instances of Dubbo 3 under the name of their application, beside its HTTP servers.
+fn is_dubbo_port(record: &InstanceRecord) -> bool {
+    record.endpoints().iter().any(|endpoint| endpoint.port == record.port)
 }
 
 async fn follow(
@@ -217,5 +223,17 @@ mod tests {
         let records = addresses.map(|(host, port)| Arc::new(InstanceRecord::new("shop", host, port)));
         let listed: Vec<String> = to_instances(&records).iter().map(ServiceInstance::address).collect();
         assert_eq!(listed, ["a:9", "a:10", "b:1"]);
+    }
+
+    #[test]
+    fn the_dubbo_port_of_an_application_is_no_plain_instance() {
+        let records = [8080, 20880].map(|port| {
+            let mut record = InstanceRecord::new("shop", "a", port);
+            let endpoints = r#"[{"port":20880,"protocol":"dubbo"}]"#;
+            record.metadata.insert("dubbo.endpoints".into(), endpoints.into());
+            Arc::new(record)
+        });
+        let listed: Vec<String> = to_instances(&records).iter().map(ServiceInstance::address).collect();
+        assert_eq!(listed, ["a:8080"]);
     }
 }

@@ -23,6 +23,7 @@ use super::connections::ConnectionSet;
 use super::health::HealthState;
 use super::listing::InstanceListing;
 use crate::advertise::advertised_address;
+use crate::name_use::NameUse;
 use crate::setup_error::{SetupErrorKind, SetupResult};
 use crate::{Application, SetupError, shutdown_signal};
 
@@ -189,6 +190,7 @@ impl<L: Listener<Addr = SocketAddr>> InstanceServer<L> {
     async fn run(self) -> SetupResult<()> {
         let shutdown = self.shutdown.unwrap_or_else(|| shutdown_signal().boxed());
         let registries = self.application.registries_for_instance(self.template.service())?;
+        self.application.note_name_use(NameUse::HttpPort);
         let listening = self.listener.local_addr().map_err(|error| {
             SetupError::new(SetupErrorKind::Listen, format!("the listener has no address: {error}")).with_source(error)
         })?;
