@@ -4,6 +4,8 @@ mod examples;
 mod extensions;
 mod fragments;
 mod java;
+mod one_program;
+mod own_errors;
 mod pages;
 mod settings;
 mod types;
