@@ -14,6 +14,8 @@ use orana_tests::process::LogFile;
 use orana_tests::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, TreeClient, requests, run_scenario, tier};
+use orana_wire::zookeeper::request::SetAclRequest;
+use orana_wire::zookeeper::{Acl, ClientRequest, acl};
 use serde_json::json;
 use tokio::runtime::Runtime;
 use tracing::{Dispatch, Level, dispatcher};
@@ -145,6 +147,36 @@ fn each_node_that_is_deleted_by_hand_returns_with_a_log_line() {
         ] {
             ensure!(program.count_lines(text) == count, "{text}: {}", program.log.tail(30));
         }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn the_log_says_why_an_instance_cannot_return() {
+    run_scenario("restore-refused", 0, |scenario| {
+        let server = scenario.start_default_server()?;
+        let tree = TreeClient::new(server.address())?;
+        let mut program = RunningProgram::start(scenario, "program")?;
+        program.register_everything(&server.address(), &tree)?;
+        let permit = |permissions: i32| -> Result<()> {
+            let request = ClientRequest::SetAcl(SetAclRequest {
+                path: Some("/services/cart".into()),
+                acl: Some(vec![Acl::new(permissions, "world", "anyone")]),
+                version: -1,
+            });
+            RawClient::connect(server.port(), 20_000)?.call(&request)?;
+            Ok(())
+        };
+        let instance = "/services/cart/10.0.0.1:20880";
+
+        permit(acl::ALL & !acl::CREATE)?;
+        tree.delete(instance)?;
+        eventually(TIMEOUT, || {
+            ensure!(program.count_lines("not authorized") > 0, "{}", program.log.tail(30));
+            Ok(())
+        })?;
+        permit(acl::ALL)?;
+        wait_for_node(&tree, instance)?;
         Ok(())
     });
 }

@@ -190,6 +190,10 @@ impl PublishLoop {
             () = sleep(DEFINITION_RETRY_DELAY), if lacks_definitions => return,
             Some(missing) = wait_missing(&self.published, &*self.instances, &*self.report) => missing,
         };
+        // No caller learns why a restoration has failed.
+        if let Some(error) = self.progress.borrow().errors.get(&application) {
+            tracing::warn!(%error, application = &*application, "the last publication of this program has failed");
+        }
         let delay = self.removals.next_delay(Instant::now(), fastrand::f64());
         tracing::warn!(
             registry = &*self.publisher.address,
