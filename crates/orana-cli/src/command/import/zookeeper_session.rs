@@ -16,7 +16,7 @@ use crate::registry::credentials;
 use crate::server_args::ServerArgs;
 use crate::server_target::Credentials;
 use crate::tls_args::client_of_url;
-use crate::zookeeper_failure::{MAX_REPLY_BYTES, connection_failure};
+use crate::zookeeper_failure::{EXCHANGE_TIMEOUT, MAX_REPLY_BYTES, connection_failure, within};
 
 /// The beginning of the ticket that `orana login` saves for a user.
 const SESSION_PREFIX: &str = "session.";
@@ -152,8 +152,8 @@ impl ImportSession {
             fails_over: false,
             max_reply_bytes: MAX_REPLY_BYTES,
         };
-        let connected = timeout(CONNECT_TIMEOUT, ZooKeeperClient::connect(address, &options, None)).await;
-        let refused = match connected.unwrap_or(Err(ConnectionError::Silent(CONNECT_TIMEOUT))) {
+        let connected = within(CONNECT_TIMEOUT, ZooKeeperClient::connect(address, &options, None)).await;
+        let refused = match connected {
             Ok(client) => {
                 return Ok(ImportSession {
                     address: address.to_owned(),
@@ -172,7 +172,7 @@ impl ImportSession {
     /// Sends all requests at once and returns one reply for each. So a tree with 100,000 nodes needs seconds and
     /// not minutes.
     pub(super) async fn exchange(&self, requests: &[ClientRequest<'_>]) -> Result<Vec<RawReply>, CommandError> {
-        let replies = self.client.exchange(requests).await;
+        let replies = within(EXCHANGE_TIMEOUT, self.client.exchange(requests)).await;
         replies.map_err(|error| connection_failure(&self.address, &error))
     }
 

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use orana_wire::zookeeper::{ClientRequest, ServerReply};
 use orana_zookeeper::{ConnectionOptions, ReplyError, ZooKeeperClient};
+use tokio::time::timeout;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::registry::block_on;
 use crate::server_args::SILENCE_TIMEOUT;
 use crate::tls_args::TlsArgs;
-use crate::zookeeper_failure::{MAX_REPLY_BYTES, connection_failure};
+use crate::zookeeper_failure::{EXCHANGE_TIMEOUT, MAX_REPLY_BYTES, connection_failure, within};
 
 /// The session of a command that was killed ends after this time.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,12 +48,12 @@ impl ZooKeeperSource<'_> {
         };
         let failure = |error| connection_failure(address, &error);
         let replies = block_on(async {
-            let client = ZooKeeperClient::connect(address, &options, None)
-                .await
-                .map_err(failure)?;
-            let replies = client.exchange(std::slice::from_ref(request)).await.map_err(failure)?;
+            let connected = within(SILENCE_TIMEOUT, ZooKeeperClient::connect(address, &options, None)).await;
+            let client = connected.map_err(failure)?;
+            let replies = within(EXCHANGE_TIMEOUT, client.exchange(std::slice::from_ref(request))).await;
+            let replies = replies.map_err(failure)?;
             // Without this request, the server keeps the session until it expires.
-            client.close_session().await;
+            let _ = timeout(SILENCE_TIMEOUT, client.close_session()).await;
             Ok(replies)
         })?;
         let reply = replies.first().ok_or(ReplyError::InvalidReply);

@@ -122,8 +122,14 @@ fn registry_error(url: &ServiceUrl, error: RegistryError) -> SetupError {
 }
 
 fn register_error(url: &ServiceUrl, why: &str) -> SetupError {
-    SetupError::new(SetupErrorKind::Registry, format!("cannot register: {why}"))
-        .with_subject(url.path().unwrap_or_default())
+    const FAILURE: &str = "cannot register";
+    // Most back-ends begin with these words themselves.
+    let message = if why.starts_with(FAILURE) {
+        why.to_owned()
+    } else {
+        format!("{FAILURE}: {why}")
+    };
+    SetupError::new(SetupErrorKind::Registry, message).with_subject(url.path().unwrap_or_default())
 }
 
 /// Keeps the registration in `registry` equal to the URL in `desired`, starting with `registration`.
