@@ -11,13 +11,13 @@ use orana::config::Layers;
 use orana::consumer::ReferenceBuilder;
 use orana::{Application, Reference, SetupError};
 use orana_api::explain::ExplainCall;
-use orana_core::{ServiceKey, ServiceUrl};
+use orana_core::{ServiceKey, ServiceUrl, mask_credentials};
 use tokio::time::timeout;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
 use crate::provider_tls_args::ProviderTlsArgs;
-use crate::registry::{failure_kind, for_one_command, parse_registry, without_credentials};
+use crate::registry::{failure_kind, for_one_command, parse_registry};
 use crate::service_name::ServiceName;
 
 /// Time for a reference to process the provider list and the rules. Without connections this takes
@@ -209,7 +209,7 @@ impl TypedValueParser for ConfigCenterParser {
         let url = parse_registry(&text).map_err(|error| {
             let message = format!(
                 "invalid url `{}` in `--config-center`: {error}\n",
-                without_credentials(&text)
+                mask_credentials(&text)
             );
             clap::Error::raw(ErrorKind::ValueValidation, message)
         })?;

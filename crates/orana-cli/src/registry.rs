@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use orana::ErrorCode;
-use orana_core::{Category, ServiceKey, ServiceUrl, UrlError};
+use orana_core::{Category, ServiceKey, ServiceUrl, UrlError, mask_credentials};
 use orana_discovery::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, multiple};
 use serde::Serialize;
 use tokio::time::timeout;
@@ -208,7 +208,7 @@ impl Registries {
             let url = parse_registry(text).map_err(|error| {
                 CommandError::new(
                     FailureKind::Usage,
-                    format_args!("invalid registry url `{}`: {error}", without_credentials(text)),
+                    format_args!("invalid registry url `{}`: {error}", mask_credentials(text)),
                 )
             })?;
             for url in multiple::expand(&url)? {
@@ -226,7 +226,7 @@ impl Registries {
                 Some(scheme) => format!("{scheme}://{}", url.address()),
                 None => url.address(),
             },
-            Err(_) => without_credentials(text),
+            Err(_) => mask_credentials(text),
         };
         self.texts().map(display).collect::<Vec<_>>().join(", ")
     }
@@ -341,29 +341,5 @@ pub(crate) fn failure_kind(error: &orana::Error) -> FailureKind {
         ErrorCode::Authorization => FailureKind::Forbidden,
         ErrorCode::Validation => FailureKind::Usage,
         _ => FailureKind::Failed,
-    }
-}
-
-/// The text of an address without user and password, also if it cannot be parsed.
-pub(crate) fn without_credentials(text: &str) -> String {
-    match (text.split_once("://"), text.rsplit_once('@')) {
-        (Some((scheme, _)), Some((_, rest))) => format!("{scheme}://{rest}"),
-        (None, Some((_, rest))) => rest.to_owned(),
-        _ => text.to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_invalid_address_is_shown_without_its_password() {
-        assert_eq!(
-            without_credentials("zookeeper://alice:p#w@rd@10.0.0.1:2181"),
-            "zookeeper://10.0.0.1:2181"
-        );
-        assert_eq!(without_credentials("alice:p#w@10.0.0.1:2181"), "10.0.0.1:2181");
-        assert_eq!(without_credentials("10.0.0.1:2181"), "10.0.0.1:2181");
     }
 }

@@ -12,7 +12,7 @@ use http::{HeaderValue, Method, header};
 use orana_api::Endpoint;
 use orana_api::client::{ApiClient, ClientFailure, ConnectionMode, HttpError, HttpSettings, basic_authorization};
 use orana_api::status::GetStatus;
-use orana_core::ServiceUrl;
+use orana_core::{ServiceUrl, mask_credentials};
 use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::time::{sleep, timeout};
 
@@ -20,7 +20,7 @@ use crate::contexts::{SavedContext, SavedContexts};
 use crate::failure::{CommandError, FailureKind};
 use crate::local_member::LocalPort;
 use crate::password;
-use crate::registry::{block_on, without_credentials};
+use crate::registry::block_on;
 use crate::server_target::{Credentials, ServerAddress, ServerTarget};
 use crate::tls_args::{TlsArgs, client_of_url, load_client};
 
@@ -349,7 +349,7 @@ pub(crate) async fn unless_silent<T>(
 }
 
 fn usage_error(server: &str, reason: impl Display) -> CommandError {
-    let message = format!("cannot reach the server at `{}`: {reason}", without_credentials(server));
+    let message = format!("cannot reach the server at `{}`: {reason}", mask_credentials(server));
     CommandError::new(FailureKind::Usage, message)
 }
 

@@ -4,9 +4,10 @@ mod nacos;
 mod zookeeper_data;
 
 use clap::Args;
+use orana_core::mask_credentials;
 
 use crate::failure::{CommandError, FailureKind};
-use crate::registry::{parse_registry, without_credentials};
+use crate::registry::parse_registry;
 use crate::server_args::ServerArgs;
 use crate::zookeeper_move;
 
@@ -40,7 +41,7 @@ impl ExportCommand {
         {
             return self.nacos.run(&url, &self.server, self.dry_run);
         }
-        let destination = without_credentials(&self.to);
+        let destination = mask_credentials(&self.to);
         let message = format!("cannot export to `{destination}`; expected `zookeeper-data:DIR` or `nacos://HOST`");
         Err(CommandError::new(FailureKind::Usage, message))
     }

@@ -30,10 +30,10 @@ fn an_unknown_scheme_is_rejected_with_the_supported_ones() {
 #[test]
 fn an_invalid_url_is_reported_without_its_password() {
     for option in ["--registry", "--config-center"] {
-        let url = "zookeeper://alice:p#w0rd@127.0.0.1:1";
+        let url = "zookeeper://alice:p#w0rd@127.0.0.1:1?password=w0rd";
         let (code, _, error) = orana(&["explain", "com.a.B", "--method", "m", option, url]);
         assert!(
-            code == 2 && error.contains("zookeeper://127.0.0.1:1"),
+            code == 2 && error.contains("zookeeper://***@127.0.0.1:1"),
             "{option} {error}"
         );
         assert!(!error.contains("w0rd"), "{option} {error}");

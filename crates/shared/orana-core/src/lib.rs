@@ -35,4 +35,4 @@ pub use message_stream::{MessageStream, StreamAttachments, ValueEncoding};
 pub use nearest_name::nearest_name;
 pub use registry::{Category, ProviderId};
 pub use reply::{ReplyLayout, RpcReply};
-pub use url::{ParameterError, ServiceUrl, UrlBuilder, UrlError, UrlParts, UrlPool};
+pub use url::{ParameterError, ServiceUrl, UrlBuilder, UrlError, UrlParts, UrlPool, mask_credentials};

@@ -18,6 +18,7 @@ mod normalized_parts;
 mod parse;
 mod pool;
 mod print;
+mod secrets;
 mod shared_parts;
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,7 @@ use std::sync::Arc;
 pub use self::builder::UrlBuilder;
 use self::normalized_parts::NormalizedParts;
 pub use self::pool::UrlPool;
+pub use self::secrets::mask_credentials;
 use self::shared_parts::SharedUrlParts;
 pub use self::typed_parameters::ParameterError;
 pub use self::url_parts::UrlParts;

@@ -1,6 +1,6 @@
 //! Redacts secrets in printed values: passwords, tokens, and the credentials in addresses.
 
-use std::borrow::Cow;
+use orana_core::mask_credentials;
 
 /// Printed in place of a secret.
 pub(super) const HIDDEN: &str = "(not shown)";
@@ -20,48 +20,15 @@ pub(super) fn redacted(key: &str, value: &str) -> String {
     if is_secret(key) {
         return HIDDEN.to_owned();
     }
-    let value = without_credentials(value);
+    let can_hold_address = value.contains("://") || value.contains('=');
+    let value = if can_hold_address {
+        mask_credentials(value)
+    } else {
+        value.to_owned()
+    };
     match value.char_indices().nth(LONGEST) {
         Some((end, _)) => format!("{}…", value.get(..end).unwrap_or_default()),
-        None => value.into_owned(),
-    }
-}
-
-/// Removes users, passwords and secret parameters from a value that can contain URLs.
-fn without_credentials(value: &str) -> Cow<'_, str> {
-    if !value.contains("://") && !value.contains('=') {
-        return Cow::Borrowed(value);
-    }
-    let mut safe = String::with_capacity(value.len());
-    // Split at the characters that end a host or a parameter.
-    for part in value.split_inclusive(['/', '?', '&', ';', '|', ',']) {
-        if let Some((credentials, host)) = part.rsplit_once('@')
-            && !credentials.contains('=')
-        {
-            safe.push_str("***@");
-            safe.push_str(host);
-        } else if let Some((key, text)) = part.split_once('=')
-            && is_secret(key)
-        {
-            safe.push_str(key);
-            safe.push_str("=***");
-            safe.extend(text.chars().last().filter(|end| matches!(end, '&' | ';' | '|' | ',')));
-        } else {
-            safe.push_str(part);
-        }
-    }
-    // A password that lacks its percent-encoding can contain any of those characters.
-    let mut urls = safe.split("://");
-    let start = urls.next().map(Cow::Borrowed);
-    let parts: Vec<_> = start.into_iter().chain(urls.map(without_user)).collect();
-    Cow::Owned(parts.join("://"))
-}
-
-/// Hides all before the last `@` of the text that follows a scheme.
-fn without_user(url: &str) -> Cow<'_, str> {
-    match url.rsplit_once('@') {
-        Some((_, host)) => Cow::Owned(format!("***@{host}")),
-        None => Cow::Borrowed(url),
+        None => value,
     }
 }
 
@@ -85,29 +52,10 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_shown_without_its_credentials() {
-        assert_eq!(
-            redacted(
-                "address",
-                "zookeeper://me:tell@h:2181?backup=h2:2181&password=tell;nacos://you:tell@g"
-            ),
-            "zookeeper://***@h:2181?backup=h2:2181&password=***;nacos://***@g"
-        );
-        assert_eq!(redacted("address", "zookeeper://h:2181?a=b"), "zookeeper://h:2181?a=b");
-    }
-
-    #[test]
-    fn no_part_of_a_password_without_percent_encoding_is_shown() {
-        for password in [
-            "te/ll", "te?ll", "te&ll", "te,ll", "te;ll", "te|ll", "te/ll==", "t@e/ll",
-        ] {
-            let address = format!("zookeeper://me:{password}@h:2181");
-            assert_eq!(redacted("address", &address), "zookeeper://***@h:2181");
-        }
-        assert_eq!(
-            redacted("address", "nacos://h?password=te@ll"),
-            "nacos://h?password=***"
-        );
+    fn only_a_value_that_can_hold_an_address_loses_its_credentials() {
+        assert_eq!(redacted("address", "zookeeper://me:tell@h"), "zookeeper://***@h");
+        assert_eq!(redacted("address", "h?password=tell"), "h?password=***");
+        assert_eq!(redacted("owner", "ada@example.org"), "ada@example.org");
     }
 
     #[test]

@@ -5,11 +5,9 @@
 
 use std::fmt::{self, Write};
 
+use super::secrets::{MASK, is_secret};
 use super::{ServiceUrl, parse};
 use crate::percent;
-
-/// Replaces secrets in logs.
-const MASK: &str = "***";
 
 impl ServiceUrl {
     /// The text used for registration, with credentials and all parameters sorted by key
@@ -95,12 +93,6 @@ impl fmt::Debug for ServiceUrl {
 enum SecretVisibility {
     Shown,
     Hidden,
-}
-
-/// Whether the value of `key` grants access. A `token` does: it allows calls to the provider.
-fn is_secret(key: &str) -> bool {
-    let key = key.to_ascii_lowercase();
-    key == "token" || key.contains("password") || key.contains("secret")
 }
 
 /// Writes `text` and escapes the characters in `marks`, which must be ASCII, as `%XX`.
