@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::fmt;
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -33,6 +34,8 @@ const LOAD_BALANCER_CACHE: Duration = Duration::from_secs(35);
 const EUREKA_DELAY: Duration = Duration::from_secs(60);
 /// As for a provider.
 const DEFAULT_STOP_LIMIT: Duration = Duration::from_secs(10);
+/// The default of Spring Boot's `server.tomcat.max-connections`.
+const DEFAULT_MAX_CONNECTIONS: usize = 8192;
 
 /// A server that is an instance of its application. [`Application::serve`] creates it, and `.await` runs it:
 ///
@@ -56,6 +59,7 @@ pub struct InstanceServer<L = TcpListener> {
     shutdown: Option<BoxFuture<'static, ()>>,
     drain_time: Option<Duration>,
     stop_limit: Duration,
+    max_connections: usize,
 }
 
 impl Application {
@@ -91,6 +95,7 @@ impl Application {
             shutdown: None,
             drain_time: None,
             stop_limit: DEFAULT_STOP_LIMIT,
+            max_connections: DEFAULT_MAX_CONNECTIONS,
         }
     }
 }
@@ -187,7 +192,16 @@ impl<L: Listener<Addr = SocketAddr>> InstanceServer<L> {
         self
     }
 
+    /// How many connections may be open. Further ones wait in the backlog of the port, with a warning in the log.
+    /// The default is 8192. With 0, awaiting the server fails.
+    pub fn max_connections(mut self, limit: usize) -> InstanceServer<L> {
+        self.max_connections = limit;
+        self
+    }
+
     async fn run(self) -> SetupResult<()> {
+        let max_connections = NonZeroUsize::new(self.max_connections)
+            .ok_or_else(|| SetupError::invalid("`max_connections` is 0, but must be at least 1"))?;
         let shutdown = self.shutdown.unwrap_or_else(|| shutdown_signal().boxed());
         let registries = self.application.registries_for_instance(self.template.service())?;
         self.application.note_name_use(NameUse::HttpPort);
@@ -210,7 +224,7 @@ impl<L: Listener<Addr = SocketAddr>> InstanceServer<L> {
 
         let mut connections = ConnectionSet::default();
         let result = tokio::select! {
-            never = connections.accept(self.listener, router) => match never {},
+            never = connections.accept(self.listener, router, max_connections) => match never {},
             result = list_until(listing, self.readiness, shutdown) => result,
         };
         let unfinished = connections.close(self.stop_limit).await;
