@@ -20,6 +20,7 @@ use redis::{
     Arg, AsyncConnectionConfig, Cmd, ConnectionAddr, ConnectionInfo, IntoConnectionInfo, Pipeline, RedisError,
     RedisFuture, RedisResult, Value, cmd,
 };
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::failure::RedisConnectionError;
 use super::server_connection::{ServerConnection, pipeline, role_name};
@@ -33,6 +34,9 @@ const MAX_RETRIES: u32 = 5;
 /// The delays between them while the cluster is busy, in milliseconds.
 const MIN_RETRY_DELAY_MS: u64 = 50;
 const MAX_RETRY_DELAY_MS: u64 = 500;
+/// Bounds the sockets that a server can make us open by announcing nodes. Redis Cluster is made for 1000 nodes, and
+/// the crate may open a new connection before it drops the old one.
+const MAX_NODE_CONNECTIONS: usize = 2000;
 
 /// The connectors of all open clusters. The crate passes no context to [`Connect`] but the credentials, so it
 /// gets the key in this table as its user name.
@@ -50,6 +54,8 @@ struct NodeConnector {
     key: String,
     settings: Arc<RedisSettings>,
     monitor: Arc<SocketMonitor>,
+    /// One permit for each open connection.
+    permits: Arc<Semaphore>,
 }
 
 /// The connection to one node.
@@ -58,6 +64,7 @@ struct NodeConnection {
     server: ServerConnection,
     /// Whether the node has confirmed a `WATCH` since the last transaction.
     is_watching: Arc<AtomicBool>,
+    _permit: Arc<OwnedSemaphorePermit>,
 }
 
 impl RedisCluster {
@@ -71,6 +78,7 @@ impl RedisCluster {
             key: NEXT_CONNECTOR.fetch_add(1, Ordering::Relaxed).to_string(),
             settings: Arc::clone(settings),
             monitor: Arc::clone(monitor),
+            permits: Arc::new(Semaphore::new(MAX_NODE_CONNECTIONS)),
         });
         CONNECTORS
             .lock()
@@ -160,6 +168,11 @@ pub(super) fn slot_of_each_master(reply: &Value) -> Option<Vec<Slot>> {
 
 impl NodeConnector {
     async fn connect(&self, node: &ServerAddress) -> Result<NodeConnection, SessionError> {
+        let permit = Arc::clone(&self.permits).try_acquire_owned().map_err(|_| {
+            SessionError::Unreachable(format!(
+                "the cluster needs more than {MAX_NODE_CONNECTIONS} connections; check its `CLUSTER SLOTS`"
+            ))
+        })?;
         let mut server = ServerConnection::open(&self.settings, node).await?;
         server.authenticate(&self.settings).await?;
         // The crate connects to the replicas, too. Their failures do not matter.
@@ -170,6 +183,7 @@ impl NodeConnector {
         Ok(NodeConnection {
             server,
             is_watching: Arc::default(),
+            _permit: Arc::new(permit),
         })
     }
 }
@@ -252,10 +266,31 @@ mod tests {
         let mut node = NodeConnection {
             server: ServerConnection::open(&settings, &settings.servers[0]).await.unwrap(),
             is_watching: Arc::default(),
+            _permit: Arc::new(Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap()),
         };
         let transaction = pipeline(&[cmd("MULTI"), cmd("EXEC")]);
         let replies = node.req_packed_commands(&transaction, 0, 2).now_or_never();
         assert_eq!(replies.unwrap().unwrap(), [Value::Nil, Value::Nil]);
+    }
+
+    #[tokio::test]
+    async fn no_socket_is_opened_above_the_limit() {
+        // A server that would never reply.
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = orana_core::ServiceUrl::parse(&format!("redis://{}", listener.local_addr().unwrap())).unwrap();
+        let connector = NodeConnector {
+            key: "limit".to_owned(),
+            settings: Arc::new(RedisSettings::from_url(&url).unwrap()),
+            monitor: Arc::default(),
+            permits: Arc::new(Semaphore::new(1)),
+        };
+        let node = &connector.settings.servers[0];
+        let mut first = Box::pin(connector.connect(node));
+        assert!(first.as_mut().now_or_never().is_none());
+        let refused = connector.connect(node).now_or_never();
+        assert!(matches!(refused, Some(Err(SessionError::Unreachable(reason))) if reason.contains("more than")));
+        drop(first);
+        assert!(connector.connect(node).now_or_never().is_none());
     }
 
     #[test]
