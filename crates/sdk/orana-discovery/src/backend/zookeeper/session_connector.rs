@@ -25,6 +25,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum length of a reply: the names of 100,000 providers with 2 KB each fit.
 const MAX_REPLY_BYTES: usize = 256 << 20;
 
+/// The protocol has no reply for a client that is locked out, so the server only closes the connection.
+const AFTER_FAILED_LOGINS: &str = "after failed logins, a server may also refuse this address for a while: see its log";
+
 /// The servers that a back-end knows.
 pub(super) struct SessionConnector {
     pub(super) settings: Arc<ZooKeeperSettings>,
@@ -61,7 +64,7 @@ impl SessionConnector {
             let address = server.to_string();
             async move {
                 let connected = ZooKeeperClient::connect(&address, options, None).await;
-                connected.map_err(|error| session_error(&error, tls))
+                connected.map_err(|error| session_error(&error, tls, !options.logins.is_empty()))
             }
         };
         let (index, client) = connect_first(servers.iter().enumerate(), connect).await?;
@@ -158,13 +161,31 @@ async fn is_forgotten(servers: &[ServerAddress], mut options: ConnectionOptions,
 }
 
 /// Why a server has granted no new session.
-fn session_error(error: &ConnectionError, tls: Option<&TlsClientFiles>) -> SessionError {
+fn session_error(error: &ConnectionError, tls: Option<&TlsClientFiles>, has_login: bool) -> SessionError {
     let cause = error.to_string();
     match error {
         ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => SessionError::Refused(cause),
+        ConnectionError::ClosedByServer if has_login => {
+            let cause = with_advice_after_close(&cause, tls);
+            SessionError::Unreachable(format!("{cause}; {AFTER_FAILED_LOGINS}"))
+        }
         ConnectionError::ClosedByServer | ConnectionError::OtherProtocol => {
             SessionError::Unreachable(with_advice_after_close(&cause, tls))
         }
         _ => SessionError::Unreachable(with_tls_advice(&cause, tls)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_client_with_a_login_is_told_of_a_lock_out() {
+        for has_login in [true, false] {
+            let error = session_error(&ConnectionError::ClosedByServer, None, has_login);
+            let (SessionError::Refused(reason) | SessionError::Unreachable(reason)) = error;
+            assert_eq!(reason.contains(AFTER_FAILED_LOGINS), has_login, "{reason}");
+        }
     }
 }
