@@ -228,6 +228,25 @@ async fn the_only_instance_is_dropped_although_its_successor_cannot_be_read() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_removed_address_stays_for_half_a_second_while_its_successor_is_read() {
+    let server = MemoryDiscovery::named("discovery handover");
+    let connector = Arc::new(TestConnector::default());
+    let [old, new, consumer] = [(); 3].map(|()| process(&server, &connector));
+    let of = |port: u16| url(&format!("dubbo://h:{port}/a.Greeter?application=handover"));
+    old.register(&of(1)).await.unwrap();
+    let mut greeters = consumer.watch(&query("consumer://c/a.Greeter")).await.unwrap();
+    wait_for(&mut greeters, &["1"]).await;
+
+    connector.hanging.lock().insert(2);
+    new.register(&of(2)).await.unwrap();
+    old.close().await;
+    let removed_at = Instant::now();
+    wait_for(&mut greeters, &[]).await;
+    let kept = removed_at.elapsed();
+    assert!((490..=510).contains(&kept.as_millis()), "{kept:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_new_consumer_starts_without_an_instance_that_hangs() {
     let server = MemoryDiscovery::named("discovery grace");
     let connector = Arc::new(TestConnector::default());
