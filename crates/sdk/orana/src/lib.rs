@@ -126,6 +126,7 @@ pub mod json {
 
 pub use application::Application;
 pub use client::Client;
+#[doc(inline)]
 pub use consumer::Consumer;
 pub use export::Export;
 pub use futures_util::Stream;
@@ -170,6 +171,7 @@ pub use orana_macros::HessianOfOrana as Hessian;
 pub use orana_macros::service;
 pub use orana_rpc::Context;
 pub use orana_wire::hessian::Value;
+#[doc(inline)]
 pub use provider::Provider;
 pub use reference::Reference;
 pub use register_mode::RegisterMode;
