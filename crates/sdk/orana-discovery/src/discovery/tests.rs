@@ -82,12 +82,15 @@ fn providers(snapshot: &ServiceSnapshot) -> Vec<String> {
         .collect()
 }
 
-/// Waits until the newest list is as expected.
+/// Waits for a further list that is as expected.
 async fn wait_for(receiver: &mut SnapshotReceiver, expected: &[&str]) {
     let mut last = Vec::new();
     let waiting = async {
-        while last != expected {
+        loop {
             last = providers(&receiver.recv().await.unwrap());
+            if last == expected {
+                break;
+            }
         }
     };
     if timeout(Duration::from_secs(60), waiting).await.is_err() {
