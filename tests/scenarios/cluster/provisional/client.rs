@@ -292,19 +292,33 @@ impl ClientGroup {
 
     /// Renews all instances while `step` runs. Each answer must be one of `allowed`.
     pub(super) fn renew_during<T>(&mut self, allowed: &[Answer], step: impl FnOnce() -> Result<T>) -> Result<T> {
-        let renew = || {
-            for client in &mut self.0 {
-                let answer = client.renew()?;
-                ensure!(
-                    allowed.contains(&answer),
-                    "a renewal of {:?} got {answer:?}",
-                    client.protocol
-                );
-            }
-            Ok(())
-        };
+        let renew = || self.0.iter_mut().try_for_each(|client| ensure_renewal(client, allowed));
         repeat_during(RENEWAL_INTERVAL, renew, step)
     }
+
+    /// As [`ClientGroup::renew_during`], but each client has a thread and makes no pause. So at any moment, the
+    /// member is in the middle of some renewals.
+    pub(super) fn renew_without_pause_during(
+        &mut self,
+        allowed: &[Answer],
+        step: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        let mut step: Box<dyn FnOnce() -> Result<()>> = Box::new(step);
+        for client in &mut self.0 {
+            step = Box::new(move || repeat_during(Duration::ZERO, || ensure_renewal(client, allowed), step));
+        }
+        step()
+    }
+}
+
+fn ensure_renewal(client: &mut LeasedClient, allowed: &[Answer]) -> Result<()> {
+    let answer = client.renew()?;
+    ensure!(
+        allowed.contains(&answer),
+        "a renewal of {:?} got {answer:?}",
+        client.protocol
+    );
+    Ok(())
 }
 
 /// Repeats `check` in another thread while `step` runs. Both must succeed.

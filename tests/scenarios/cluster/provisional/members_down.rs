@@ -90,6 +90,27 @@ fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
 }
 
 #[tier(basic)]
+fn a_renewal_at_the_moment_of_a_merge_finds_its_instance() {
+    run_scenario("provisional-renewals", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let survivor = cluster.ports[0];
+        stop(&mut cluster, &[2])?;
+        // The moment is short, so there are several merges.
+        for service in ["shop", "cart", "mail"] {
+            stop(&mut cluster, &[1])?;
+            wait_for_outage(&mut cluster, 0)?;
+            let mut clients = ClientGroup::new(OVER_HTTP, service, 10, LONG_LEASE, survivor).registered()?;
+            let expected = clients.ports();
+            clients.renew_without_pause_during(WHILE_MEMBERS_START, || {
+                cluster.members.restart(&[1])?;
+                wait_for_merge(&mut cluster, service, &expected)
+            })?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn unheard_instances_are_suspects_until_half_are_known_to_live() {
     run_scenario("provisional-suspects", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;

@@ -156,7 +156,7 @@ impl Catalog {
     pub fn renew(&self, key: &RegistrationKey, now: Instant) -> Result<bool, CatalogError> {
         let lease: Option<LeaseId> = self.member.read_instances(|state| state.registration(key)?.lease);
         match lease {
-            Some(lease) => Ok(self.member.renew_lease(lease, now)?),
+            Some(lease) => Ok(self.member.renew_registration(key, lease, now)?),
             None => Ok(false),
         }
     }

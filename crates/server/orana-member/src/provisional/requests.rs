@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, State};
+use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RegistrationKey, State};
 
 use super::overlay::{Observers, Overlay, Subject, is_ending};
 use super::{ProvisionalStatus, WriteMode};
@@ -15,6 +15,9 @@ use crate::local_member::LocalMember;
 use crate::member_handle::MemberHandle;
 use crate::replica::{Completion, IgnoreOutcome};
 use crate::wakeup::PendingWakeups;
+
+/// The leases that one renewal tries. A new fork and its merge each give a registration another one.
+const MAX_RENEWED_LEASES: usize = 3;
 
 /// What the overlay has made of a command.
 enum OverlayWrite {
@@ -156,7 +159,7 @@ impl MemberHandle {
     }
 
     /// Renews a lease of [`MemberHandle::read_instances`] in memory; nothing is written to the log. Returns false if
-    /// the lease does not exist.
+    /// the lease does not exist. A lease that was read from a registration needs [`MemberHandle::renew_registration`].
     ///
     /// # Errors
     /// As [`MemberHandle::check_renewals`].
@@ -165,6 +168,31 @@ impl MemberHandle {
         let is_renewed = self.lease_deadline(id).map(|deadline| deadline.touch(now)).is_some();
         let in_overlay = (self.local).change_overlay(|overlay, observers| overlay.renew(id, unix_ms(), observers));
         Ok(in_overlay.unwrap_or(is_renewed))
+    }
+
+    /// Renews the lease of a registration. Returns false if its client must register again.
+    ///
+    /// `lease` is the one that the caller has read. A provisional registration gets another one in each fork and in
+    /// the log, which can have happened since.
+    ///
+    /// # Errors
+    /// As [`MemberHandle::check_renewals`].
+    pub fn renew_registration(
+        &self,
+        key: &RegistrationKey,
+        mut lease: LeaseId,
+        now: Instant,
+    ) -> Result<bool, MemberError> {
+        for _ in 0..MAX_RENEWED_LEASES {
+            if self.renew_lease(lease, now)? {
+                return Ok(true);
+            }
+            match self.read_instances(|state| state.registration(key)?.lease) {
+                Some(current) if current != lease => lease = current,
+                _ => break,
+            }
+        }
+        Ok(false)
     }
 
     /// Time until a lease of the fork ends, unless its client renews it. `None` if this minority has not heard it.

@@ -156,7 +156,8 @@ impl EurekaRegistrar<'_> {
             return Err(EurekaError::NotFound);
         }
         let lease = stored.lease.ok_or(EurekaError::NotFound)?;
-        if !member.renew_lease(lease, Instant::now())? {
+        let key = registration_key(&stored.directory, &name.id);
+        if !member.renew_registration(&key, lease, Instant::now())? {
             return Err(EurekaError::NotFound);
         }
         let current = stored.instance.status;

@@ -87,17 +87,20 @@ impl NamingService {
         let may_renew = |key: &RegistrationKey| {
             caller.may_write(&key.namespace, &key.directory) || self.catalog.check_own_registration(caller, key).is_ok()
         };
-        let found = self.find(caller, service, instance).filter(may_renew).and_then(|key| {
-            member.read_instances(|state| {
-                let registration = state.registration(&key)?;
-                Some((registration.lease, schedule_of(&registration)?))
-            })
+        let Some(key) = self.find(caller, service, instance).filter(may_renew) else {
+            return Ok(None);
+        };
+        let found = member.read_instances(|state| {
+            let registration = state.registration(&key)?;
+            Some((registration.lease, schedule_of(&registration)?))
         });
         let Some((lease, schedule)) = found else {
             return Ok(None);
         };
         let is_renewed = match lease {
-            Some(lease) => member.renew_lease(lease, Instant::now()).map_err(CatalogError::from)?,
+            Some(lease) => member
+                .renew_registration(&key, lease, Instant::now())
+                .map_err(CatalogError::from)?,
             None => true,
         };
         Ok(is_renewed.then_some(schedule.interval_ms))
