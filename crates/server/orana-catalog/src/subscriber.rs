@@ -13,7 +13,7 @@ use orana_core::registry::tree;
 use orana_member::MemberQueryHandler;
 use orana_member::panic_policy::Mutex;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{LeaseId, ServiceDirectory};
+use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -146,7 +146,7 @@ impl Subscriber {
 pub(crate) struct ByClient<'s> {
     by_lease: BTreeMap<LeaseId, &'s Subscriber>,
     /// A client that polls has no lease in common with its registration.
-    by_host: BTreeMap<IpAddr, &'s Subscriber>,
+    by_host: BTreeMap<(IpAddr, Frontend), &'s Subscriber>,
 }
 
 impl<'s> ByClient<'s> {
@@ -156,7 +156,10 @@ impl<'s> ByClient<'s> {
         for subscriber in subscribers {
             match subscriber.lease {
                 Some(lease) => by_lease.insert(lease, subscriber),
-                None => by_host.insert(subscriber.address.ip().to_canonical(), subscriber),
+                None => by_host.insert(
+                    (subscriber.address.ip().to_canonical(), subscriber.frontend),
+                    subscriber,
+                ),
             };
         }
         ByClient { by_lease, by_host }
@@ -167,16 +170,29 @@ impl<'s> ByClient<'s> {
             .registrations
             .iter()
             .filter_map(|registration| registration.lease);
-        let of_host = consumer
-            .address
-            .host
-            .parse()
-            .ok()
-            .and_then(|host| self.by_host.get(&host));
+        let host = consumer.address.host.parse::<IpAddr>().ok();
+        let frontends = consumer
+            .registrations
+            .iter()
+            .flat_map(|registration| frontends_of(registration.protocol));
+        let of_host = frontends.filter_map(move |frontend| self.by_host.get(&(host?, *frontend)));
         leases
             .filter_map(|lease| self.by_lease.get(&lease))
             .chain(of_host)
             .copied()
+    }
+}
+
+/// The front-ends at which the client of a registration subscribes. A subscriber of another one is another process,
+/// even on the same host.
+fn frontends_of(protocol: Option<ClientProtocol>) -> &'static [Frontend] {
+    match protocol {
+        None => &[Frontend::ZooKeeper, Frontend::Dubbo],
+        Some(ClientProtocol::Nacos) => &[Frontend::Nacos],
+        Some(ClientProtocol::Eureka) => &[Frontend::Eureka],
+        Some(ClientProtocol::Http) => &[Frontend::Http],
+        // A copy does not name the protocol of its client.
+        Some(ClientProtocol::Import | ClientProtocol::Site) => &Frontend::ALL,
     }
 }
 
