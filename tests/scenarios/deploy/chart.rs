@@ -131,7 +131,7 @@ clientAddresses: false";
         let address = kubelet.addresses()[2];
         check_anonymous_https_is_refused(shell, address)?;
         let in_plain_text = format!("orana services --registry zookeeper://{address}:2181");
-        shell.expect_refusal(&in_plain_text, "no available hosts")
+        shell.expect_refusal(&in_plain_text, "add `ssl-enabled=true`")
     })
 }
 

@@ -128,7 +128,7 @@ fn run_isolated(name: &str, peer: Option<DubboRelease>, test: impl FnOnce(&TestS
 /// shortest interval.
 fn run_contract_suite(group: &str) -> Result<()> {
     let rare_repetitions = MulticastGroup::new(group, Duration::from_secs(30));
-    let foreign: Vec<TestCapability> = SCENARIOS
+    let mut foreign: Vec<TestCapability> = SCENARIOS
         .iter()
         .filter_map(|scenario| {
             scenario
@@ -138,6 +138,7 @@ fn run_contract_suite(group: &str) -> Result<()> {
         })
         .copied()
         .collect();
+    foreign.dedup();
     // There is no server to restart, to wipe or to log in to, and no session that could expire. The
     // socket of a member has no connection to cut; `two_hosts` disconnects the network.
     use TestCapability::{ClientCrash, Credentials, DataLoss, Reconnect, ServerRestart, SessionExpiry, SessionResume};
