@@ -18,6 +18,9 @@ const JOURNAL_BYTES: u64 = 64 << 20;
 /// Interval between two checks whether a memtable has been flushed.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// fjall recomputes its garbage collection watermark each time this many read snapshots have been closed.
+const SNAPSHOTS_PER_WATERMARK_UPDATE: usize = 10_000;
+
 /// A key for dummy writes. It sorts before all real keys and is never used by one.
 const SCRATCH_KEY: [u8; 1] = [0];
 
@@ -81,6 +84,16 @@ impl SmallDatabase {
         self.flush_memtable(keyspace)
     }
 
+    /// Lets the next flush discard the values that have been overwritten so far, unless a reader still needs them.
+    ///
+    /// When fjall rotates a memtable, it wakes its worker first and advances the watermark second, so the worker may
+    /// flush with the old watermark. fjall has no public call to advance it, but closing snapshots does so without I/O.
+    pub(super) fn advance_gc_watermark(&self) {
+        for _ in 0..SNAPSHOTS_PER_WATERMARK_UPDATE {
+            drop(self.inner.snapshot());
+        }
+    }
+
     /// Flushes the memtable of `keyspace` into a table. fjall's own wait function never returns after its
     /// worker has hit a disk error, which would prevent the process from exiting.
     pub(super) fn flush_memtable(&self, keyspace: &Keyspace) -> Result<(), StoreError> {
@@ -129,4 +142,24 @@ pub(super) fn entry_options(options: &StoreOptions) -> KeyspaceCreateOptions {
 /// Options for a few small values.
 pub(super) fn record_options(options: &StoreOptions) -> KeyspaceCreateOptions {
     keyspace_options(4 << 10, options)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Fails if a new version of fjall no longer updates its watermark when snapshots are closed.
+    #[test]
+    fn the_gc_watermark_advances_past_overwritten_values() -> Result<(), Box<dyn std::error::Error>> {
+        let directory = tempfile::tempdir()?;
+        let database = SmallDatabase::open(directory.path(), &StoreOptions::default())?;
+        let keyspace = database.keyspace("values", KeyspaceCreateOptions::default)?;
+        let tracker = &database.inner.supervisor.snapshot_tracker;
+        keyspace.insert("key", "old")?;
+        let after_old_value = tracker.get();
+        keyspace.insert("key", "new")?;
+        database.advance_gc_watermark();
+        assert!(tracker.get_seqno_safe_to_gc() >= after_old_value);
+        Ok(())
+    }
 }

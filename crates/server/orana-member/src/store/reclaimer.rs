@@ -108,6 +108,10 @@ impl SpaceReclaimer {
         let mut state = self.state.lock();
         state.refresh_large_files(&self.database)?;
         self.overwrite_through(index)?;
+        // A small memtable is cheap to write even with its overwritten values.
+        if self.unwritten_bytes() > IDLE_MEMTABLE_BYTES {
+            self.database.advance_gc_watermark();
+        }
         self.database.flush_memtable(&self.keyspace)?;
         self.keyspace
             .tree

@@ -226,17 +226,6 @@ fn a_purge_deletes_the_tables_of_purged_entries() -> TestResult {
 
 #[test]
 fn purged_entries_in_memory_are_not_written_into_a_table() -> TestResult {
-    // fjall wakes its flush thread before it marks overwritten values as garbage. On a busy machine, that thread
-    // is sometimes faster and writes them, which costs only time.
-    for _ in 0..10 {
-        if table_bytes_after_a_purge()? < 1_000_000 {
-            return Ok(());
-        }
-    }
-    Err("the purged 10 MB were written into tables each time".into())
-}
-
-fn table_bytes_after_a_purge() -> Result<u64, Box<dyn std::error::Error>> {
     let directory = TempDir::new()?;
     // The memtable is large enough for all entries.
     let (store, _) = open(directory.path())?;
@@ -245,12 +234,12 @@ fn table_bytes_after_a_purge() -> Result<u64, Box<dyn std::error::Error>> {
     store.purge_through(19_989, b"")?;
     store.reclaim()?;
     let tables = super::allocated_bytes(&directory.path().join("log/keyspaces"))?;
+    assert!(tables < 1_000_000, "{tables} bytes of tables are left of 10 MB");
     assert_holds(&store, 19_990..20_000)?;
     append(&store, 20_000..20_010)?;
     store.flush()?;
     drop(store);
-    assert_holds(&open(directory.path())?.0, 19_990..20_010)?;
-    Ok(tables)
+    assert_holds(&open(directory.path())?.0, 19_990..20_010)
 }
 
 #[test]
