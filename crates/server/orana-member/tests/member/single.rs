@@ -173,15 +173,19 @@ async fn a_damaged_snapshot_is_replaced_by_the_previous_one_and_the_log() {
             assert!(created.expect("propose").result.is_ok());
         }
         eventually("a snapshot is written", || member.status().last_snapshot > before).await;
-        let (digest, snapshot) = (member.read(State::digest), member.status().last_snapshot);
+        let digest = member.read(State::digest);
         member.stop(Duration::from_secs(1)).await;
         drop(member);
         let files = snapshots(dir.path());
         assert_eq!(files.len(), round.min(2), "round {round}");
-        damage(files.last().expect("a snapshot"));
+        let newest = files.last().expect("a snapshot");
+        damage(newest);
+        let damaged = std::fs::read(newest).expect("a file");
         member = start().await.expect("start");
         assert_eq!(member.read(State::digest), digest, "round {round}");
-        assert!(member.status().last_snapshot < snapshot, "round {round}");
+        // Compare the content, because the member may already have written a new snapshot under the same name.
+        let is_kept = std::fs::read(newest).is_ok_and(|bytes| bytes == damaged);
+        assert!(!is_kept, "the damaged snapshot of round {round} was not discarded");
         eventually("another snapshot is written", || member.status().last_snapshot > before).await;
     }
     eventually("the log before the previous snapshot is purged", || {
