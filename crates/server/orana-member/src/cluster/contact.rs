@@ -60,6 +60,30 @@ impl MajorityContact {
     }
 }
 
+/// Whether the leader can replicate its log to this follower, according to the leader's responses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ReplicationState {
+    Healthy,
+    FailingSince(Instant),
+    /// Replication has failed for longer than [`MAX_UNREACHED_TIME`].
+    Lost,
+}
+
+impl ReplicationState {
+    fn after(self, answer: &RenewalAnswer, now: Instant) -> Self {
+        match self {
+            _ if answer.receives_log => Self::Healthy,
+            // A failed report is no evidence that the partition has healed.
+            Self::Lost => Self::Lost,
+            // The grace period starts over once a leader with quorum responds.
+            _ if answer.majority_age.is_none() => Self::Healthy,
+            Self::Healthy => Self::FailingSince(now),
+            Self::FailingSince(since) if now - since > MAX_UNREACHED_TIME => Self::Lost,
+            Self::FailingSince(_) => self,
+        }
+    }
+}
+
 /// Sends the leases that were renewed at this member to the leader, and learns whether it has a majority.
 pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Duration) {
     let mut timer = tokio::time::interval(interval);
@@ -67,7 +91,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
     let mut reported = Instant::now();
     let mut connected_at = reported;
     let mut others_down_at = reported;
-    let mut unreached_since = None;
+    let mut replication = ReplicationState::Healthy;
     let mut contact = None;
     let mut leadership = member.raft.leadership();
     loop {
@@ -90,13 +114,8 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
                     answer = member.report_to(leader, reported) => answer,
                     () = member.wait_for_other_leader(known) => continue,
                 };
-                if answer.receives_log || answer.majority_age.is_none() {
-                    unreached_since = None;
-                } else {
-                    unreached_since.get_or_insert(now);
-                }
-                let is_unreached = unreached_since.is_some_and(|since| now - since > MAX_UNREACHED_TIME);
-                let is_isolated = answer.majority_age.is_none() || is_unreached;
+                replication = replication.after(&answer, now);
+                let is_isolated = answer.majority_age.is_none() || replication == ReplicationState::Lost;
                 member.is_leader_isolated.store(is_isolated, Ordering::Relaxed);
                 answer
             }
@@ -279,6 +298,29 @@ async fn wait_for_process_end(mut link: watch::Receiver<LinkState>) -> Option<Co
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failed_report_does_not_end_a_one_way_partition() {
+        let start = Instant::now();
+        let response = |receives_log| RenewalAnswer {
+            majority_age: Some(Duration::ZERO),
+            ended: Vec::new(),
+            receives_log,
+        };
+        let mut state = ReplicationState::Healthy;
+        for (seconds, answer, is_lost) in [
+            (0, response(false), false),
+            (1, RenewalAnswer::default(), false),
+            (3, response(false), false),
+            (6, response(false), true),
+            (7, RenewalAnswer::default(), true),
+            (8, response(false), true),
+            (9, response(true), false),
+        ] {
+            state = state.after(&answer, start + Duration::from_secs(seconds));
+            assert_eq!(state == ReplicationState::Lost, is_lost, "after {seconds} s");
+        }
+    }
 
     #[test]
     fn a_majority_is_stable_after_two_seconds_without_a_pause() {
