@@ -22,8 +22,9 @@ const PATIENCE: Duration = Duration::from_secs(45);
 const LONG_LEASE: Duration = Duration::from_secs(600);
 /// A little longer than a member lets writes wait.
 const ELECTION_TIME: Duration = Duration::from_secs(5);
-/// The product's promise.
-const MERGE_TIME: Duration = Duration::from_secs(5);
+/// Limit for a finished merge to show up in all lists. It is shorter than any lease, so that an instance that the merge
+/// wrongly restored cannot expire unnoticed.
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Stops members as their machines would see a crash: their ports refuse connections.
 fn stop(cluster: &mut FrontendCluster, members: &[usize]) -> Result<()> {
@@ -85,15 +86,17 @@ fn wait_for_list(member: FrontendPorts, service: &str, expected: &BTreeSet<u16>)
     eventually(PATIENCE, || ensure_listed(member, service, expected))
 }
 
-/// Waits for a leader, and then until each member has this list.
+/// Waits until all members have quorum and have finished merging, and then until each member has this list.
 fn wait_for_merge(cluster: &mut FrontendCluster, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
     eventually(PATIENCE, || {
         for member in cluster.members.running() {
-            ensure!(cluster.members.server(member).status()?["cluster"]["majority"] == true);
+            let status = cluster.members.server(member).status()?;
+            ensure!(status["cluster"]["majority"] == true, "member {member} has no quorum");
+            ensure!(status["provisional"].is_null(), "member {member} is still merging");
         }
         Ok(())
     })?;
-    eventually(MERGE_TIME, || {
+    eventually(REPLICATION_TIMEOUT, || {
         let mut members = cluster.members.running().into_iter();
         members.try_for_each(|member| ensure_listed(cluster.ports[member], service, expected))
     })
