@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use orana_tests::http;
@@ -60,10 +60,12 @@ fn each_client_is_sent_away_once_and_served_when_it_returns() {
         returned.renew_during(&[Done], || {
             // These instances outlive their lease by a renewal that is refused.
             let mut rare = ClientGroup::new(OVER_HTTP, "pay", 10, SHORT_LEASE, cut);
+            let renew_at = Instant::now() + SHORT_LEASE * 5 / 8;
             rare.expect(LeasedClient::register, &[Refused, Done])?;
-            thread::sleep(SHORT_LEASE * 5 / 8);
+            let expired_at = Instant::now() + SHORT_LEASE * 9 / 8;
+            thread::sleep(renew_at.saturating_duration_since(Instant::now()));
             rare.expect(LeasedClient::renew, &[Refused])?;
-            thread::sleep(SHORT_LEASE / 2);
+            thread::sleep(expired_at.saturating_duration_since(Instant::now()));
             ensure_listed(cut, "pay", &rare.ports())?;
             network.repair();
             wait_for_merge(&mut cluster, "shop", &expected)

@@ -79,8 +79,8 @@ fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
             })
         })?;
 
-        // They are ordinary instances now, which any member renews and removes.
-        for group in [&mut old, &mut new] {
+        // They are ordinary instances now, which any member renews and removes. The short leases go first.
+        for group in [&mut new, &mut old] {
             group.move_to(cluster.ports[1]);
             group.expect(LeasedClient::renew, &[Answer::Done])?;
             group.expect(LeasedClient::leave, &[Answer::Done])?;
@@ -135,6 +135,7 @@ fn unheard_instances_are_suspects_until_half_are_known_to_live() {
         late.expect(LeasedClient::renew, &[Answer::Done])?;
         ensure!(suspects(survivor, "cart")? == 0, "a renewal has not ended a suspicion");
 
+        let late_ports = late.ports();
         late.renew_during(WHILE_MEMBERS_START, || {
             let five = group(&OVER_HTTP[..5], "shop", 20, LONG_LEASE)?;
             // The member has looked at its suspects several times by then.
@@ -148,9 +149,9 @@ fn unheard_instances_are_suspects_until_half_are_known_to_live() {
             repeat_during(READ_INTERVAL, read, || {
                 cluster.members.restart(&[1, 2])?;
                 wait_for_merge(&mut cluster, "shop", &living)
-            })
+            })?;
+            wait_for_merge(&mut cluster, "cart", &late_ports)
         })?;
-        wait_for_merge(&mut cluster, "cart", &late.ports())?;
         wait_for_merge(&mut cluster, "mail", &BTreeSet::new())
     });
 }
@@ -185,9 +186,11 @@ fn two_of_five_members_share_their_registrations() {
         let mut leaving = ClientGroup::new(OVER_HTTP, "shop", 20, LONG_LEASE, second).registered()?;
         let mut moving = ClientGroup::new(OVER_HTTP, "shop", 30, SHORT_LEASE, first).registered()?;
         let expected = &staying.ports() | &moving.ports();
-        for member in [first, second] {
-            wait_for_list(member, "shop", &(&expected | &leaving.ports()))?;
-        }
+        let all = &expected | &leaving.ports();
+        moving.renew_during(&[Answer::Done], || {
+            wait_for_list(first, "shop", &all)?;
+            wait_for_list(second, "shop", &all)
+        })?;
 
         moving.move_to(second);
         leaving.move_to(first);
