@@ -87,9 +87,10 @@ async fn pending_calls_fail_at_once_when_the_connection_breaks() {
 
 #[tokio::test]
 async fn a_connection_error_names_address_and_service() {
-    let free = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = free.local_addr().unwrap().port();
-    drop(free);
+    let closed = RpcServer::reserve("127.0.0.1:0", ServerOptions::default())
+        .await
+        .unwrap();
+    let port = closed.local_addr().port();
     let error = shop::connect(port, "").await.err().unwrap();
     assert_eq!(error.code(), RpcErrorCode::Network);
     let text = error.to_string();
@@ -112,9 +113,10 @@ async fn a_lazy_invoker_connects_at_its_first_call() {
 
 #[tokio::test]
 async fn a_lazy_invoker_reports_a_connection_error_at_the_call() {
-    let free = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = free.local_addr().unwrap().port();
-    drop(free);
+    let closed = RpcServer::reserve("127.0.0.1:0", ServerOptions::default())
+        .await
+        .unwrap();
+    let port = closed.local_addr().port();
     let invoker = shop::connect(port, "lazy=true").await.unwrap();
     let error = shop::echo(&*invoker, "x").await.unwrap_err();
     assert!(error.message().starts_with("not connected: "), "{error}");

@@ -4,6 +4,7 @@
 mod cable;
 mod outage;
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -15,7 +16,7 @@ use orana_state::{
     AclEntry, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, State, WriteOp,
 };
 use tempfile::TempDir;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Runtime;
 
 use self::cable::{Cable, CableListener};
@@ -24,6 +25,8 @@ use crate::WAIT_LIMIT;
 struct Member {
     directory: TempDir,
     address: String,
+    /// Bound but not listening. While the member is down, its port refuses connections and no other test can get it.
+    _reservation: TcpSocket,
     cable: Cable,
     disk_reserve: u64,
     runtime: Option<Runtime>,
@@ -68,10 +71,13 @@ async fn bind(address: &str) -> TcpListener {
 
 impl Member {
     fn new() -> Member {
-        let free = std::net::TcpListener::bind(("127.0.0.1", 0)).expect("a port");
+        let reservation = TcpSocket::new_v4().expect("a socket");
+        reservation.set_reuseaddr(true).expect("a socket option");
+        reservation.bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a port");
         Member {
             directory: tempfile::tempdir().expect("a directory"),
-            address: free.local_addr().expect("an address").to_string(),
+            address: reservation.local_addr().expect("an address").to_string(),
+            _reservation: reservation,
             cable: Cable::default(),
             disk_reserve: 0,
             runtime: None,

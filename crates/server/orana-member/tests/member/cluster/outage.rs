@@ -217,7 +217,8 @@ fn leaders_are_removed_and_an_empty_member_joins_although_they_are_first_in_its_
 fn a_member_announces_a_new_address_that_it_cannot_reach_at_first() {
     let mut members = start_all(3);
     members[2].kill();
-    members[2].address = Member::new().address;
+    let elsewhere = Member::new();
+    members[2].address.clone_from(&elsewhere.address);
     let peers = addresses(&members);
     members[2].cable.cut();
     let wait = members[2].start(&peers);
