@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use orana_core::{Connector, Invoker, RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::{CallOptions, Connector, Invoker, RpcError, RpcErrorCode, ServiceUrl};
 use orana_rpc::dubbo::{ClientOptions, DubboConnector};
 use orana_wire::dubbo::event::{put_heartbeat, put_heartbeat_response, put_read_only};
 use orana_wire::dubbo::{FrameDirection, FrameHeader, ResponseStatus};
@@ -36,6 +36,17 @@ impl Provider {
 fn echo(invoker: &Arc<dyn Invoker>) -> JoinHandle<Result<String, RpcError>> {
     let invoker = Arc::clone(invoker);
     tokio::spawn(async move { shop::echo(&*invoker, "x").await })
+}
+
+/// For a call that must not time out, on an invoker whose other calls must.
+fn echo_with_long_timeout(invoker: &Arc<dyn Invoker>) -> JoinHandle<Result<String, RpcError>> {
+    let invoker = Arc::clone(invoker);
+    let options = CallOptions {
+        timeout: Some(shop::WAIT_LIMIT),
+        ..CallOptions::default()
+    };
+    let call = shop::with_options(shop::call("echo", shop::TEXT, &[&"x"]), options);
+    tokio::spawn(async move { orana_rpc::decode_reply(&invoker.invoke(&call).await?) })
 }
 
 /// Reads a heartbeat and answers it.
@@ -357,11 +368,11 @@ async fn a_provider_that_answers_only_heartbeats_gets_single_calls_with_delays()
     let mut wire = Wire::new(provider.listener.accept().await.unwrap().0);
     answer_heartbeat(&mut wire).await;
     shop::until("it is available", || invoker.is_available()).await;
-    let waiting = echo(&invoker);
+    let waiting = echo_with_long_timeout(&invoker);
     let (request, _) = wire.frame().await.unwrap();
     wire.send(&wire::value(request.id, "at last")).await;
     assert_eq!(waiting.await.unwrap().unwrap(), "at last");
-    let waiting = echo(&invoker);
+    let waiting = echo_with_long_timeout(&invoker);
     let _ = wire.frame().await.unwrap();
     assert!(invoker.is_available(), "the provider must be fully available again");
     drop(waiting);
