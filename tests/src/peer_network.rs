@@ -3,15 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
+use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use crate::cluster_drill::TICK;
 use crate::frontends::FrontendCluster;
+use crate::scenario::eventually;
 use crate::sdk_drill::BlackholeProxy;
 use crate::{ServerProduct, ServerSetup, TestCluster, TestScenario};
 
 const MEMBERS: usize = 3;
+/// Each of a member's peers keeps a control connection and a log connection to it.
+const INBOUND_CONNECTIONS: usize = 2 * (MEMBERS - 1);
+/// Limit for all members to connect to each other on a busy host.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The proxies between the members. Each member has its own proxy to each member.
 #[derive(Debug)]
@@ -93,10 +99,13 @@ impl PeerNetwork {
 
     /// Rejects all packets between a member and the others for good, as a firewall does: open connections fall silent,
     /// and new ones are refused.
-    pub fn reject_packets_of(&self, member: usize) {
+    pub fn reject_packets_of(&self, member: usize) -> Result<()> {
+        // A member can tell a firewall from a stopped peer only by connections that were open before.
+        eventually(CONNECT_TIMEOUT, || self.ensure_fully_connected())?;
         let proxies = self.proxies();
         let cut = proxies.iter().filter(|(route, _)| route.reaches(member));
         cut.for_each(|(_, proxy)| proxy.reject_packets());
+        Ok(())
     }
 
     /// Closes the connections between a member and the others, and refuses new ones for good. Each side takes the
@@ -113,6 +122,19 @@ impl PeerNetwork {
     /// Forwards the packets that were dropped.
     pub fn repair(&self) {
         self.proxies().values().for_each(BlackholeProxy::forward_packets);
+    }
+
+    fn ensure_fully_connected(&self) -> Result<()> {
+        let proxies = self.proxies();
+        for member in 0..MEMBERS {
+            let inbound = proxies.iter().filter(|(route, _)| route.to == member);
+            let count: usize = inbound.map(|(_, proxy)| proxy.established_connections()).sum();
+            ensure!(
+                count >= INBOUND_CONNECTIONS,
+                "member {member} has only {count} peer connections"
+            );
+        }
+        Ok(())
     }
 
     fn proxies(&self) -> MutexGuard<'_, BTreeMap<PeerRoute, BlackholeProxy>> {

@@ -41,7 +41,7 @@ impl CutKind {
     fn cut_off(self, network: &PeerNetwork, member: usize) -> Result<()> {
         match self {
             CutKind::Drop => network.drop_packets_of(member)?,
-            CutKind::Reject => network.reject_packets_of(member),
+            CutKind::Reject => network.reject_packets_of(member)?,
             CutKind::OneWay => network.reject_connections_to(member),
         }
         Ok(())

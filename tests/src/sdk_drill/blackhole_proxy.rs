@@ -41,6 +41,8 @@ struct ProxyState {
     /// Whether the listener has noticed that packets are dropped and accepts no connections.
     closed: bool,
     open: Vec<TcpStream>,
+    /// The number of open connections on which the server has responded.
+    established: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +52,12 @@ enum PacketFlow {
     /// As `Lost`, but the listener has closed.
     Rejected,
     Ended,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum TrafficDirection {
+    ToServer,
+    ToClient,
 }
 
 impl BlackholeProxy {
@@ -62,6 +70,7 @@ impl BlackholeProxy {
                 flow: PacketFlow::Passes,
                 closed: false,
                 open: Vec::new(),
+                established: 0,
             }),
             changed: Condvar::new(),
         });
@@ -80,6 +89,11 @@ impl BlackholeProxy {
     /// The port for clients.
     pub fn port(&self) -> u16 {
         self.address.port()
+    }
+
+    /// The number of open connections on which the server has responded.
+    pub fn established_connections(&self) -> usize {
+        self.gate.lock().established
     }
 
     /// Drops every packet from now on, including connection requests.
@@ -180,14 +194,25 @@ fn join(client: &TcpStream, port: u16, gate: &Arc<PacketGate>) -> io::Result<[Tc
     let server = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
-    carry(client.try_clone()?, server.try_clone()?, Arc::clone(gate));
-    carry(server.try_clone()?, client.try_clone()?, Arc::clone(gate));
+    carry(
+        client.try_clone()?,
+        server.try_clone()?,
+        TrafficDirection::ToServer,
+        Arc::clone(gate),
+    );
+    carry(
+        server.try_clone()?,
+        client.try_clone()?,
+        TrafficDirection::ToClient,
+        Arc::clone(gate),
+    );
     Ok([client.try_clone()?, server])
 }
 
-fn carry(mut from: TcpStream, mut to: TcpStream, gate: Arc<PacketGate>) {
+fn carry(mut from: TcpStream, mut to: TcpStream, direction: TrafficDirection, gate: Arc<PacketGate>) {
     thread::spawn(move || {
         let mut bytes = vec![0; 64 << 10];
+        let mut is_counted = false;
         loop {
             let read = from.read(&mut bytes);
             // Data or an end that arrived before the drop must wait as well.
@@ -198,7 +223,12 @@ fn carry(mut from: TcpStream, mut to: TcpStream, gate: Arc<PacketGate>) {
                 Ok(some) if !some.is_empty() && to.write_all(some).is_ok() => {}
                 _ => break,
             }
+            if direction == TrafficDirection::ToClient && !is_counted {
+                is_counted = true;
+                gate.lock().established += 1;
+            }
         }
+        gate.lock().established -= usize::from(is_counted);
         hang_up(&from);
         hang_up(&to);
     });
