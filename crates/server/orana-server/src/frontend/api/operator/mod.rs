@@ -11,6 +11,7 @@ use axum::http::StatusCode;
 use orana_access::Caller;
 use orana_access::Role::{Admin, Operator, Viewer};
 use orana_api::{ExplainProblem, ProblemAdvice};
+use orana_core::BoxFuture;
 use orana_operations::Operations;
 
 use super::routing::RouteAccess::{Public, RoleOrDrainer, ViewerButNoGuest};
@@ -18,14 +19,18 @@ use super::routing::{AnswerHead, ApiRouter, RequestScope, RouteContext, route};
 use crate::http::ApiError;
 
 impl RouteContext for Arc<Operations> {
-    async fn prepare(&self, is_change: bool) -> Result<(), ApiError> {
-        Ok(self.prepare_request(is_change).await?)
-    }
-
-    async fn check_scope(&self, caller: &Caller, scope: &RequestScope) -> Result<(), ApiError> {
-        Ok(self
-            .check_namespaces(caller, &scope.namespaces, &scope.services)
-            .await?)
+    fn admit<'a>(
+        &'a self,
+        caller: &'a Caller,
+        scope: &'a RequestScope,
+        is_change: bool,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            self.prepare_request(is_change).await?;
+            self.check_namespaces(caller, &scope.namespaces, &scope.services)
+                .await?;
+            Ok(())
+        })
     }
 }
 

@@ -1,8 +1,10 @@
 //! Tells utoipa about the requests of `orana-api`: their schemas become parameters, bodies and responses.
 
+use std::borrow::Cow;
+
 use axum::http::{Method, StatusCode};
 use orana_access::Role;
-use orana_api::{Endpoint, Problem, RequestInput};
+use orana_api::{Problem, RequestInput};
 use utoipa::openapi::extensions::ExtensionsBuilder;
 use utoipa::openapi::path::{OperationBuilder, Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::request_body::RequestBodyBuilder;
@@ -14,9 +16,10 @@ use utoipa::openapi::{
 };
 use utoipa::{PartialSchema, ToSchema};
 
+use super::dispatch::RouteSpec;
 use super::export::{CSV_TYPE, JSON_LINES_TYPE};
 use super::fields::HEADER_FIELDS;
-use super::{TypedRoute, rule_path};
+use super::rule_path;
 use crate::http::PROBLEM_TYPE;
 
 pub(super) const PATH: &str = "/v1/openapi.json";
@@ -24,6 +27,47 @@ const JSON_TYPE: &str = "application/json";
 
 /// Named schemas, for the components of the document.
 type Schemas = Vec<(String, RefOr<Schema>)>;
+
+/// A type's implementation of [`ToSchema`] as a value, so that the code that reads schemas is not generic.
+#[derive(Clone, Copy)]
+pub(super) struct TypeSchema {
+    name: fn() -> Cow<'static, str>,
+    schema: fn() -> RefOr<Schema>,
+    add_components: fn(&mut Schemas),
+}
+
+impl TypeSchema {
+    pub(super) fn of<T: ToSchema>() -> TypeSchema {
+        TypeSchema {
+            name: T::name,
+            schema: T::schema,
+            add_components: T::schemas,
+        }
+    }
+
+    /// The fields of a struct. Other types have none.
+    pub(super) fn object(self) -> Object {
+        match (self.schema)() {
+            RefOr::T(Schema::Object(object)) => object,
+            _ => Object::new(),
+        }
+    }
+
+    /// The schemas that this type refers to.
+    pub(super) fn components(self) -> Schemas {
+        let mut schemas = Schemas::new();
+        (self.add_components)(&mut schemas);
+        schemas
+    }
+
+    /// Adds the type and its components to `schemas`, and returns a reference to the type.
+    fn reference(self, schemas: &mut Schemas) -> RefOr<Schema> {
+        let name = (self.name)();
+        schemas.extend(self.components());
+        schemas.push((name.to_string(), (self.schema)()));
+        Ref::from_schema_name(name).into()
+    }
+}
 
 /// Any bytes.
 pub(in crate::frontend::api) struct BinaryBody;
@@ -40,7 +84,7 @@ impl ToSchema for BinaryBody {}
 /// The document without paths.
 pub(super) fn frame() -> OpenApi {
     let mut schemas = Schemas::new();
-    reference::<Problem>(&mut schemas);
+    TypeSchema::of::<Problem>().reference(&mut schemas);
     let components = ComponentsBuilder::new()
         .schemas_from_iter(schemas)
         .security_scheme("user", SecurityScheme::Http(Http::new(HttpAuthScheme::Basic)))
@@ -102,22 +146,17 @@ pub(super) fn complete(paths: &mut Paths, role: Option<Role>) {
 }
 
 /// Describes one path of a route.
-pub(super) fn describe<C, E>(route: &TypedRoute<C, E>, path: &str) -> (Schemas, Paths)
-where
-    E: Endpoint<Response: ToSchema> + ToSchema,
-{
-    let mut schemas = Schemas::new();
-    E::schemas(&mut schemas);
-    let request = match E::schema() {
-        RefOr::T(Schema::Object(object)) => object,
-        _ => Object::new(),
-    };
-    let is_for_rule = E::PATHS.first() != Some(&path);
+pub(super) fn describe(route: &RouteSpec, path: &str) -> (Schemas, Paths) {
+    let mut schemas = route.request.components();
+    let request = route.request.object();
+    let is_for_rule = route.paths.first() != Some(&path);
     let mut operation = OperationBuilder::new()
-        .operation_id(Some(snake_case(&E::name()) + if is_for_rule { "_of_rule" } else { "" }))
+        .operation_id(Some(
+            snake_case(&(route.request.name)()) + if is_for_rule { "_of_rule" } else { "" },
+        ))
         .summary(request.description.clone())
-        .parameters(Some(parameters(&request, path, E::INPUT)));
-    if rule_path::is_short_form(E::PATHS, path) {
+        .parameters(Some(parameters(&request, path, route.input)));
+    if rule_path::is_short_form(route.paths, path) {
         let namespace = ParameterBuilder::new()
             .name(rule_path::NAMESPACE)
             .parameter_in(ParameterIn::Query)
@@ -126,9 +165,9 @@ where
         operation = operation.parameter(namespace);
     }
 
-    let body = match E::INPUT {
+    let body = match route.input {
         RequestInput::Query => None,
-        RequestInput::Json => Some((JSON_TYPE, reference::<E>(&mut schemas))),
+        RequestInput::Json => Some((JSON_TYPE, route.request.reference(&mut schemas))),
         RequestInput::Text => Some(("text/plain", String::schema())),
     };
     if let Some((content_type, schema)) = body {
@@ -140,8 +179,8 @@ where
 
     let mut answer = ResponseBuilder::new()
         .description("The answer.")
-        .content(JSON_TYPE, Content::new(Some(reference::<E::Response>(&mut schemas))));
-    if route.export.is_some() {
+        .content(JSON_TYPE, Content::new(Some(route.response.reference(&mut schemas))));
+    if route.can_export {
         for content_type in [JSON_LINES_TYPE, CSV_TYPE] {
             answer = answer.content(content_type, Content::new(Some(String::schema())));
         }
@@ -155,7 +194,7 @@ where
         operation = operation.response(status.as_str(), answer.clone());
     }
 
-    let method = match E::METHOD {
+    let method = match route.method {
         Method::POST => HttpMethod::Post,
         Method::PUT => HttpMethod::Put,
         Method::PATCH => HttpMethod::Patch,
@@ -165,13 +204,6 @@ where
     let mut paths = Paths::new();
     paths.add_path_operation(path, vec![method], operation);
     (schemas, paths)
-}
-
-/// Adds the schemas of a type to `schemas`, and refers to it.
-fn reference<T: ToSchema>(schemas: &mut Schemas) -> RefOr<Schema> {
-    T::schemas(schemas);
-    schemas.push((T::name().into_owned(), T::schema()));
-    Ref::from_schema_name(T::name()).into()
 }
 
 /// The placeholders of the path, and the fields that do not travel in a JSON body.

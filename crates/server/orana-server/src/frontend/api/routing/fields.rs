@@ -9,10 +9,10 @@ use orana_core::{nearest_name, percent};
 use orana_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
-use utoipa::ToSchema;
 use utoipa::openapi::schema::SchemaType;
 use utoipa::openapi::{RefOr, Schema, Type};
 
+use super::document::TypeSchema;
 use crate::http::ApiError;
 
 /// Headers, and the fields that they set.
@@ -69,13 +69,9 @@ fn kind_of(schema: &RefOr<Schema>, components: &[(String, RefOr<Schema>)]) -> Fi
 }
 
 impl FieldTable {
-    pub(super) fn of<T: ToSchema>() -> FieldTable {
-        let mut components = Vec::new();
-        T::schemas(&mut components);
-        let object = match T::schema() {
-            RefOr::T(Schema::Object(object)) => object,
-            _ => Default::default(),
-        };
+    pub(super) fn new(request: TypeSchema) -> FieldTable {
+        let components = request.components();
+        let object = request.object();
         let kinds = object
             .properties
             .iter()
@@ -182,6 +178,11 @@ impl SentFields<'_> {
 
     /// Each error names its field.
     pub(super) fn decode<T: DeserializeOwned>(self) -> Result<T, ApiError> {
+        serde_path_to_error::deserialize(self.into_object()?).map_err(invalid_field)
+    }
+
+    /// Fails if a field is unknown or missing.
+    fn into_object(self) -> Result<Value, ApiError> {
         if let Some(unknown) = self.values.keys().find(|name| !self.table.has(name)) {
             let nearest = nearest_name(unknown, self.table.kinds.keys().map(String::as_str));
             let hint = nearest.map_or(String::new(), |known| format!("; did you mean `{known}`?"));
@@ -191,9 +192,12 @@ impl SentFields<'_> {
             let cause = message!("missing-field", "this field is required");
             return Err(OperationError::from(Problem::invalid(missing, cause)).into());
         }
-        serde_path_to_error::deserialize(Value::Object(self.values))
-            .map_err(|error| ApiError::field(&error.path().to_string(), error.inner()))
+        Ok(Value::Object(self.values))
     }
+}
+
+fn invalid_field(error: serde_path_to_error::Error<serde_json::Error>) -> ApiError {
+    ApiError::field(&error.path().to_string(), error.inner())
 }
 
 #[cfg(test)]
@@ -204,7 +208,7 @@ mod tests {
 
     fn decode(body: &str, query: &str) -> Result<ApplyIntent, String> {
         let headers = HeaderMap::from_iter([("orana-reason".parse().unwrap(), "slow".parse().unwrap())]);
-        let table = FieldTable::of::<ApplyIntent>();
+        let table = FieldTable::new(TypeSchema::of::<ApplyIntent>());
         let decoded = table
             .read(&headers, body.as_bytes(), query)
             .and_then(SentFields::decode);

@@ -2,9 +2,10 @@
 //! That declaration checks the role of each request and describes it in the document.
 //!
 //! ```text
-//!  request ─▶ axum ─▶ RouteAccess ─▶ fields.rs ─▶ struct of orana-api ─▶ handler ─▶ JSON, or export.rs
+//!  request ─▶ axum ─▶ RouteAccess ─▶ dispatch.rs ─▶ fields.rs ─▶ struct of orana-api ─▶ handler ─▶ JSON, or export.rs
 //! ```
 
+mod dispatch;
 mod document;
 mod export;
 mod fields;
@@ -23,14 +24,15 @@ use axum::routing::{MethodRouter, any, get};
 use axum::{Json, Router};
 use orana_access::{AccessDenied, Caller, Role};
 use orana_api::Endpoint;
-use utoipa::ToSchema;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
+use self::dispatch::Route;
 use crate::http::{ApiError, RequestGuard};
 
+pub(super) use dispatch::{AnswerHead, RouteContext};
 pub(super) use document::BinaryBody;
 pub(super) use scope::RequestScope;
-pub(super) use typed_route::{AnswerHead, RouteContext, TypedRoute, route};
+pub(super) use typed_route::{TypedRoute, route};
 
 /// The clients that may use a route.
 #[derive(Clone)]
@@ -137,13 +139,15 @@ impl ApiRouter {
     }
 
     /// Adds the route of a request of `orana-api`. Its handler gets `context`.
-    pub(super) fn add<C: RouteContext, E>(mut self, context: &C, route: TypedRoute<C, E>) -> ApiRouter
-    where
-        E: Endpoint<Response: ToSchema> + ToSchema,
-    {
-        let descriptions: Vec<_> = E::PATHS.iter().map(|path| document::describe(&route, path)).collect();
-        let role = route.access.role();
-        let methods = route.into_methods(context.clone());
+    pub(super) fn add<C: RouteContext + Clone, E: Endpoint>(self, context: &C, route: TypedRoute<C, E>) -> ApiRouter {
+        self.add_route(route.bind(context.clone()))
+    }
+
+    fn add_route(mut self, route: Route) -> ApiRouter {
+        let spec = &route.spec;
+        let descriptions: Vec<_> = spec.paths.iter().map(|path| document::describe(spec, path)).collect();
+        let role = spec.access.role();
+        let methods = route.into_methods();
         for (schemas, mut paths) in descriptions {
             document::complete(&mut paths, role);
             self.0 = self.0.routes((schemas, paths, methods.clone()));
