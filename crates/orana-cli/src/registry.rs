@@ -5,6 +5,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::LocalBoxFuture;
 use orana::ErrorCode;
 use orana_core::{Category, ServiceKey, ServiceUrl, UrlError, mask_credentials};
 use orana_discovery::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, multiple};
@@ -287,14 +288,18 @@ pub(crate) fn query_url(service: &ServiceKey, categories: &str) -> ServiceUrl {
 
 /// Runs a future to completion.
 pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, CommandError>>) -> Result<T, CommandError> {
+    // Boxing the future compiles tokio's scheduler once per result type instead of once per caller.
+    let future: LocalBoxFuture<'_, _> = Box::pin(future);
+    start_runtime()?.block_on(future)
+}
+
+fn start_runtime() -> Result<tokio::runtime::Runtime, CommandError> {
     // One thread decodes responses, the other one evaluates them.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
         .build();
-    let runtime = runtime
-        .map_err(|error| CommandError::new(FailureKind::Failed, format_args!("cannot start the runtime: {error}")))?;
-    runtime.block_on(future)
+    runtime.map_err(|error| CommandError::new(FailureKind::Failed, format_args!("cannot start the runtime: {error}")))
 }
 
 impl From<RegistryError> for CommandError {

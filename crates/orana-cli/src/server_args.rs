@@ -9,9 +9,11 @@ use bytes::Bytes;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use http::{HeaderValue, Method, header};
-use orana_api::Endpoint;
-use orana_api::client::{ApiClient, ClientFailure, ConnectionMode, HttpError, HttpSettings, basic_authorization};
+use orana_api::client::{
+    ApiClient, ClientFailure, ConnectionMode, EncodedResponse, HttpError, HttpSettings, basic_authorization,
+};
 use orana_api::status::GetStatus;
+use orana_api::{EncodedRequest, Endpoint};
 use orana_core::{ServiceUrl, mask_credentials};
 use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::time::{sleep, timeout};
@@ -174,7 +176,7 @@ impl ServerArgs {
     /// Sends one request and waits for its answer.
     pub(crate) fn send<E: Endpoint>(&self, request: &E) -> Result<E::Response, CommandError> {
         let api = self.api(ANSWER_TIMEOUT)?;
-        self.wait(async { Ok(api.send(request).await?) })
+        Ok(send_encoded(&api, api.encode(request)?)?.decode()?)
     }
 
     /// Runs requests to their end, unless the server is silent for [`SILENCE_TIMEOUT`].
@@ -324,27 +326,34 @@ pub(crate) fn connect(target: &ServerTarget) -> Result<ApiClient, CommandError> 
     Ok(client.with_header(header::AUTHORIZATION, value))
 }
 
+/// The part of [`ServerArgs::send`] that is the same for all request types.
+fn send_encoded(api: &ApiClient, request: EncodedRequest) -> Result<EncodedResponse<'_>, CommandError> {
+    block_on(unless_silent(api, async { Ok(api.send_encoded(request).await?) }))
+}
+
 /// An answer may take long, as that of a drain does. So the time-out applies to a second request, which a server
 /// that lives answers at once.
 pub(crate) async fn unless_silent<T>(
     api: &ApiClient,
     requests: impl Future<Output = Result<T, CommandError>>,
 ) -> Result<T, CommandError> {
-    let probe = api.clone().with_timeout(SILENCE_TIMEOUT - PROBE_DELAY);
-    let silence = async {
-        loop {
-            sleep(PROBE_DELAY).await;
-            if let Err(error) = probe.exchange(Method::GET, "/health/live", Bytes::new()).await
-                && matches!(error.failure, ClientFailure::Http(HttpError::TimedOut(_)))
-            {
-                return api.error("", HttpError::TimedOut(SILENCE_TIMEOUT));
-            }
-        }
-    };
     tokio::select! {
         biased;
-        answer = requests => answer,
-        error = silence => Err(error.into()),
+        response = requests => response,
+        error = detect_silence(api) => Err(error),
+    }
+}
+
+/// Probes the server until a probe times out.
+async fn detect_silence(api: &ApiClient) -> CommandError {
+    let probe = api.clone().with_timeout(SILENCE_TIMEOUT - PROBE_DELAY);
+    loop {
+        sleep(PROBE_DELAY).await;
+        if let Err(error) = probe.exchange(Method::GET, "/health/live", Bytes::new()).await
+            && matches!(error.failure, ClientFailure::Http(HttpError::TimedOut(_)))
+        {
+            return api.error("", HttpError::TimedOut(SILENCE_TIMEOUT)).into();
+        }
     }
 }
 

@@ -5,16 +5,20 @@ use serde_json::{Map, Value};
 
 /// The request for `orana api` and for curl. `origin` is `http://HOST:PORT`.
 pub(crate) fn shell_commands<E: Endpoint>(request: &E, origin: &str, needs_token: bool) -> Vec<String> {
-    // The call itself reports a request that cannot be encoded.
-    let Ok(EncodedRequest {
+    match request.encode() {
+        Ok(encoded) => commands_for(encoded, E::INPUT, origin, needs_token),
+        // The call itself reports a request that cannot be encoded.
+        Err(_) => Vec::new(),
+    }
+}
+
+fn commands_for(request: EncodedRequest, input: RequestInput, origin: &str, needs_token: bool) -> Vec<String> {
+    let EncodedRequest {
         method, target, body, ..
-    }) = request.encode()
-    else {
-        return Vec::new();
-    };
+    } = request;
     let mut orana = format!("orana api {method} {}", shell_word(&target));
     let mut curl = format!("curl -X {method} {}", shell_word(&format!("{origin}{target}")));
-    match E::INPUT {
+    match input {
         RequestInput::Query => {}
         RequestInput::Text => {
             orana.push_str(" --file FILE");

@@ -6,9 +6,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use axum::http::{HeaderValue, header};
 use orana_api::accounts::{Role, Session};
-use orana_api::client::ClientError;
+use orana_api::client::{ClientError, EncodedResponse};
 use orana_api::services::Namespace;
-use orana_api::{Endpoint, Problem, ProblemCode, TextList, message, parse_term};
+use orana_api::{EncodedRequest, Endpoint, Problem, ProblemCode, TextList, message, parse_term};
 use serde::de::DeserializeOwned;
 
 use crate::commands::shell_commands;
@@ -175,12 +175,17 @@ impl PageRequest {
 
     /// Sends a request that the page does not show: it has a secret, or it is not what the page is about.
     pub(crate) async fn call_quietly<E: Endpoint>(&self, request: &E) -> ApiResult<E::Response> {
-        let response = Box::pin(self.context.api.send_with_head(request)).await;
+        let request = self.context.api.encode(request).map_err(to_problem)?;
+        Ok(self.send(request).await?.decode().map_err(to_problem)?)
+    }
+
+    async fn send(&self, request: EncodedRequest) -> ApiResult<EncodedResponse<'_>> {
+        let response = Box::pin(self.context.api.send_encoded(request)).await;
         let response = response.map_err(to_problem)?;
         if let Some(cookie) = response.headers().get(header::SET_COOKIE) {
             self.calls().cookie = Some(cookie.clone());
         }
-        Ok(response.into_body())
+        Ok(response)
     }
 
     /// Adds a request to the commands at the end of the page.

@@ -14,7 +14,7 @@ mod error;
 mod http_client;
 mod transport;
 
-pub use api_client::ApiClient;
+pub use api_client::{ApiClient, EncodedResponse};
 pub use applications::{Deregistration, LeaseRenewal};
 pub use body::ResponseBody;
 pub use error::{ClientError, ClientFailure, HttpError, Refusal, excerpt, root_cause};

@@ -62,17 +62,7 @@ pub trait Endpoint: Serialize + DeserializeOwned + Send + Sync + 'static {
 
     /// The encoded path, without the query.
     fn path(&self) -> String {
-        let values = self.path_values();
-        let fill = |template: &&str| {
-            let segments = template.split('/').map(|segment| match segment.strip_prefix('{') {
-                Some(name) => values
-                    .get(name.trim_end_matches('}'))
-                    .map(|value| encode_segment(value)),
-                None => Some(segment.to_owned()),
-            });
-            Some(segments.collect::<Option<Vec<_>>>()?.join("/"))
-        };
-        Self::PATHS.iter().find_map(fill).unwrap_or_default()
+        fill_path(Self::PATHS, &self.path_values())
     }
 
     /// The request as a client sends it.
@@ -80,28 +70,30 @@ pub trait Endpoint: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// # Errors
     /// If a field cannot be serialised.
     fn encode(&self) -> Result<EncodedRequest, EncodeError> {
-        let mut target = self.path();
-        if Self::INPUT != RequestInput::Json {
-            let query = serde_urlencoded::to_string(self).map_err(|error| EncodeError(error.to_string()))?;
-            if !query.is_empty() {
-                target = format!("{target}?{query}");
-            }
+        // The condition is a constant, so only one of the two serializers is compiled for each request type.
+        if const { matches!(Self::INPUT, RequestInput::Json) } {
+            let body = serde_json::to_vec(self).map_err(EncodeError::new)?;
+            Ok(EncodedRequest::with_json(Self::METHOD, self.path(), body))
+        } else {
+            let query = serde_urlencoded::to_string(self).map_err(EncodeError::new)?;
+            let text = (Self::INPUT == RequestInput::Text).then_some(self.text());
+            Ok(EncodedRequest::with_query(Self::METHOD, self.path(), &query, text))
         }
-        let (content_type, body) = match Self::INPUT {
-            RequestInput::Query => (None, Vec::new()),
-            RequestInput::Text => (Some("text/plain; charset=utf-8"), self.text().into()),
-            RequestInput::Json => {
-                let body = serde_json::to_vec(self).map_err(|error| EncodeError(error.to_string()))?;
-                (Some("application/json"), body)
-            }
-        };
-        Ok(EncodedRequest {
-            method: Self::METHOD,
-            target,
-            content_type,
-            body,
-        })
     }
+}
+
+/// Fills in the first template that has a value for each of its placeholders.
+fn fill_path(templates: &[&str], values: &PathValues) -> String {
+    let fill = |template: &&str| {
+        let segments = template.split('/').map(|segment| match segment.strip_prefix('{') {
+            Some(name) => values
+                .get(name.trim_end_matches('}'))
+                .map(|value| encode_segment(value)),
+            None => Some(segment.to_owned()),
+        });
+        Some(segments.collect::<Option<Vec<_>>>()?.join("/"))
+    };
+    templates.iter().find_map(fill).unwrap_or_default()
 }
 
 /// A request that is ready to be sent.
@@ -117,10 +109,40 @@ pub struct EncodedRequest {
     pub body: Vec<u8>,
 }
 
+impl EncodedRequest {
+    fn with_json(method: Method, path: String, body: Vec<u8>) -> EncodedRequest {
+        EncodedRequest {
+            method,
+            target: path,
+            content_type: Some("application/json"),
+            body,
+        }
+    }
+
+    fn with_query(method: Method, path: String, query: &str, text: Option<&str>) -> EncodedRequest {
+        EncodedRequest {
+            method,
+            target: if query.is_empty() {
+                path
+            } else {
+                format!("{path}?{query}")
+            },
+            content_type: text.map(|_| "text/plain; charset=utf-8"),
+            body: text.unwrap_or_default().into(),
+        }
+    }
+}
+
 /// A request could not be serialised.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot encode the request: {0}")]
 pub struct EncodeError(String);
+
+impl EncodeError {
+    fn new(cause: impl std::fmt::Display) -> EncodeError {
+        EncodeError(cause.to_string())
+    }
+}
 
 /// A field of a request that travels in its path.
 pub trait PathField: Sized {

@@ -17,7 +17,7 @@ use super::body::ResponseBody;
 use super::error::{ClientError, ClientFailure, HttpError, Refusal};
 use super::http_client::{HttpClient, HttpSettings, within};
 use super::transport::{InProcessTransport, NetworkTransport, Transport};
-use crate::Endpoint;
+use crate::{EncodedRequest, Endpoint};
 
 /// A client of one server. Clones share the connections.
 ///
@@ -30,6 +30,13 @@ pub struct ApiClient {
     /// Time for a request with its response, or with the head of a stream.
     timeout: Duration,
     max_response_bytes: usize,
+}
+
+/// A successful response whose body is not decoded yet.
+pub struct EncodedResponse<'a> {
+    client: &'a ApiClient,
+    target: String,
+    response: Response<Bytes>,
 }
 
 impl ApiClient {
@@ -79,24 +86,31 @@ impl ApiClient {
 
     /// Sends a request and decodes its answer.
     pub async fn send<E: Endpoint>(&self, request: &E) -> Result<E::Response, ClientError> {
-        self.send_with_head(request).await.map(Response::into_body)
+        self.send_encoded(self.encode(request)?).await?.decode()
     }
 
-    /// Like [`ApiClient::send`], with the status and the headers of the response.
-    pub async fn send_with_head<E: Endpoint>(&self, request: &E) -> Result<Response<E::Response>, ClientError> {
+    /// The first step of [`ApiClient::send`].
+    pub fn encode(&self, request: &impl Endpoint) -> Result<EncodedRequest, ClientError> {
         let encoded = request.encode();
-        let encoded = encoded.map_err(|error| self.error(&request.path(), HttpError::invalid(error)))?;
+        encoded.map_err(|error| self.error(&request.path(), HttpError::invalid(error)))
+    }
+
+    /// The second step of [`ApiClient::send`]. It is not generic, so code that wraps it is compiled only once.
+    pub async fn send_encoded(&self, request: EncodedRequest) -> Result<EncodedResponse<'_>, ClientError> {
         let mut client = self.clone();
-        if let Some(content_type) = encoded.content_type {
+        if let Some(content_type) = request.content_type {
             client
                 .headers
                 .insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
         }
         let response = client
-            .exchange(encoded.method, &encoded.target, encoded.body.into())
+            .exchange(request.method, &request.target, request.body.into())
             .await?;
-        let answer = self.decode(&encoded.target, response.body())?;
-        Ok(response.map(|_| answer))
+        Ok(EncodedResponse {
+            client: self,
+            target: request.target,
+            response,
+        })
     }
 
     /// Reads the JSON document at `target`, a path with its query.
@@ -172,6 +186,18 @@ impl ApiClient {
 
     fn refused(&self, target: &str, response: Response<Bytes>) -> ClientError {
         self.error(target, ClientFailure::Refused(Box::new(Refusal::new(response))))
+    }
+}
+
+impl EncodedResponse<'_> {
+    /// The headers of the response.
+    pub fn headers(&self) -> &HeaderMap {
+        self.response.headers()
+    }
+
+    /// Decodes the JSON body. Fails with [`ClientFailure::Undecodable`] if it is not a `T`.
+    pub fn decode<T: DeserializeOwned>(&self) -> Result<T, ClientError> {
+        self.client.decode(&self.target, self.response.body())
     }
 }
 
