@@ -7,6 +7,7 @@
 //! ends only this request. But a read can update a cache or a table of watches, and a panic could leave half of
 //! that update. So the exception does not apply while the handler holds a [`Mutex`].
 
+use std::any::Any;
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::ops::{Deref, DerefMut};
@@ -15,7 +16,9 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 
-use tokio::task::JoinHandle;
+use tokio::task::{JoinError, JoinHandle};
+
+type ErasedOutput = Box<dyn Any + Send>;
 
 /// The number of requests that a panic has ended in this process.
 pub static PANICKED_REQUESTS: AtomicU64 = AtomicU64::new(0);
@@ -62,14 +65,16 @@ pub fn isolate<T>(request: &str, handler: impl FnOnce() -> T) -> Result<T, Reque
     let outer = ISOLATED_WITH_LOCKS.replace(Some(HELD_LOCKS.get()));
     let outcome = catch_unwind(AssertUnwindSafe(handler));
     ISOLATED_WITH_LOCKS.set(outer);
-    outcome.map_err(|_| {
-        PANICKED_REQUESTS.fetch_add(1, Ordering::Relaxed);
-        tracing::error!(
-            request,
-            "a request has panicked, and the server continues; please report this fault"
-        );
-        RequestPanicked
-    })
+    outcome.map_err(|_| report_panic(request))
+}
+
+fn report_panic(request: &str) -> RequestPanicked {
+    PANICKED_REQUESTS.fetch_add(1, Ordering::Relaxed);
+    tracing::error!(
+        request,
+        "a request has panicked, and the server continues; please report this fault"
+    );
+    RequestPanicked
 }
 
 /// [`isolate`] for an asynchronous handler.
@@ -86,7 +91,18 @@ pub async fn isolate_future<F: Future>(request: &str, handler: F) -> Result<F::O
 }
 
 /// [`tokio::task::spawn_blocking`] for a part of a request. The work is isolated if the caller is.
-pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+///
+/// # Errors
+/// If the work panics, or the runtime shuts down before the work starts.
+pub fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> impl Future<Output = Result<T, JoinError>> + Send {
+    let task = spawn_erased(Box::new(move || Box::new(work())));
+    async { Ok(*task.await?.downcast().expect("the task returns the output of `work`")) }
+}
+
+/// tokio's task code is compiled again for each type of closure, and most operations have a closure of their own.
+fn spawn_erased(work: Box<dyn FnOnce() -> ErasedOutput + Send>) -> JoinHandle<ErasedOutput> {
     if !is_isolated() {
         return tokio::task::spawn_blocking(work);
     }

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use orana_api::{ListOptions, MAX_PAGE_SIZE, Page, Problem, ProblemCode};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::{OperationError, OperationResult};
 
@@ -66,14 +67,16 @@ impl PageSelector {
         items: &[I],
         describe: impl Fn(&I) -> T,
     ) -> OperationResult<SelectedPage<T>> {
-        let mut ordered: Vec<&I> = items.iter().collect();
-        if let Some(sort) = &self.options.sort {
-            ordered = sorted(ordered, sort, &describe)?;
-        }
-        let selected = self.cut(ordered)?;
+        let order = match &self.options.sort {
+            Some(sort) => sorted_indexes(items.len(), sort, &|index| {
+                serde_json::to_value(describe(&items[index]))
+            })?,
+            None => Vec::from_iter(0..items.len()),
+        };
+        let selected = self.cut(order)?;
         Ok(SelectedPage {
             page: selected.page,
-            rows: selected.rows.into_iter().map(describe).collect(),
+            rows: selected.rows.iter().map(|&index| describe(&items[index])).collect(),
         })
     }
 
@@ -110,29 +113,28 @@ fn within(field: &str, number: u32, max: u32) -> OperationResult<usize> {
     .into())
 }
 
-/// `sort` is the name of a field, after `-` for descending order.
-fn sorted<'a, I, T: Serialize>(
-    items: Vec<&'a I>,
+/// Orders the indexes of `count` rows. `sort` is the name of a field, after `-` for descending order. Sorting indexes
+/// instead of rows compiles one sort for all lists.
+fn sorted_indexes(
+    count: usize,
     sort: &str,
-    describe: impl Fn(&I) -> T,
-) -> OperationResult<Vec<&'a I>> {
+    row_at: &dyn Fn(usize) -> serde_json::Result<Value>,
+) -> OperationResult<Vec<usize>> {
     let field = sort.trim_start_matches('-');
-    let mut keyed = Vec::with_capacity(items.len());
-    for item in items {
-        keyed.push((sort_key(&describe(item), field)?, item));
+    let mut keyed = Vec::with_capacity(count);
+    for index in 0..count {
+        let row = row_at(index).map_err(OperationError::internal)?;
+        keyed.push((sort_key(row, field)?, index));
     }
     keyed.sort_by(|(one, _), (other, _)| {
         let order = one.partial_cmp(other).unwrap_or(Ordering::Equal);
         if sort.starts_with('-') { order.reverse() } else { order }
     });
-    Ok(keyed.into_iter().map(|(_, item)| item).collect())
+    Ok(keyed.into_iter().map(|(_, index)| index).collect())
 }
 
 /// Clients name a field as they see it, so the key comes from the serialised row.
-fn sort_key(row: &impl Serialize, field: &str) -> OperationResult<SortKey> {
-    use serde_json::Value;
-
-    let mut row = serde_json::to_value(row).map_err(OperationError::internal)?;
+fn sort_key(mut row: Value, field: &str) -> OperationResult<SortKey> {
     match row.get_mut(field).map(Value::take) {
         None => Err(OperationError::field(
             "sort",

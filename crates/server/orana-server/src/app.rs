@@ -20,10 +20,10 @@ mod status;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::LocalBoxFuture;
 use orana_access::Frontend;
 use orana_api::status::PortStatus;
 use orana_member::{MemberHandle, StartError, StartProgress};
@@ -96,9 +96,29 @@ pub async fn run(
     shutdown: impl Future<Output = ()>,
     on_ready: impl FnOnce(&str),
 ) -> Result<(), ServerError> {
+    boxed_run(config, Box::pin(shutdown), Box::new(on_ready)).await
+}
+
+type ReadyCallback<'a> = Box<dyn FnOnce(&str) + 'a>;
+
+/// An `async fn` is compiled in the crate that polls it, together with all tasks that it spawns. Boxing the future here
+/// compiles the server once, and at this crate's optimization level instead of the caller's.
+#[inline(never)]
+fn boxed_run<'a>(
+    config: ServerConfig,
+    shutdown: LocalBoxFuture<'a, ()>,
+    on_ready: ReadyCallback<'a>,
+) -> LocalBoxFuture<'a, Result<(), ServerError>> {
+    Box::pin(run_until_shutdown(config, shutdown, on_ready))
+}
+
+async fn run_until_shutdown(
+    config: ServerConfig,
+    mut shutdown: LocalBoxFuture<'_, ()>,
+    on_ready: ReadyCallback<'_>,
+) -> Result<(), ServerError> {
     let started = Instant::now();
     let config = Arc::new(config);
-    let mut shutdown = pin!(shutdown);
     let admission = Admission::new(&config, raise_descriptor_limit());
     let mut member_runtime = MemberRuntime::default();
     let (stop, stopping) = watch::channel(false);
