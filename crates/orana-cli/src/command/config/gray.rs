@@ -119,8 +119,7 @@ fn describe_clients<'a>(listeners: impl IntoIterator<Item = &'a ConfigListener>)
 }
 
 fn print_difference(live: &str, gray: &str) -> Result<(), CommandError> {
-    let lines = similar::TextDiff::from_lines(live, gray);
-    print::diff(&lines.unified_diff().header("live", "gray").to_string())
+    print::diff(&orana_diff::patch(live, gray, Some(["live", "gray"])))
 }
 
 impl StartArgs {

@@ -47,7 +47,7 @@ fn compare(first: &Texts, second: &Texts) -> Vec<ComparedConfig> {
         let state = match (first.get(name), second.get(name)) {
             (Some(one), Some(other)) if one == other => ComparisonState::Same,
             (Some(one), Some(other)) => {
-                diff = Some(similar::TextDiff::from_lines(one, other).unified_diff().to_string());
+                diff = Some(orana_diff::patch(one, other, None));
                 ComparisonState::Different
             }
             (Some(_), None) => ComparisonState::OnlyFirst,

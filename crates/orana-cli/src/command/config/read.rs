@@ -108,9 +108,7 @@ impl DiffArgs {
             // Unlike a dry run, this also works for a file with errors.
             let text = read_text(file)?;
             let stored = client.send(&GetConfig { config })?;
-            let diff = similar::TextDiff::from_lines(&stored.text, &text)
-                .unified_diff()
-                .to_string();
+            let diff = orana_diff::patch(&stored.text, &text, None);
             if client.is_json() {
                 return print::json(&serde_json::json!({"diff": diff}));
             }

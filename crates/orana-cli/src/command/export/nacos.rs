@@ -178,8 +178,7 @@ impl NacosExportArgs {
             {
                 let before = replaced.describe();
                 let after = planned.document.describe();
-                let lines = similar::TextDiff::from_lines(&before, &after);
-                print::diff(&lines.unified_diff().header("Nacos", "Orana").to_string())?;
+                print::diff(&orana_diff::patch(&before, &after, Some(["Nacos", "Orana"])))?;
             }
         }
         let others = plan.count(DocumentStatus::OnlyInNacos);

@@ -1,7 +1,5 @@
 //! Two texts side by side, with their differences marked.
 
-use std::time::Duration;
-
 use askama::Template;
 use askama::filters::HtmlSafe;
 
@@ -10,8 +8,6 @@ use crate::request::PageRequest;
 
 /// A browser needs seconds for a longer table.
 const MAX_ROWS: usize = 2_000;
-/// After this time, a difference is correct but may not be the shortest one.
-const DIFF_TIME: Duration = Duration::from_millis(100);
 
 #[derive(Template)]
 #[template(path = "ui/diff.html")]
@@ -142,12 +138,6 @@ fn side_by_side(unified: &str) -> Vec<DiffRow<'_>> {
     rows
 }
 
-/// The difference of two texts in the format of the API.
-pub(crate) fn unified_diff(old: &str, new: &str) -> String {
-    let diff = similar::TextDiff::configure().timeout(DIFF_TIME).diff_lines(old, new);
-    diff.unified_diff().missing_newline_hint(false).to_string()
-}
-
 impl<'a> DiffTemplate<'a> {
     fn new(request: &'a PageRequest, unified: &'a str, old_title: Html, new_title: Html) -> DiffTemplate<'a> {
         let mut rows = side_by_side(unified);
@@ -192,7 +182,7 @@ mod tests {
             Some(line) => format!("{} {}[{}]{}", line.number, line.start, line.marked, line.end),
             None => "-".to_owned(),
         };
-        let unified = unified_diff(old, new);
+        let unified = orana_diff::unified_diff(old, new);
         let rows = side_by_side(&unified);
         rows.iter()
             .map(|row| format!("{} | {} | {}", row.folded, side(&row.old), side(&row.new)))

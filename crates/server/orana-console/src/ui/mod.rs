@@ -12,6 +12,5 @@ mod site;
 mod tables;
 
 pub(crate) use chart::{ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart};
-pub(crate) use diff::unified_diff;
 pub(crate) use labels::{Level, avatar, bar, code, health, icon, link, state};
 pub(crate) use quantities::{Quantity, bytes, millis, number, percent, time};

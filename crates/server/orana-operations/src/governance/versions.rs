@@ -1,7 +1,6 @@
 //! The history of a configuration, and how the API shows names and versions.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use orana_access::Caller;
 use orana_api::changes::ChangeResult;
@@ -20,8 +19,6 @@ use crate::audit::unless_empty;
 use crate::masking::{mask_text, sees_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
-/// After this time, a difference is correct but may not be the shortest one.
-const DIFF_TIME: Duration = Duration::from_millis(100);
 /// The format of a text whose author has named none, as in Nacos.
 const DEFAULT_FORMAT: &str = "text";
 
@@ -44,10 +41,7 @@ pub(super) fn text_of(version: Option<&Version>) -> &str {
 
 pub(super) fn unified_diff(before: &str, after: &str, sees_secrets: bool) -> String {
     let [before, after] = [before, after].map(|text| mask_text(text, sees_secrets));
-    let diff = similar::TextDiff::configure()
-        .timeout(DIFF_TIME)
-        .diff_lines(&*before, &*after);
-    diff.unified_diff().missing_newline_hint(false).to_string()
+    orana_diff::unified_diff(&before, &after)
 }
 
 fn describe_attributes(version: &Version) -> ConfigAttributes {

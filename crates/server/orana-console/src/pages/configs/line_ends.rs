@@ -3,7 +3,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use similar::DiffableStr;
+use orana_diff::split_lines;
 
 fn split_end(line: &str) -> (&str, &str) {
     line.split_at(line.trim_end_matches(['\r', '\n']).len())
@@ -12,7 +12,7 @@ fn split_end(line: &str) -> (&str, &str) {
 /// A line that `original` has too ends as it does there. Other lines end as most lines of `original` do.
 pub(super) fn restore_line_ends(edited: &str, original: &str) -> String {
     let mut ends = HashMap::<&str, VecDeque<&str>>::new();
-    for (content, end) in original.tokenize_lines().into_iter().map(split_end) {
+    for (content, end) in split_lines(original).into_iter().map(split_end) {
         if !end.is_empty() {
             ends.entry(content).or_default().push_back(end);
         }
@@ -20,7 +20,7 @@ pub(super) fn restore_line_ends(edited: &str, original: &str) -> String {
     let is_from_windows = 2 * original.matches("\r\n").count() > original.matches('\n').count();
     let usual = if is_from_windows { "\r\n" } else { "\n" };
     let mut restored = String::with_capacity(edited.len());
-    for (content, end) in edited.tokenize_lines().into_iter().map(split_end) {
+    for (content, end) in split_lines(edited).into_iter().map(split_end) {
         restored.push_str(content);
         if !end.is_empty() {
             restored.push_str(ends.get_mut(content).and_then(VecDeque::pop_front).unwrap_or(usual));

@@ -4,7 +4,7 @@
 use askama::Template;
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{GetVersion, ListVersions};
-use similar::{MergeResolution, TextMerge};
+use orana_diff::{Conflict, MergedPart};
 
 use super::OpenConfig;
 use super::content::MAX_COLOURED_BYTES;
@@ -13,21 +13,6 @@ use crate::html::Html;
 use crate::page::{PageResult, Review, ReviewWidth};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
-
-/// A run of lines of the merged text.
-#[derive(Debug, PartialEq)]
-pub(super) enum MergedPart {
-    Agreed(String),
-    Conflict(Conflict),
-}
-
-#[derive(Debug, PartialEq)]
-pub(super) struct Conflict {
-    /// In the published text, from 1.
-    line: usize,
-    published: String,
-    edited: String,
-}
 
 #[derive(Template)]
 #[template(path = "configs/conflicts.html")]
@@ -39,18 +24,16 @@ struct ConflictsTemplate<'a> {
     fields: Html,
 }
 
-impl Conflict {
-    /// `choice` is the value of its radio buttons.
-    fn resolve(&self, choice: &str) -> Option<String> {
-        match choice {
-            "published" => Some(self.published.clone()),
-            "edited" => Some(self.edited.clone()),
-            "both" if self.published.is_empty() || self.published.ends_with('\n') => {
-                Some(format!("{}{}", self.published, self.edited))
-            }
-            "both" => Some(format!("{}\n{}", self.published, self.edited)),
-            _ => None,
+/// `choice` is the value of the conflict's radio buttons.
+fn resolve(conflict: &Conflict, choice: &str) -> Option<String> {
+    match choice {
+        "published" => Some(conflict.published.clone()),
+        "edited" => Some(conflict.edited.clone()),
+        "both" if conflict.published.is_empty() || conflict.published.ends_with('\n') => {
+            Some(format!("{}{}", conflict.published, conflict.edited))
         }
+        "both" => Some(format!("{}\n{}", conflict.published, conflict.edited)),
+        _ => None,
     }
 }
 
@@ -77,28 +60,7 @@ pub(super) fn merge(base: &str, edited: &str, published: &str) -> Vec<MergedPart
             edited: edited.to_owned(),
         })];
     }
-    let merged = TextMerge::from_lines(base, edited, published);
-    let mut parts = Vec::new();
-    for region in merged.regions() {
-        let edited: String = region
-            .ours_range()
-            .filter_map(|index| merged.ours_line(index))
-            .collect();
-        let published: String = region
-            .theirs_range()
-            .filter_map(|index| merged.theirs_line(index))
-            .collect();
-        parts.push(match region.resolution() {
-            MergeResolution::Conflict => MergedPart::Conflict(Conflict {
-                line: region.theirs_range().start + 1,
-                published,
-                edited,
-            }),
-            MergeResolution::Theirs => MergedPart::Agreed(published),
-            _ => MergedPart::Agreed(edited),
-        });
-    }
-    parts
+    orana_diff::merge(base, edited, published)
 }
 
 /// `choice` gives the answer to the conflict with a number, from 0. `None` if a conflict has no answer.
@@ -109,7 +71,7 @@ pub(super) fn join<'a>(parts: &[MergedPart], choice: impl Fn(usize) -> &'a str) 
         match part {
             MergedPart::Agreed(lines) => text.push_str(lines),
             MergedPart::Conflict(conflict) => {
-                text.push_str(&conflict.resolve(choice(conflicts))?);
+                text.push_str(&resolve(conflict, choice(conflicts))?);
                 conflicts += 1;
             }
         }
