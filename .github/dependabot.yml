@@ -10,6 +10,8 @@ updates:
         update-types: [minor, patch]
     ignore:
       # Pinned; see Cargo.toml.
+      - dependency-name: fjall
+      - dependency-name: lsm-tree
       - dependency-name: openraft
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/*]
