@@ -5,6 +5,45 @@
 //! tables of containers, classes and types. [`FromHessian`] and [`ToHessian`] convert Rust types,
 //! [`Value`] holds any value, and [`java`] contains the Java types that are neither numbers, strings
 //! nor collections. Class names are only data: nothing is instantiated because a stream names a class.
+//!
+//! `orana-macros` derives both conversions:
+//!
+//! ```
+//! use orana_macros::Hessian;
+//! use orana_wire::hessian::{Value, from_bytes, to_bytes, to_value};
+//!
+//! #[derive(Debug, PartialEq, Hessian)]
+//! #[hessian(rename_all = "camelCase")]
+//! struct Entity {
+//!     id: i64,
+//!     created_by: Option<String>,
+//! }
+//!
+//! #[derive(Debug, PartialEq, Hessian)]
+//! #[hessian(class = "org.example.Status", rename_all = "SCREAMING_SNAKE_CASE")]
+//! enum Status {
+//!     Open,
+//!     InDelivery,
+//! }
+//!
+//! #[derive(Debug, PartialEq, Hessian)]
+//! #[hessian(class = "org.example.Order", rename_all = "camelCase")]
+//! struct Order {
+//!     #[hessian(flatten)]
+//!     entity: Entity,
+//!     order_status: Status,
+//!     #[hessian(default)]
+//!     lines: Vec<String>,
+//! }
+//!
+//! let entity = Entity { id: 7, created_by: None };
+//! let order = Order { entity, order_status: Status::InDelivery, lines: vec!["tea".into()] };
+//! let value = to_value(&order)?;
+//! assert_eq!(value.get("createdBy"), Some(&Value::Null));
+//! assert_eq!(value.get("orderStatus").and_then(|status| status.get("name")), Some(&"IN_DELIVERY".into()));
+//! assert_eq!(from_bytes::<Order>(&to_bytes(&order)?)?, order);
+//! # Ok::<(), orana_wire::hessian::ConvertError>(())
+//! ```
 
 mod class_layout;
 mod class_table;

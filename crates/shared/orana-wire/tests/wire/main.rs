@@ -2,6 +2,7 @@
 //! it replaces the allocator.
 
 mod corpus;
+mod derive;
 mod dubbo_frames;
 mod dubbo_golden;
 mod golden;

@@ -59,7 +59,7 @@ struct Item {
 
 /// A stream recorded from hessian-lite 4.0.4.
 fn golden(name: &str) -> Vec<u8> {
-    let text = include_str!("../../../../shared/orana-wire/tests/golden/hessian/hessian-lite-4.0.4.txt");
+    let text = include_str!("../../golden/hessian/hessian-lite-4.0.4.txt");
     let line = text.lines().find_map(|line| line.strip_prefix(&format!("{name} ")));
     let digits = line.unwrap().as_bytes().chunks(2);
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
