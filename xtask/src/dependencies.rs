@@ -47,6 +47,8 @@ pub(crate) fn check_policy() -> Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     /// The libraries behind the other features of the SDK.
@@ -61,24 +63,47 @@ mod tests {
         "tower",
     ];
 
+    /// One line for each dependency, with its version and enabled features.
+    fn dependency_tree(arguments: &[&str]) -> Result<String> {
+        let mut tree = cargo_command::command();
+        tree.args(["tree", "--locked", "--prefix=none", "--format={p} {f}"]);
+        Ok(cargo_command::output(tree.args(arguments))?.replace(" (*)", ""))
+    }
+
+    #[test]
+    fn cargo_test_reuses_everything_that_cargo_run_compiles() -> Result<()> {
+        let for_run = dependency_tree(&["--workspace", "--edges=normal"])?;
+        let for_test = dependency_tree(&["--workspace", "--edges=normal,dev"])?;
+        let for_run = BTreeSet::from_iter(for_run.lines());
+        let for_test = BTreeSet::from_iter(for_test.lines());
+
+        let compiled_twice = Vec::from_iter(for_run.difference(&for_test));
+        assert!(
+            compiled_twice.is_empty(),
+            "a dev-dependency adds features to {compiled_twice:#?}; enable them under `[dependencies]` in tests/Cargo.toml"
+        );
+        Ok(())
+    }
+
+    #[test]
+    fn the_release_binary_has_no_test_features() -> Result<()> {
+        let tree = dependency_tree(&["--package=orana-cli", "--edges=normal"])?;
+        let features = BTreeSet::from_iter(tree.split([' ', ',', '\n']));
+        assert!(features.contains("rt-multi-thread"), "{tree}");
+        for feature in ["test-util", "suite", "opentelemetry"] {
+            assert!(!features.contains(feature), "the release binary enables `{feature}`");
+        }
+        Ok(())
+    }
+
     #[test]
     fn a_program_with_zookeeper_alone_compiles_no_other_client() -> Result<()> {
-        let output = cargo_command::command()
-            .args([
-                "tree",
-                "--locked",
-                "-p",
-                "orana",
-                "--edges",
-                "normal,build",
-                "--prefix",
-                "none",
-            ])
-            .args(["--no-default-features", "--features", "zookeeper,dubbo"])
-            .output()?;
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-
-        let tree = String::from_utf8(output.stdout)?;
+        let tree = dependency_tree(&[
+            "--package=orana",
+            "--edges=normal,build",
+            "--no-default-features",
+            "--features=zookeeper,dubbo",
+        ])?;
         let crates: Vec<&str> = tree.lines().filter_map(|line| line.split(' ').next()).collect();
 
         assert!(crates.contains(&"orana-discovery"), "{tree}");
