@@ -33,7 +33,7 @@ enum Task {
     Peers {
         /// Only the tests with this text in their path, such as `cluster` or `clients::kazoo`
         topic: Option<String>,
-        /// Only what each change must pass: one real client for each protocol
+        /// Only what each change must pass: one real client for each protocol, against the unoptimized binary
         #[arg(long)]
         quick: bool,
     },

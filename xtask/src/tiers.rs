@@ -44,7 +44,8 @@ const SEEDS: &str = "10000";
 pub(crate) fn run_peers(topic: Option<&str>, quick: bool) -> Result<()> {
     if quick {
         doctor::require(RequiredBy::Quick)?;
-        return run_scenarios(&["quick"], topic);
+        // Without `ORANA_BIN`, the scenarios start the server binary that was built with them.
+        return run(&mut nextest_command(&["quick"], topic));
     }
     doctor::require(RequiredBy::Peers)?;
     install::rnacos()?;
