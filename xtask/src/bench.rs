@@ -1,5 +1,5 @@
-//! `cargo xtask bench [NAME]`: builds the server and the program in `bench/` with the profile `release`, and runs
-//! the program.
+//! `cargo xtask bench [NAME]`: builds the server and the program in `bench/` with optimizations, and runs the
+//! program.
 
 use std::env;
 use std::process::ExitCode;
@@ -15,7 +15,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<ExitCode> {
         cargo_command::run(cargo_command::command().args(["build", "--release", "-p", "orana-cli"]))?;
     }
     let mut command = cargo_command::command();
-    command.args(["run", "--release", "-p", "orana-bench", "--"]);
+    command.args(["run", "--profile", "bench", "-p", "orana-bench", "--"]);
     command.args(arguments);
     if needs_rnacos(arguments) {
         command.env("RNACOS_BIN", install::optimised_rnacos()?);
