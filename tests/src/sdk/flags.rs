@@ -7,8 +7,8 @@ use anyhow::{Context, Result};
 use orana::consumer::ReferenceBuilder;
 use orana::{Application, Client};
 
-/// Time-out of a call. On a busy machine 5 MB take a while.
-const TIMEOUT: Duration = Duration::from_secs(20);
+/// The call timeout of the consumers in all languages. An unoptimized provider on a busy host needs seconds for 5 MB.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The flags of a program, and the application that they describe.
 #[derive(Debug, Clone)]
@@ -50,7 +50,12 @@ impl PeerFlags {
     /// A reference to the given address, or to the registered providers. It does not retry, because
     /// retries would hide failures.
     pub fn refer<C: Client>(&self) -> ReferenceBuilder<C> {
-        let refer = self.application.consumer().refer::<C>().retries(0).timeout(TIMEOUT);
+        let refer = self
+            .application
+            .consumer()
+            .refer::<C>()
+            .retries(0)
+            .timeout(CALL_TIMEOUT);
         match self.get("address") {
             Some(address) => refer.direct(address),
             None => refer,

@@ -167,7 +167,8 @@ impl MatrixCell<'_> {
             .provider
             .start(scenario, self.rust, "corpus-provider", &provider_flags)?;
         let except = self.except.join(",");
-        let mut more = Vec::new();
+        let timeout = super::flags::CALL_TIMEOUT.as_millis().to_string();
+        let mut more = vec!["--timeout", &*timeout];
         if self.provider == PeerKind::Go {
             more.extend(["--peer", "go"]);
         }
