@@ -103,11 +103,14 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
         }
         let now = Instant::now();
         let answer = match member.raft.leader() {
-            Leadership::Own { .. } => RenewalAnswer {
-                majority_age: member.raft.majority_age(),
-                ended: Vec::new(),
-                receives_log: true,
-            },
+            Leadership::Own { .. } => {
+                replication = ReplicationState::Healthy;
+                RenewalAnswer {
+                    majority_age: member.raft.majority_age(),
+                    ended: Vec::new(),
+                    receives_log: true,
+                }
+            }
             known @ Leadership::Other { leader, .. } => {
                 // A leader that does not answer must not delay the reports to its successor.
                 let answer = tokio::select! {
