@@ -16,7 +16,7 @@
 //!
 //! `cargo test` runs a few fixed seeds. `SEEDS=10000 cargo test --release -p orana-member --lib simulation`
 //! tries 10,000 seeds, from 0 on. With `FIRST_SEED=4000`, it continues an earlier run or tries new seeds.
-//! `SEED=7 cargo test -p orana-member --lib one_world -- --nocapture` repeats one and prints its faults.
+//! `SEED=7 cargo test --lib one_world -- --nocapture` repeats one and prints its faults.
 
 mod clients;
 mod disk;
@@ -235,9 +235,7 @@ fn a_cluster_keeps_its_promises_in_every_world() {
     let seeds = first..first + number("SEEDS").unwrap_or(4);
     assert!(!seeds.is_empty(), "`SEEDS` must be at least 1");
     if let Some((seed, promise)) = find_failure(seeds, None) {
-        panic!(
-            "seed {seed}: {promise}\nrepeat it with: SEED={seed} cargo test -p orana-member --lib one_world -- --nocapture"
-        );
+        panic!("seed {seed}: {promise}\nrepeat it with: SEED={seed} cargo test --lib one_world -- --nocapture");
     }
 }
 
