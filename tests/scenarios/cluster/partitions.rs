@@ -170,6 +170,31 @@ fn every_subscriber_and_every_renewal_is_sent_away_once() {
     });
 }
 
+#[tier(quick)]
+fn a_publish_that_failed_in_a_partition_does_not_undo_a_later_rollback() {
+    run_scenario("partition-late-write", 0, |scenario| {
+        let (cluster, network) = PeerNetwork::start_with_frontends(scenario)?;
+        let (followers, leader) = cluster.members.roles()?;
+        let isolated = ProtocolClients::new(cluster.ports[followers[0]])?;
+        let connected = ProtocolClients::new(cluster.ports[leader])?;
+        let config = |data_id, content| [("dataId", data_id), ("group", "SHOP"), ("content", content)];
+        isolated.nacos("POST cs/configs", &config("limit", "1"))?;
+
+        network.drop_packets_of(followers[0])?;
+        let (status, body) = isolated.try_nacos("POST cs/configs", "", &config("limit", "2"))?;
+        ensure!(status == 503, "{status}: {body}");
+        connected.nacos("POST cs/configs", &config("limit", "2"))?;
+        connected.nacos("POST cs/configs", &config("limit", "3"))?;
+
+        network.repair();
+        // The writes of a member keep their order, so nothing older is in flight after this one.
+        eventually(PATIENCE, || isolated.nacos("POST cs/configs", &config("marker", "1")))?;
+        let (_, content) = isolated.try_nacos("GET cs/configs", "", &[("dataId", "limit"), ("group", "SHOP")])?;
+        ensure!(content == "3", "the content is `{content}` again");
+        Ok(())
+    });
+}
+
 #[tier(peers)]
 fn a_drain_names_the_member_that_it_cannot_ask() {
     for_each_cut("partition-drain", 0, |_, cluster, member, cut_off| {

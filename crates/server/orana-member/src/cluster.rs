@@ -31,8 +31,8 @@ use crate::peer::{
     CallResult, ConnectionPurpose, HandshakeRefusal, MemberId, PeerError, PeerHello, PeerLinks, PeerListener,
     PeerService, PeerTransport,
 };
-use crate::proposer::Proposer;
-use crate::raft::{CommandBatch, Leadership, RaftEngine, method};
+use crate::proposer::{ForwardRequest, Proposer};
+use crate::raft::{Leadership, RaftEngine, method};
 use crate::replica::Replica;
 use crate::restore::StartProgress;
 
@@ -144,10 +144,7 @@ impl PeerService for ClusterMember {
     ) -> Pin<Box<dyn Future<Output = CallResult> + Send + 'static>> {
         if method == method::PROPOSE {
             // Before the future, because the order of batches matters.
-            let forwarded = postcard::take_from_bytes::<CommandBatch>(&body)
-                // Earlier versions send no term.
-                .map(|(batch, term)| self.proposer.forward(batch, decode(term).ok()))
-                .map_err(|error| format!("invalid batch of commands: {error}"));
+            let forwarded = decode::<ForwardRequest>(&body).map(|request| self.proposer.forward(request));
             return Box::pin(async move {
                 let outcome = forwarded?.await;
                 outcome
@@ -164,7 +161,7 @@ impl PeerService for ClusterMember {
                 method::JOIN => encode(&self.add(decode(&body)?).await?),
                 method::RENEW => encode(&self.renew(caller, &decode::<Vec<LeaseId>>(&body)?)),
                 method::READ_INDEX => encode(&self.raft.read_index().await?),
-                method::CHANGE => encode(&self.change(decode(&body)?).await?),
+                method::CHANGE => encode(&self.accept_change(decode(&body)?).await?),
                 method::MEMBERS => encode(&self.list_members().await?),
                 method::LOAD => encode(&self.load()),
                 method::HAS_MAJORITY => encode(&self.has_majority()),
@@ -228,6 +225,7 @@ impl ClusterMember {
         RenewalAnswer {
             majority_age: self.raft.majority_age(),
             ended,
+            permit: Some(self.proposer.permit_issuer.issue(now)),
             receives_log: members
                 .iter()
                 .any(|(one, _)| one.member == reporter && one.is_reachable),

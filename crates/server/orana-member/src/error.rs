@@ -68,7 +68,7 @@ pub enum MemberError {
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]
     Removed(HandshakeRefusal),
-    /// The command was submitted, but the result was lost. It may or may not take effect.
+    /// The command was submitted, but the result was lost. It takes effect only if it is in a log already.
     #[error("outcome unknown: {0}")]
     OutcomeUnknown(String),
 }

@@ -16,6 +16,7 @@ mod diversion;
 mod error;
 mod expiry;
 mod fan_out;
+mod forward_permit;
 mod lease_claim;
 mod leases;
 mod local_member;

@@ -407,6 +407,7 @@ impl LocalMember {
         {
             tracing::warn!("shutdown timeout reached: some writes were not completed");
             proposer_task.abort();
+            self.proposer.wait_for_permit_expiry().await;
             self.proposer.fail_all("the member has stopped".to_owned());
         }
         for task in tasks {

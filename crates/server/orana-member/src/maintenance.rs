@@ -101,13 +101,13 @@ fn extend_leases_after_pause(member: &LocalMember, gap: Duration, interval: Dura
 
 fn fail_late_commands(member: &LocalMember, write_timeout: Duration, now: Instant) {
     if member.cluster.has_lost_majority() {
-        return member.proposer.fail_commands_since(now.into());
+        return member.proposer.time_out_commands(now, now);
     }
     // Alone, a member waits for its own disk only, and the clients have nowhere else to go.
     if (member.raft.has_other_members() || member.disk.has_failed())
         && let Some(start) = now.checked_sub(write_timeout)
     {
-        member.proposer.fail_commands_since(start.into());
+        member.proposer.time_out_commands(start, now);
     }
 }
 

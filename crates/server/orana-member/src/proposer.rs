@@ -9,9 +9,13 @@
 //! ```
 //!
 //! A batch is kept until this member has applied it. After a change of leader, or if it was refused, it is
-//! sent again. The state applies each batch once and in order, see `State::start_batch`.
+//! sent again. The state applies each batch once and in order, see `State::start_batch`. Commands that have
+//! timed out are withdrawn from the batch first, see [`timeouts`].
 
-use std::collections::{HashSet, VecDeque};
+mod forwarded;
+mod timeouts;
+
+use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,12 +24,16 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use orana_state::{Command, CommandAction, LeaseId};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
+pub(crate) use self::forwarded::ForwardRequest;
+use self::forwarded::{ForwardedBatch, drain_forwarded};
+use self::timeouts::TimedOutCallers;
 use crate::clock::unix_ms;
 use crate::disk_reserve::DiskReserve;
 use crate::error::MemberError;
+use crate::forward_permit::{ForwardPermit, PermitHolder, PermitIssuer};
 use crate::panic_policy::Mutex;
 use crate::raft::{CommandBatch, CommandEntry, Leadership, RaftEngine};
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
@@ -43,8 +51,6 @@ pub(crate) const MAX_UNAPPLIED_BATCHES: usize = 3;
 const MAX_UNAPPLIED_ENTRIES: usize = 1;
 /// A follower has one batch in the current entry, and one that waits at the leader for the next entry.
 const MAX_UNANSWERED_BATCHES: usize = 2;
-/// Maximum number of batches of other members that wait for the next entry.
-const MAX_FORWARDED_BATCHES: usize = 64;
 /// Delay before a refused batch is sent again.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
@@ -56,12 +62,15 @@ pub(crate) struct Proposer {
     max_outstanding: usize,
     replica: Arc<Replica>,
     disk: Arc<DiskReserve>,
+    pub(crate) permit_issuer: PermitIssuer,
 }
 
 #[derive(Default)]
 struct ProposalQueue {
     pending: Vec<PendingCommand>,
     forwarded: Vec<ForwardedBatch>,
+    permits: PermitHolder,
+    timed_out_callers: TimedOutCallers,
     closed: bool,
 }
 
@@ -72,15 +81,6 @@ struct PendingCommand {
     waiter: PendingCompletion,
 }
 
-/// A batch of another member.
-struct ForwardedBatch {
-    batch: CommandBatch,
-    bytes: usize,
-    /// The term of the leader to which the member has sent it.
-    term: Option<u64>,
-    reply: oneshot::Sender<Result<(), String>>,
-}
-
 /// A batch of this member that it has not applied yet.
 struct UnappliedBatch {
     batch: CommandBatch,
@@ -88,15 +88,9 @@ struct UnappliedBatch {
     is_sent: bool,
 }
 
-impl PendingCommand {
-    /// Tells the commands of different callers apart.
-    fn caller(&self) -> *const () {
-        Arc::as_ptr(&self.waiter.completion).cast()
-    }
-}
-
 /// The outcome of a proposed batch: its number, and why it was refused.
 type ProposalOutcome = (u64, Result<(), String>);
+type PendingOutcome = Pin<Box<dyn Future<Output = ProposalOutcome> + Send>>;
 
 impl Proposer {
     pub(crate) fn new(replica: Arc<Replica>, disk: Arc<DiskReserve>, max_outstanding: usize) -> Proposer {
@@ -106,6 +100,7 @@ impl Proposer {
             outstanding: AtomicUsize::new(0),
             drained: Notify::new(),
             max_outstanding,
+            permit_issuer: PermitIssuer::new(replica.incarnation(), std::time::Instant::now()),
             replica,
             disk,
         }
@@ -152,6 +147,10 @@ impl Proposer {
             drop(queue);
             return fail_completions(vec![waiter], &MemberError::Stopping);
         }
+        if queue.timed_out_callers.blocks(&waiter) {
+            drop(queue);
+            return fail_completions(vec![waiter], &MemberError::NoMajority);
+        }
         self.outstanding.fetch_add(bytes, Ordering::Relaxed);
         queue.pending.push(PendingCommand {
             since: Instant::now(),
@@ -164,27 +163,6 @@ impl Proposer {
         if first {
             self.filled.notify_one();
         }
-    }
-
-    /// Gives up on commands that wait since before `start`, because no majority has confirmed them. Those
-    /// that were not sent yet have no effect. Then later commands of the same caller must have none, either.
-    pub(crate) fn fail_commands_since(&self, start: Instant) {
-        let mut queue = self.queue.lock();
-        let late = queue.pending.partition_point(|command| command.since < start);
-        let is_impatient = |one: &PendingCommand| one.waiter.lease.is_none();
-        let mut failed: Vec<_> = queue.pending.extract_if(..late, |one| is_impatient(one)).collect();
-        if !failed.is_empty() {
-            let callers: HashSet<_> = failed.iter().map(PendingCommand::caller).collect();
-            let later = queue
-                .pending
-                .extract_if(.., |one| is_impatient(one) && callers.contains(&one.caller()));
-            failed.extend(later);
-        }
-        drop(queue);
-        self.fail_pending(failed, &MemberError::NoMajority);
-        let reason = "a majority of the members has not confirmed the write in time; it may still take effect";
-        self.replica
-            .fail_batches_since(start.into_std(), &MemberError::OutcomeUnknown(reason.to_owned()));
     }
 
     fn fail_pending(&self, failed: Vec<PendingCommand>, error: &MemberError) {
@@ -207,25 +185,9 @@ impl Proposer {
         self.replica.fail_batches(&MemberError::OutcomeUnknown(reason));
     }
 
-    /// Queues a batch of another member for the next entry. The receiver gets an error if the batch was not
-    /// written. It may be written anyway if the receiver gets nothing.
-    pub(crate) fn forward(&self, batch: CommandBatch, term: Option<u64>) -> oneshot::Receiver<Result<(), String>> {
-        let (reply, outcome) = oneshot::channel();
-        let bytes = encoded_bytes(&batch);
-        let mut queue = self.queue.lock();
-        if queue.closed || queue.forwarded.len() >= MAX_FORWARDED_BATCHES {
-            let _ = reply.send(Err("the leader is busy or stops".to_owned()));
-            return outcome;
-        }
-        queue.forwarded.push(ForwardedBatch {
-            batch,
-            bytes,
-            term,
-            reply,
-        });
-        drop(queue);
-        self.filled.notify_one();
-        outcome
+    /// Stores the leader's newest permit for forwarding batches.
+    pub(crate) fn receive_permit(&self, permit: ForwardPermit, now: std::time::Instant) {
+        self.queue.lock().permits.receive(permit, now);
     }
 
     /// Bytes of commands that were submitted and are not applied yet.
@@ -300,9 +262,8 @@ impl Proposer {
                 && let Some(unsent) = unapplied.iter_mut().find(|batch| !batch.is_sent)
             {
                 unsent.is_sent = true;
-                let batch = unsent.batch.clone();
-                proposed = leader.is_own().then_some(batch.origin);
-                let outcome = self.propose(raft, leader, Some(batch)).await;
+                proposed = leader.is_own().then_some(unsent.batch.origin);
+                let outcome = self.send(raft, leader, &mut unsent.batch).await;
                 outcomes.push(outcome);
                 continue;
             }
@@ -340,8 +301,8 @@ impl Proposer {
                     Some(next) => unapplied.push_back(next),
                     None if is_closed => is_open = false,
                     None => {
-                        proposed = self.queue.lock().forwarded.first().map(|first| first.batch.origin);
-                        let outcome = self.propose(raft, leader, None).await;
+                        proposed = self.queue.lock().forwarded.first().map(|first| first.request.batch.origin);
+                        let outcome = self.propose_entry(raft, leader, None).await;
                         outcomes.push(outcome);
                     }
                 },
@@ -354,22 +315,41 @@ impl Proposer {
         }
     }
 
-    /// Passes a batch to the leader. The leader itself adds the batches of other members. Returns after the
-    /// order of the batch is fixed; the returned future has the outcome.
-    async fn propose(
-        &self,
-        raft: &RaftEngine,
-        leader: Leadership,
-        own: Option<CommandBatch>,
-    ) -> Pin<Box<dyn Future<Output = ProposalOutcome> + Send>> {
+    /// Passes a batch of this member to the leader, for the first time or again. Returns after the order of the batch
+    /// is fixed; the returned future has the outcome.
+    async fn send(&self, raft: &RaftEngine, leader: Leadership, batch: &mut CommandBatch) -> PendingOutcome {
+        let Leadership::Other { leader, term } = leader else {
+            self.withdraw_timed_out(batch);
+            return self.propose_entry(raft, leader, Some(batch.clone())).await;
+        };
+        let number = batch.origin.number;
+        let Some(permit) = self.queue.lock().permits.acquire(std::time::Instant::now()) else {
+            let reason = "this member has no current permit from the leader".to_owned();
+            return Box::pin(std::future::ready((number, Err(reason))));
+        };
+        // The permit comes first, because no further command times out until it has expired.
+        self.withdraw_timed_out(batch);
+        let batch = batch.clone();
+        let outcome = raft.forward(leader, &ForwardRequest { batch, term, permit }).await;
+        Box::pin(async move { (number, outcome.await) })
+    }
+
+    /// At the leader: proposes one log entry with its own batch and the waiting batches of other members.
+    async fn propose_entry(&self, raft: &RaftEngine, leader: Leadership, own: Option<CommandBatch>) -> PendingOutcome {
         let number = own.as_ref().map_or(u64::MAX, |batch| batch.origin.number);
-        if let (Leadership::Other { leader, term }, Some(batch)) = (leader, &own) {
-            let outcome = raft.forward(leader, term, batch).await;
-            return Box::pin(async move { (number, outcome.await) });
+        let forwarded = drain_forwarded(&mut self.queue.lock().forwarded);
+        let now = std::time::Instant::now();
+        let mut batches = Vec::new();
+        let mut replies = Vec::new();
+        for ForwardedBatch { request, reply, .. } in forwarded {
+            match request.check(leader, &self.permit_issuer, now) {
+                Ok(()) => {
+                    batches.push(request.batch);
+                    replies.push(reply);
+                }
+                Err(reason) => _ = reply.send(Err(reason.to_owned())),
+            }
         }
-        let mut forwarded = drain_forwarded(&mut self.queue.lock().forwarded);
-        refuse_outdated(&mut forwarded, leader);
-        let (batches, replies): (Vec<_>, Vec<_>) = forwarded.into_iter().map(|one| (one.batch, one.reply)).unzip();
         let mut batches = own.into_iter().chain(batches);
         let Some(first) = batches.next() else {
             return Box::pin(std::future::ready((number, Ok(()))));
@@ -409,8 +389,9 @@ impl Proposer {
         let mut queue = self.queue.lock();
         let queued_for = queue.pending.first()?.since.elapsed();
         let (commands, waiters, bytes) = drain_batch(&mut queue.pending);
-        drop(queue);
+        // Under the lock, so that a timeout finds each command either in the queue or in a batch.
         let origin = self.replica.register_batch(*number, waiters, queued_for);
+        drop(queue);
         *number += 1;
         Some(UnappliedBatch {
             batch: CommandBatch {
@@ -436,17 +417,6 @@ pub(crate) fn lease_in_use(action: &CommandAction) -> Option<LeaseId> {
     }
 }
 
-/// Removes the batches that were sent to the leader of another term. Their sender may have restarted since,
-/// and another leader may have written its new batches. The state would take the first batch of the previous
-/// process for a further restart, and skip all new ones.
-fn refuse_outdated(forwarded: &mut Vec<ForwardedBatch>, leader: Leadership) {
-    let is_outdated = |one: &mut ForwardedBatch| one.term.is_some_and(|term| leader != Leadership::Own { term });
-    for outdated in forwarded.extract_if(.., is_outdated) {
-        let reason = "the batch was sent to the leader of another term";
-        let _ = outdated.reply.send(Err(reason.to_owned()));
-    }
-}
-
 async fn wait_until(time: Option<Instant>) {
     match time {
         Some(time) => tokio::time::sleep_until(time).await,
@@ -457,18 +427,6 @@ async fn wait_until(time: Option<Instant>) {
 /// The size of a value in the log.
 pub(crate) fn encoded_bytes(value: &impl serde::Serialize) -> usize {
     postcard::experimental::serialized_size(value).unwrap_or(usize::MAX)
-}
-
-/// Takes at least one batch, if there is any.
-fn drain_forwarded(forwarded: &mut Vec<ForwardedBatch>) -> Vec<ForwardedBatch> {
-    let mut bytes = 0;
-    let fitting = forwarded.iter().take_while(|one| {
-        let has_room = bytes < MAX_COMMAND_BYTES;
-        bytes += one.bytes;
-        has_room
-    });
-    let count = fitting.count();
-    forwarded.drain(..count).collect()
 }
 
 fn drain_batch(pending: &mut Vec<PendingCommand>) -> (Vec<Command>, Vec<PendingCompletion>, usize) {
@@ -483,44 +441,4 @@ fn drain_batch(pending: &mut Vec<PendingCommand>) -> (Vec<Command>, Vec<PendingC
     let batch = pending.drain(..count);
     let (commands, waiters) = batch.map(|one| (one.command, one.waiter)).unzip();
     (commands, waiters, bytes)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::raft::BatchOrigin;
-
-    #[test]
-    fn a_batch_for_another_term_is_refused() {
-        let forward = |term| {
-            let origin = BatchOrigin {
-                member_id: 1,
-                incarnation: 1,
-                number: 0,
-            };
-            let batch = CommandBatch {
-                origin,
-                commands: Arc::default(),
-            };
-            let (reply, outcome) = oneshot::channel();
-            (
-                ForwardedBatch {
-                    batch,
-                    bytes: 0,
-                    term,
-                    reply,
-                },
-                outcome,
-            )
-        };
-        let (mut batches, mut outcomes): (Vec<_>, Vec<_>) =
-            [Some(4), Some(5), None, Some(6)].map(forward).into_iter().unzip();
-        refuse_outdated(&mut batches, Leadership::Own { term: 5 });
-        // Earlier versions send no term.
-        assert_eq!(batches.iter().map(|one| one.term).collect::<Vec<_>>(), [Some(5), None]);
-        let is_refused = outcomes
-            .iter_mut()
-            .map(|outcome| matches!(outcome.try_recv(), Ok(Err(_))));
-        assert_eq!(is_refused.collect::<Vec<_>>(), [true, false, false, true]);
-    }
 }

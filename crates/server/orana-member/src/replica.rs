@@ -9,8 +9,7 @@
 //! An entry is a unit of writing, not of isolation: readers may see the state between two of its commands.
 //! Therefore a long entry is applied in slices.
 
-use std::collections::BTreeSet;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
@@ -47,8 +46,13 @@ pub trait Completion: Send + Sync + 'static {
     /// The command was applied. `state` is the state right after it. Called while the state is locked:
     /// implementations may read the state and queue work, nothing else.
     fn applied(&self, tag: u64, state: &State, outcome: CommandOutcome, wakeups: &mut PendingWakeups);
-    /// The command was not applied, or its outcome is unknown ([`MemberError::is_outcome_unknown`]).
+    /// The command was not applied, or its outcome is unknown ([`MemberError::is_outcome_unknown`]). After a
+    /// timeout with an unknown outcome, all further commands with this completion are rejected.
     fn failed(&self, tag: u64, error: &MemberError, wakeups: &mut PendingWakeups);
+    /// Whether this is cleanup that no caller waits for or would repeat. Only such commands are resent after a timeout.
+    fn is_background(&self) -> bool {
+        false
+    }
 }
 
 /// A completion with the tag that identifies the command to its submitter.
@@ -61,12 +65,21 @@ pub(crate) struct PendingCompletion {
     pub(crate) lease: Option<LeaseId>,
 }
 
+impl PendingCompletion {
+    pub(crate) fn can_time_out(&self) -> bool {
+        self.lease.is_none()
+    }
+}
+
 /// Completion of a command whose submitter does not need the outcome.
 pub(crate) struct IgnoreOutcome;
 
 impl Completion for IgnoreOutcome {
     fn applied(&self, _tag: u64, _state: &State, _outcome: CommandOutcome, _wakeups: &mut PendingWakeups) {}
     fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {}
+    fn is_background(&self) -> bool {
+        true
+    }
 }
 
 pub(crate) struct Replica {
@@ -86,7 +99,7 @@ pub(crate) struct Replica {
     fan_out: FanOutPool,
     member_id: u64,
     incarnation: u64,
-    pending_batches: Mutex<HashMap<u64, PendingBatch>>,
+    pending_batches: Mutex<BTreeMap<u64, PendingBatch>>,
     applied_batches: watch::Sender<AppliedBatches>,
 }
 
@@ -95,7 +108,11 @@ struct PendingBatch {
     since: Instant,
     /// The time for which its oldest command had waited for a batch.
     queued_for: Duration,
+    /// Each one belongs to the command at the same position.
     waiters: Vec<PendingCompletion>,
+    has_timed_out: bool,
+    /// The positions of the commands that the proposer must remove before it resends the batch.
+    withdrawn: Vec<usize>,
 }
 
 /// The batches of this member that the state has seen.
@@ -165,6 +182,8 @@ impl Replica {
             since: Instant::now(),
             queued_for,
             waiters,
+            has_timed_out: false,
+            withdrawn: Vec::new(),
         };
         self.pending_batches.lock().insert(number, batch);
         BatchOrigin {
@@ -185,26 +204,43 @@ impl Replica {
         fail_completions(pending.into_values().flat_map(|batch| batch.waiters).collect(), error);
     }
 
-    /// The outcome of all batches that wait since before `start` is unknown. They may still take effect, and
-    /// the clients of new leases keep waiting.
-    pub(crate) fn fail_batches_since(&self, start: Instant, error: &MemberError) {
-        let mut waiters = Vec::new();
+    /// Whether a command that can time out has been waiting in a batch since before `cutoff`.
+    pub(crate) fn has_overdue_batch(&self, cutoff: Instant) -> bool {
+        self.pending_batches.lock().values().any(|batch| {
+            batch.since < cutoff && !batch.has_timed_out && batch.waiters.iter().any(PendingCompletion::can_time_out)
+        })
+    }
+
+    /// Marks all unapplied batches as timed out, and returns the waiters that must be told.
+    pub(crate) fn time_out_batches(&self) -> Vec<PendingCompletion> {
+        let mut timed_out = Vec::new();
         let ignored = PendingCompletion {
             completion: Arc::new(IgnoreOutcome),
             tag: 0,
             lease: None,
         };
-        for batch in self
-            .pending_batches
-            .lock()
-            .values_mut()
-            .filter(|batch| batch.since < start)
-        {
-            // Each one belongs to the command at the same position.
-            let impatient = batch.waiters.iter_mut().filter(|waiter| waiter.lease.is_none());
-            waiters.extend(impatient.map(|waiter| std::mem::replace(waiter, ignored.clone())));
+        for batch in self.pending_batches.lock().values_mut() {
+            batch.has_timed_out = true;
+            for (position, waiter) in batch.waiters.iter_mut().enumerate() {
+                if !waiter.can_time_out() {
+                    continue;
+                }
+                if !waiter.completion.is_background() {
+                    batch.withdrawn.push(position);
+                }
+                timed_out.push(std::mem::replace(waiter, ignored.clone()));
+            }
         }
-        fail_completions(waiters, error);
+        timed_out
+    }
+
+    /// The positions of the commands in batch `number` that have timed out since the last call.
+    pub(crate) fn take_withdrawn(&self, number: u64) -> Vec<usize> {
+        let mut pending = self.pending_batches.lock();
+        pending
+            .get_mut(&number)
+            .map(|batch| std::mem::take(&mut batch.withdrawn))
+            .unwrap_or_default()
     }
 
     /// Replaces the state by a snapshot of another member. All clients are disconnected: they set their
@@ -216,7 +252,7 @@ impl Replica {
             .map_or(0, |last| last.number + 1);
         let applied: Vec<_> = {
             let mut pending = self.pending_batches.lock();
-            let applied = pending.extract_if(|number, _| *number < next);
+            let applied = pending.extract_if(..next, |_, _| true);
             applied.flat_map(|(_, batch)| batch.waiters).collect()
         };
         let mut wakeups = PendingWakeups::new(self.fan_out.clone());

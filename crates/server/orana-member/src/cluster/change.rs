@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
 
 use super::formation::PeerStatus;
 use super::{CALL_TIMEOUT, ClusterMember};
+use crate::forward_permit::ForwardPermit;
 use crate::membership::{ChangeRequest, MemberReport, MemberRole, check_change};
 use crate::peer::{ConnectionPurpose, MemberId};
 use crate::raft::{Leadership, method};
@@ -22,6 +24,13 @@ const COMPLETION_DELAY: Duration = Duration::from_millis(500);
 /// Interval at which a leader checks its disk.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The body of the peer call `CHANGE`.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ForwardedChange {
+    change: ChangeRequest,
+    permit: ForwardPermit,
+}
+
 impl ClusterMember {
     /// Changes the members, or makes another one the leader.
     ///
@@ -34,7 +43,7 @@ impl ClusterMember {
         match self.raft.leader() {
             Leadership::Own { .. } => {}
             Leadership::Other { leader, .. } => {
-                return self.call_member(leader, method::CHANGE, &change).await;
+                return self.forward_change(leader, change).await;
             }
             Leadership::Unknown => {
                 return Err("there is no leader; start the members that do not run, then repeat the change".to_owned());
@@ -55,7 +64,7 @@ impl ClusterMember {
                 ChangeRequest::Remove(own) | ChangeRequest::Replace(own, _) if own == self.member => {
                     self.hand_over(CALL_TIMEOUT).await;
                     match self.raft.leader() {
-                        Leadership::Other { leader, .. } => self.call_member(leader, method::CHANGE, &change).await,
+                        Leadership::Other { leader, .. } => self.forward_change(leader, change).await,
                         _ => Err("no other member has taken over the leadership; repeat the change".to_owned()),
                     }
                 }
@@ -69,6 +78,22 @@ impl ClusterMember {
                  effect"
             ))
         })
+    }
+
+    async fn forward_change(&self, leader: MemberId, change: ChangeRequest) -> Result<(), String> {
+        let Some(permit) = self.report_to(leader, Instant::now()).await.permit else {
+            return Err(format!("the leader {leader} does not respond; repeat the change"));
+        };
+        self.call_member(leader, method::CHANGE, &ForwardedChange { change, permit })
+            .await
+    }
+
+    /// Makes a change for another member, unless the network delayed it for so long that the operator may have moved on.
+    pub(super) async fn accept_change(&self, forwarded: ForwardedChange) -> Result<(), String> {
+        if !self.proposer.permit_issuer.accepts(forwarded.permit, Instant::now()) {
+            return Err("the change reached the leader too late; repeat it".to_owned());
+        }
+        self.change(forwarded.change).await
     }
 
     /// Checks a change. A new leader needs a moment to learn the state of the others.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::{CALL_TIMEOUT, ClusterMember};
+use crate::forward_permit::ForwardPermit;
 use crate::membership::MemberRole;
 use crate::peer::{ConnectionEnd, ConnectionPurpose, LinkState, MemberId};
 use crate::raft::{Leadership, method};
@@ -32,6 +33,8 @@ pub(super) struct RenewalAnswer {
     pub(super) ended: Vec<LeaseId>,
     /// Whether the reporting member answers the leader's messages with the log.
     pub(super) receives_log: bool,
+    /// Lets the reporting member forward writes; `None` if the leader did not respond.
+    pub(super) permit: Option<ForwardPermit>,
 }
 
 /// The time in which each report has found a majority.
@@ -109,6 +112,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
                     majority_age: member.raft.majority_age(),
                     ended: Vec::new(),
                     receives_log: true,
+                    permit: None,
                 }
             }
             known @ Leadership::Other { leader, .. } => {
@@ -166,10 +170,14 @@ impl ClusterMember {
     }
 
     /// A leader that does not answer counts as one without a majority.
-    async fn report_to(&self, leader: MemberId, since: Instant) -> RenewalAnswer {
+    pub(super) async fn report_to(&self, leader: MemberId, since: Instant) -> RenewalAnswer {
         let renewed = self.replica.lease_deadlines.renewed_since(since);
         let answer = self.call_member(leader, method::RENEW, &renewed).await;
-        answer.unwrap_or_default()
+        let answer: RenewalAnswer = answer.unwrap_or_default();
+        if let Some(permit) = answer.permit {
+            self.proposer.receive_permit(permit, Instant::now());
+        }
+        answer
     }
 
     /// Whether the majority has been missing for longer than an election takes.
@@ -309,6 +317,7 @@ mod tests {
             majority_age: Some(Duration::ZERO),
             ended: Vec::new(),
             receives_log,
+            permit: None,
         };
         let mut state = ReplicationState::Healthy;
         for (seconds, answer, is_lost) in [

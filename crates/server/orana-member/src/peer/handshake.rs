@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// Version of the peer protocol. Members of different versions refuse each other, except for the versions
 /// that a release names as compatible.
-pub const PROTOCOL_VERSION: u16 = 4;
+pub const PROTOCOL_VERSION: u16 = 5;
 
 /// Identifies a member. Random, on its disk, and never used twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]

@@ -124,6 +124,10 @@ impl MemberHandle {
             () = local.wait_for_mode(|mode| mode == WriteMode::Provisional) => None,
         };
         match (local.write_to_overlay_when_ready(&command).await, failure) {
+            // A rejection would promise that the first attempt has no effect either.
+            (Some(Err(error)), first) if first.as_ref().is_none_or(MemberError::is_outcome_unknown) => Err(
+                MemberError::OutcomeUnknown(format!("quorum was lost during the write, and then: {error}")),
+            ),
             (Some(result), _) => result,
             (None, Some(error)) => Err(error),
             (None, None) => proposal.await,
@@ -313,5 +317,9 @@ impl Completion for ProvisionalFallback {
         if let Some(member) = self.member.upgrade() {
             member.end_in_overlay(&self.command);
         }
+    }
+
+    fn is_background(&self) -> bool {
+        true
     }
 }

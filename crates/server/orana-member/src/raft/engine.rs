@@ -14,12 +14,13 @@ use openraft::impls::ProgressResponder;
 use openraft::raft::TransferLeaderRequest;
 use openraft::{Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
 use parking_lot::{Mutex, RwLock};
+use serde::Serialize;
 use tokio::sync::watch;
 
 use super::network::RaftService;
 use super::running_engine::{EngineContext, RunningEngine};
 use super::state_machine::{StateMachine, current_snapshot};
-use super::{BatchOrigin, CommandBatch, CommandEntry, TypeConfig};
+use super::{BatchOrigin, CommandEntry, TypeConfig};
 use crate::error::StartError;
 use crate::peer::{CallResult, ConnectionPurpose, MemberId, PeerLinks};
 use crate::replica::Replica;
@@ -227,15 +228,10 @@ impl RaftEngine {
         })
     }
 
-    /// Sends a batch to the leader of `term`. The leader receives batches in the order of these calls.
-    pub(crate) async fn forward(
-        &self,
-        leader: MemberId,
-        term: u64,
-        batch: &CommandBatch,
-    ) -> BoxFuture<Result<(), String>> {
+    /// Sends a batch to the leader. The leader receives batches in the order of these calls.
+    pub(crate) async fn forward(&self, leader: MemberId, request: &impl Serialize) -> BoxFuture<Result<(), String>> {
         let sent = async {
-            let body = postcard::to_allocvec(&(batch, term)).map_err(|error| error.to_string())?;
+            let body = postcard::to_allocvec(request).map_err(|error| error.to_string())?;
             let connection = self.context.links.connected(leader, ConnectionPurpose::Log);
             let connection = connection.map_err(|error| error.to_string())?;
             let response = connection.send(super::method::PROPOSE, body).await;

@@ -335,7 +335,7 @@ pub(super) async fn write_and_read(access: Arc<ClientAccess>, client: usize) {
         let has_answered = match random(0..5) {
             0 => access.synchronize(member, Duration::from_secs(3)).await.is_some(),
             1 | 2 => write_shared(&access, member, &mut versions).await,
-            _ => create_node(&access, member, format!("/{client}-{number}")).await,
+            _ => create_node(&access, member, format!("/{client}-{number}"), Duration::from_secs(3)).await,
         };
         if !has_answered {
             member = access.next_member(member);
@@ -343,10 +343,30 @@ pub(super) async fn write_and_read(access: Arc<ClientAccess>, client: usize) {
     }
 }
 
+/// Creates nodes at one member whatever happens, and waits for each response. So most partitions catch a write in flight.
+pub(super) async fn write_without_failover(access: Arc<ClientAccess>, member: usize) {
+    for number in 0.. {
+        sleep(Duration::from_millis(random(1..600))).await;
+        if access.is_ending() {
+            return;
+        }
+        create_node(
+            &access,
+            member,
+            format!("/pinned-{member}-{number}"),
+            Duration::from_secs(60),
+        )
+        .await;
+    }
+}
+
 /// Returns whether the member has executed the command.
-async fn create_node(access: &ClientAccess, member: usize, path: String) -> bool {
+async fn create_node(access: &ClientAccess, member: usize, path: String, timeout: Duration) -> bool {
     let before = access.history.lock().newest();
-    let written = access.write(member, create(&path, None)).await;
+    let command = Command::of_server(create(&path, None));
+    let written = access
+        .call(member, timeout, |response| ClientRequest::Write(command, response))
+        .await;
     let mut history = access.history.lock();
     match written {
         Some(Ok(CommandOutcome { zxid, result: Ok(_) })) => history.create(path, zxid, before),
@@ -360,7 +380,11 @@ async fn create_node(access: &ClientAccess, member: usize, path: String) -> bool
             history.refuse(path);
             return false;
         }
-        _ => return false,
+        Some(Err(_)) => {
+            history.time_out(path);
+            return false;
+        }
+        None => return false,
     }
     true
 }

@@ -20,6 +20,8 @@ pub(super) struct History {
     newest: Zxid,
     created: BTreeMap<String, Zxid>,
     without_effect: BTreeSet<String>,
+    /// When a member reported an unknown outcome for the creation of each path, in milliseconds since 1970.
+    timed_out: BTreeMap<String, i64>,
     /// Number of requests and responses.
     length: u64,
     /// The operations on each shared node, by their start.
@@ -106,6 +108,12 @@ impl History {
         self.without_effect.insert(path);
     }
 
+    /// A member has reported that the outcome of the creation is unknown.
+    pub(super) fn time_out(&mut self, path: String) {
+        self.observe(&path);
+        self.timed_out.insert(path, crate::clock::unix_ms());
+    }
+
     /// A client sends an operation on a shared node. `action` gets a unique value for its write. Returns the
     /// number of the operation.
     pub(super) fn start(&mut self, node: usize, action: impl FnOnce(u64) -> NodeAction) -> (NodeAction, usize) {
@@ -164,6 +172,14 @@ impl History {
         if let Some(path) = self.without_effect.iter().find(|path| state.node(path).is_some()) {
             let failure = format!("{path} exists, but its client was told that the write has no effect");
             return self.fail(failure);
+        }
+        for (path, reported_at) in &self.timed_out {
+            // The leader stamps an entry when it appends it, and all members of a world share one clock.
+            let late_ms = state.node(path).map_or(0, |node| node.stat().ctime - reported_at);
+            if late_ms > 0 {
+                let failure = format!("{path} entered the log {late_ms} ms after its client was told of a timeout");
+                return self.fail(failure);
+            }
         }
         if let Some(lease) = self.held.iter().find(|lease| state.lease(**lease).is_none()) {
             return self.fail(format!("lease {lease} has ended, but its client renews it"));

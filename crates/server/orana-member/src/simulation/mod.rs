@@ -63,10 +63,14 @@ pub(crate) enum Bug {
     DroppedOverlay,
     /// A merge grants a ZooKeeper session again that the majority has expired.
     RevivedSession,
+    /// A member resends a write after it has reported a timeout.
+    ResentTimedOutWrite,
+    /// A leader accepts a forwarded write no matter how long the network has delayed it.
+    AcceptedDelayedWrite,
 }
 
 impl Bug {
-    const ALL: [Bug; 7] = [
+    const ALL: [Bug; 9] = [
         Bug::VolatileVote,
         Bug::EarlyAcknowledgement,
         Bug::DeposedRevocation,
@@ -74,6 +78,8 @@ impl Bug {
         Bug::BlindMerge,
         Bug::DroppedOverlay,
         Bug::RevivedSession,
+        Bug::ResentTimedOutWrite,
+        Bug::AcceptedDelayedWrite,
     ];
 
     /// A seed whose world has shown the fault. A change of the product changes the worlds; then the search for
@@ -84,9 +90,11 @@ impl Bug {
             Bug::EarlyAcknowledgement => 2,
             Bug::DeposedRevocation => 12,
             Bug::UnfencedLock => 28,
-            Bug::BlindMerge => 1,
+            Bug::BlindMerge => 5,
             Bug::DroppedOverlay => 1,
             Bug::RevivedSession => 1,
+            Bug::ResentTimedOutWrite => 1,
+            Bug::AcceptedDelayedWrite => 11,
         }
     }
 }

@@ -164,6 +164,7 @@ impl World {
             let (runtime, access) = (&world.clients.runtime, &world.access);
             if has_outages {
                 instances::spawn_clients(runtime, access, client);
+                runtime.spawn(clients::write_without_failover(access.clone(), client));
                 // These worlds are long, and their subject is another one.
                 if client == 0 {
                     runtime.spawn(clients::write_and_read(access.clone(), client));

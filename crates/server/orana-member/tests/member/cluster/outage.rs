@@ -150,6 +150,40 @@ fn a_member_that_has_lost_its_majority_refuses_writes_and_every_second_poll() {
 }
 
 #[test]
+fn a_write_that_failed_at_an_isolated_member_does_not_undo_a_later_one() {
+    let members = start_all(3);
+    assert!(members[0].create("/config").result.is_ok());
+    let set = |content: &str| {
+        CommandAction::Write(WriteOp::SetData {
+            path: "/config".into(),
+            data: Some(content.into()),
+            version: -1,
+        })
+    };
+    for (role, distance) in [("follower", 1), ("leader", 0)] {
+        let index = (leader_index(&members) + distance) % 3;
+        let (isolated, connected) = (&members[index], &members[(index + 1) % 3]);
+        isolated.cable.cut();
+        let failed = runtime_of(isolated).block_on(isolated.handle().propose(Command::of_server(set("2"))));
+        assert!(failed.is_err());
+        for content in ["2", "3"] {
+            assert!(connected.propose(None, set(content)).result.is_ok());
+        }
+
+        isolated.cable.repair();
+        eventually("the member has quorum again", || {
+            isolated.handle().has_stable_majority()
+        });
+        // The batches of a member are applied in order, so nothing older is in flight after this write.
+        assert!(isolated.create(&format!("/{role}")).result.is_ok());
+        let content = isolated
+            .handle()
+            .read(|state| Some(state.node("/config")?.data()?.to_vec()));
+        assert_eq!(content, Some(b"3".to_vec()), "at an isolated {role}");
+    }
+}
+
+#[test]
 fn a_removed_member_serves_no_clients_and_says_so_after_a_restart() {
     let mut members = start_all(3);
     let peers = addresses(&members);
