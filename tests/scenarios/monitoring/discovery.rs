@@ -80,7 +80,7 @@ fn register_applications(server: &SecuredCluster) -> Result<RawClient> {
     // An access list hides this one from all but administrators.
     session.call(&requests::create("/services", b"", NodeMode::Persistent))?;
     session.call(&requests::create("/services/vault", b"", NodeMode::Persistent))?;
-    let data = json!({"name": "vault", "id": "1", "address": HOST, "port": 8085}).to_string();
+    let data = json!({"name": "vault", "id": "1", "address": HOST, "port": 8085, "registrationTimeUTC": 1}).to_string();
     let mut node = requests::create_record("/services/vault/1", data.as_bytes(), NodeMode::Persistent);
     node.acl = Some(vec![Acl::new(31, "digest", "stranger:c2VjcmV0LWhhc2g=")]);
     ensure!(session.call(&ClientRequest::Create(node))?.is_ok());

@@ -38,14 +38,14 @@ fn the_status_of_spring_cloud_zookeeper_reaches_the_other_protocols() {
         ] {
             residents
                 .tree
-                .put("/services/search/a", &spring_node("search", 1, status))?;
+                .put("/services/search/spring-1", &spring_node("search", 1, status))?;
             ensure!(
                 ports.nacos_list("search")?.len() == usize::from(takes_calls),
                 "Nacos for `{status}`"
             );
             let eureka = ports.eureka_list("search")?;
             ensure!((eureka[0]["status"] == "UP") == takes_calls, "Eureka for `{status}`");
-            ensure!(residents.tree.children("/services/search")? == ["a"]);
+            ensure!(residents.tree.children("/services/search")? == ["spring-1"]);
         }
         Ok(())
     });
@@ -59,7 +59,7 @@ fn dubbo_and_spring_each_read_a_dubbo_instance_of_nacos_with_their_own_class() {
         let mut dubbo = RawClient::connect(port, SESSION_MS)?;
         let mut spring = RawClient::connect(port, SESSION_MS)?;
         let own_node = spring_node("shop", 1, "UP");
-        let register = requests::create("/services/shop/own", own_node.as_bytes(), NodeMode::Ephemeral);
+        let register = requests::create("/services/shop/spring-1", own_node.as_bytes(), NodeMode::Ephemeral);
         ensure!(spring.call(&register)?.is_ok());
         let path = format!("/services/{DUBBO_APPLICATION}/127.0.0.1:1");
 

@@ -331,7 +331,7 @@ fn an_ephemeral_node_of_dubbo_creates_its_directories_and_clients_that_missed_th
         let exists = ClientRequest::Exists(read("/dubbo/a.B/providers", true));
         expect(&mut watcher, &exists, ErrorCode::NoNode)?;
 
-        let entry = ClientRequest::Create(create("/dubbo/a.B/providers/url", 1));
+        let entry = ClientRequest::Create(create("/dubbo/a.B/providers/dubbo%3A%2F%2Fh%3A1%2Fa.B", 1));
         expect(provider, &entry, ErrorCode::Ok)?;
         for directory in ["/dubbo/a.B/consumers", "/dubbo/a.B/routers", "/dubbo/a.B/configurators"] {
             expect(provider, &ClientRequest::Exists(read(directory, false)), ErrorCode::Ok)?;

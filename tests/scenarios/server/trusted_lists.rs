@@ -20,6 +20,7 @@ use orana_tests::requests::{NodeMode, create, exists};
 use orana_tests::scenario::eventually;
 use orana_tests::tcp_proxy::TcpProxy;
 use orana_tests::{TreeClient, run_scenario, tier};
+use orana_wire::zookeeper::ErrorCode;
 use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
 
@@ -294,6 +295,32 @@ fn a_batch_of_a_eureka_server_keeps_the_order_for_each_instance() {
 }
 
 #[tier(basic)]
+fn a_lock_that_contains_an_address_stays_with_its_disconnected_session() {
+    run_scenario("lock-with-address", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let tree = TreeClient::new(format!("127.0.0.1:{}", ports.zookeeper))?;
+        let mut holder = register_session(ports, 1, 40_000)?;
+        let mut rival = register_session(ports, 2, 40_000)?;
+        tree.put("/services/jobs", "")?;
+        let lock = create(
+            "/services/jobs/leader",
+            br#"{"address":"127.0.0.1"}"#,
+            NodeMode::Ephemeral,
+        );
+        ensure!(holder.call(&lock)?.is_ok());
+
+        drop(holder);
+        // Once the holder's instance is hidden, the server has acted on the lost connection.
+        wait_for_ports(ports, &[2])?;
+        let reply = rival.call(&lock)?;
+        ensure!(reply.header.err == ErrorCode::NodeExists.as_i32(), "{reply:?}");
+        ensure!(tree.children("/services/jobs")? == ["leader"]);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn metadata_cannot_name_a_class_for_java_clients() {
     on_one_and_three("class-in-metadata", &[], |_, near, far| {
         let body =
@@ -440,7 +467,8 @@ fn renew(at: FrontendPorts, port: u16) -> Result<()> {
 
 fn register_session(at: FrontendPorts, port: u16, timeout_ms: i32) -> Result<RawClient> {
     let mut client = RawClient::connect(at.zookeeper, timeout_ms)?;
-    let data = orana_wire::discovery::ServiceInstance::new("shop", "127.0.0.1", port).to_plain_json("id", 1);
+    let data =
+        orana_wire::discovery::ServiceInstance::new("shop", "127.0.0.1", port).to_plain_json(&port.to_string(), 1);
     ensure!(
         client
             .call(&create(

@@ -304,6 +304,7 @@ impl SiteClients {
         }
         let data = json!({
             "name": service.name, "id": format!("node-{port}"), "address": HOST, "port": port, "payload": payload,
+            "registrationTimeUTC": 1,
         });
         let data = data.to_string();
         let reply = self

@@ -227,7 +227,7 @@ fn a_link_is_limited_by_its_options_its_token_and_access_lists() {
             }]),
             ..create_record(
                 "/services/bank/hidden",
-                br#"{"name":"bank","id":"hidden","address":"10.0.0.1","port":4}"#,
+                br#"{"name":"bank","id":"hidden","address":"10.0.0.1","port":4,"registrationTimeUTC":1}"#,
                 NodeMode::Persistent,
             )
         };

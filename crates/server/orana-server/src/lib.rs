@@ -22,6 +22,7 @@ pub use app::{ServerError, run};
 pub use config_directory::read_config_directory;
 pub use orana_access::SetupSecret;
 pub use orana_member::panic_policy::end_process_on_panic;
+pub use orana_state::is_registration_node;
 pub use scheduled_backup::parse_recipient;
 // For the commands that work with the data of a server that does not run.
 pub use orana_member::{

@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use orana_core::Category;
 use orana_core::registry::tree;
-use orana_core::{Category, percent};
-use serde::Deserialize;
 
 use crate::acl::Permission;
+use crate::classify::registered_address;
 use crate::id::{LeaseId, Zxid};
 use crate::instance_record::InstanceRecord;
 use crate::node::{ArcBytes, NodeOwner, NodeSlot};
@@ -113,68 +113,20 @@ impl<'a> InstanceAddress<'a> {
 
     /// The address in a node of the tree; `None` if the node is no instance.
     pub(crate) fn of_node(directory: &str, name: &'a str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
-        match tree::category_of_directory(directory) {
-            Some(Category::Providers | Category::Consumers) => InstanceAddress::of_url(name),
-            None if data.starts_with(b"{") && has_two_levels(directory) => {
-                InstanceAddress::of_curator_data(directory, data)
-            }
-            _ => None,
+        let lists_instances = match tree::category_of_directory(directory) {
+            Some(category) => matches!(category, Category::Providers | Category::Consumers),
+            None => has_two_levels(directory),
+        };
+        if !lists_instances {
+            return None;
         }
+        registered_address(directory, name, data)
     }
 
     pub(crate) fn of_record(record: &'a [u8]) -> Option<InstanceAddress<'a>> {
         InstanceRecord::decode_address(record).map(|(host, port)| InstanceAddress {
             host: host.into(),
             port,
-        })
-    }
-
-    /// Reads only the beginning of an encoded URL, because this runs for each write.
-    fn of_url(name: &'a str) -> Option<InstanceAddress<'a>> {
-        let protocol = name.bytes().position(|byte| byte == b'%')?;
-        let rest = name.get(protocol..)?.strip_prefix("%3A%2F%2F")?;
-        let (mut start, mut colon, mut end) = (0, None, rest.len());
-        for (at, escape) in rest.as_bytes().windows(3).enumerate() {
-            match escape {
-                b"%2F" | b"%3F" => {
-                    end = at;
-                    break;
-                }
-                b"%40" => (start, colon) = (at + 3, None),
-                b"%3A" => colon = Some(at),
-                _ => {}
-            }
-        }
-        let port = colon.and_then(|colon| Some((colon, rest.get(colon + 3..end)?.parse().ok()?)));
-        let (end, port) = port.unwrap_or((end, 0));
-        let host = rest.get(start..end)?;
-        let host = host
-            .strip_prefix("%5B")
-            .and_then(|host| host.strip_suffix("%5D"))
-            .unwrap_or(host);
-        Some(InstanceAddress {
-            host: percent::decode(host).ok()?,
-            port,
-        })
-    }
-
-    fn of_curator_data(directory: &str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
-        #[derive(Deserialize)]
-        #[serde(rename_all = "camelCase")]
-        struct CuratorAddress<'a> {
-            #[serde(borrow)]
-            address: Cow<'a, str>,
-            port: Option<u16>,
-            ssl_port: Option<u16>,
-        }
-        let text = std::str::from_utf8(data).ok()?;
-        if !tree::is_application_directory(directory) && !text.contains("\"registrationTimeUTC\"") {
-            return None;
-        }
-        let fields: CuratorAddress<'a> = serde_json::from_str(text).ok()?;
-        Some(InstanceAddress {
-            host: fields.address,
-            port: fields.port.or(fields.ssl_port).unwrap_or(0),
         })
     }
 }
@@ -273,18 +225,12 @@ impl State {
     pub fn service_directories(&self) -> Vec<ServiceDirectory> {
         let (mut found, mut unvisited) = (Vec::new(), vec![(NodeSlot::ROOT, String::new())]);
         while let Some((parent, path)) = unvisited.pop() {
-            let mut children = self
-                .tree
-                .children(parent)
-                .map(|slot| (slot, self.tree.node(slot)))
-                .peekable();
-            let has_instance = children.peek().is_some_and(|(_, node)| {
-                InstanceAddress::of_node(&path, "", node.data().unwrap_or_default()).is_some()
-            });
-            if has_instance || is_service_directory(&path) {
+            let is_instance = |slot| self.is_registration_slot(&path, slot);
+            if is_service_directory(&path) || (has_two_levels(&path) && self.tree.children(parent).any(is_instance)) {
                 found.push(ServiceDirectory::new(PUBLIC_NAMESPACE, &path));
                 continue;
             }
+            let children = self.tree.children(parent).map(|slot| (slot, self.tree.node(slot)));
             let directories = children.filter(|(_, node)| {
                 node.children > 0 || path == "/services" || matches!(node.stored_name(), b"providers" | b"consumers")
             });
@@ -304,28 +250,4 @@ impl State {
 pub fn is_service_directory(path: &str) -> bool {
     (path.ends_with("/providers") || path.ends_with("/consumers")) && tree::category_of_directory(path).is_some()
         || tree::is_application_directory(path)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_address_is_read_from_the_beginning_of_a_url() {
-        for (url, address) in [
-            ("dubbo://10.0.0.1:20880/a.B?x=h:1", "10.0.0.1:20880"),
-            ("consumer://web/a.B", "web"),
-            ("tri://ann:secret@[::1]:50051?x=1", "[::1]:50051"),
-            ("consumer://[::1]/a.B", "::1"),
-        ] {
-            let name = percent::encode(url);
-            assert_eq!(
-                InstanceAddress::of_url(&name),
-                Some(InstanceAddress::parse(address)),
-                "{url}"
-            );
-            assert_eq!(InstanceAddress::parse(address).to_string(), address);
-        }
-        assert_eq!(InstanceAddress::of_url("lock-0000000001"), None);
-    }
 }

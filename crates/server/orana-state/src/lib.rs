@@ -13,6 +13,7 @@
 pub mod acl;
 pub mod audit;
 pub mod change;
+mod classify;
 pub mod command;
 pub mod drain;
 pub mod ensemble;
@@ -50,6 +51,7 @@ mod write;
 
 pub use acl::{AclEntry, ClientIdentities, ClientIdentity, Permission, SharedAcl};
 pub use change::{ChangeKind, NodeData, TreeChange};
+pub use classify::is_registration_node;
 pub use command::{Command, CommandAction, LogEntry, NodeLifetime, WriteOp};
 pub use ensemble::EnsembleMember;
 pub use fork::is_provisional_revision;

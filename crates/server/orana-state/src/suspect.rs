@@ -11,11 +11,11 @@ mod providers;
 
 use std::sync::Arc;
 
-use orana_core::registry::tree;
 use serde::{Deserialize, Serialize};
 
 use crate::acl::AclTable;
 use crate::change::{ChangeKind, TreeChange};
+use crate::classify::is_registration_node;
 use crate::id::LeaseId;
 use crate::node::{NodeOwner, NodeSlot};
 use crate::outcome::{CommandEffect, RefusalReason};
@@ -189,12 +189,13 @@ impl State {
         let NodeOwner::Lease(owner) = self.tree.node(slot).owner else {
             return false;
         };
-        match self.suspicion(owner).map(|suspicion| suspicion.cause) {
+        let may_be_gone = match self.suspicion(owner).map(|suspicion| suspicion.cause) {
             Some(SuspicionCause::Silence) => true,
-            // The session still has its locks.
-            Some(SuspicionCause::LostConnection) => by != Some(owner) && self.service_of(slot).is_some(),
+            Some(SuspicionCause::LostConnection) => by != Some(owner),
             None => false,
-        }
+        };
+        // Even a suspect can hold a lock: its client may return and take one before the leader ends the suspicion.
+        may_be_gone && self.service_of(slot).is_some()
     }
 
     /// Clients read the services of a lease again, because the health of its registrations has changed.
@@ -236,13 +237,8 @@ impl State {
             });
         }
         let path = PathBuilder::new().of(&self.tree, slot);
-        let directory = crate::path::parent(&path);
-        let data = std::str::from_utf8(node.data().unwrap_or_default()).unwrap_or_default();
-        // Applications also put locks into such directories, so the place alone does not decide.
-        let is_url = tree::category_of_directory(directory).is_some() && path.contains("%3A%2F%2F");
-        let is_instance = data.contains("\"registrationTimeUTC\"")
-            || (tree::is_application_directory(directory) && data.contains("\"address\""));
-        (is_url || is_instance).then(|| ServiceDirectory {
+        let (directory, name) = crate::path::split(&path)?;
+        is_registration_node(directory, name, node.data().unwrap_or_default()).then(|| ServiceDirectory {
             namespace: PUBLIC_NAMESPACE.into(),
             path: directory.into(),
         })

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_core::ServiceUrl;
 use orana_core::registry::tree;
+use orana_server::is_registration_node;
 use serde::Deserialize;
 
 /// Maximum number of clients in one line.
@@ -22,7 +23,6 @@ pub(super) struct OldClients {
 /// The data of an instance in the format of Curator, which Dubbo and Spring Cloud use.
 #[derive(Deserialize)]
 struct CuratorInstance {
-    name: Option<String>,
     address: String,
     port: Option<u64>,
 }
@@ -34,13 +34,7 @@ pub(super) fn split_path(path: &str) -> Option<(&str, &str)> {
 
 /// Whether an ephemeral node is the registration of an instance. Locks and elections are something else.
 pub(super) fn is_registration(path: &str, data: &[u8]) -> bool {
-    let Some((directory, name)) = split_path(path) else {
-        return false;
-    };
-    match tree::category_of_directory(directory) {
-        Some(_) => ServiceUrl::from_node_name(name).is_ok_and(|url| url.protocol().is_some()),
-        None => serde_json::from_slice::<CuratorInstance>(data).is_ok_and(|instance| instance.name.is_some()),
-    }
+    split_path(path).is_some_and(|(directory, name)| is_registration_node(directory, name, data))
 }
 
 /// The name of the service to which an ephemeral node belongs.
@@ -153,7 +147,7 @@ mod tests {
 
     #[test]
     fn registrations_are_known_by_their_place_or_content() {
-        let instance = br#"{"name":"shop","id":"1","address":"10.0.0.1","port":80}"#;
+        let instance = br#"{"name":"shop","id":"1","address":"10.0.0.1","port":80,"registrationTimeUTC":1}"#;
         assert!(is_registration(PROVIDER, b"10.0.0.1"));
         assert!(is_registration("/services/shop/1", instance));
         assert!(is_registration("/discovery/shop/1", instance));
@@ -161,6 +155,7 @@ mod tests {
             ("/locks/a/lock-0000000001", &b""[..]),
             ("/services/shop/leader", b"{}"),
             ("/dubbo/a.Shop/providers/lock", b""),
+            ("/services/shop/leader", instance),
             ("/", b""),
         ] {
             assert!(!is_registration(path, data), "{path}");

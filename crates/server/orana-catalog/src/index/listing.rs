@@ -270,10 +270,13 @@ mod tests {
     #[test]
     fn the_clients_of_one_address_are_one_instance() {
         let mut fixture = Fixture::default();
-        fixture.create("/services/shop/z", r#"{"address":"h","port":1}"#);
+        fixture.create(
+            "/services/shop/z",
+            r#"{"name":"shop","id":"z","address":"h","port":1,"registrationTimeUTC":1}"#,
+        );
         fixture.register(ClientProtocol::Eureka, "e", 1, |_| {});
         fixture.register(ClientProtocol::Nacos, "h:2", 2, |_| {});
-        fixture.create("/services/shop/lock", "");
+        fixture.create("/services/shop/lock", r#"{"address":"h","port":3}"#);
         let listing = fixture.listing("/services/shop");
         let instances = listing
             .instances()

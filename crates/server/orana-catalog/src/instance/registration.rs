@@ -8,7 +8,7 @@ use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceUrl, percent};
 use orana_state::{
     ClientProtocol, EntryVersion, InstanceAddress, InstanceKind, InstanceRecord, InstanceRef, LeaseId, RegistrationKey,
-    ServiceDirectory, State, StoredEntry, SuspicionCause,
+    ServiceDirectory, State, StoredEntry, SuspicionCause, is_registration_node,
 };
 use orana_wire::discovery::ServiceInstance;
 use serde::Deserialize;
@@ -106,12 +106,14 @@ impl Registration {
             }
             None => None,
         };
+        let is_registration = entry.protocol.is_some() || is_registration_node(directory, &entry.name, entry.data);
         let mut names = directory.rsplit('/');
         let Some(category) = tree::category_of_directory(directory) else {
             let (kind, record) = match entry.kind.zip(stored) {
                 Some(registered) => registered,
                 None => read_tree_node(directory, &entry.name, Some(entry.data))
-                    .ok_or("its data are no instance in the format of Curator")?,
+                    .filter(|_| is_registration)
+                    .ok_or("its data is not a Curator instance with the name and ID of this path")?,
             };
             let facts = ProcessFacts::of_application(names.next().unwrap_or_default(), kind, &record);
             let mut registration = Registration::new(entry, kind, facts, Some(&record));
@@ -129,6 +131,9 @@ impl Registration {
         let interface = names.nth(1).unwrap_or_default();
         let interface = percent::decode(interface).unwrap_or(interface.into());
         let facts = ProcessFacts::of_url(category, &interface, &url);
+        if facts.role != EntryRole::Rule && !is_registration {
+            return Err("its name is not a Dubbo URL of this interface".to_owned());
+        }
         let mut registration = Registration::new(entry, InstanceKind::DubboProvider, facts, stored.as_ref());
         registration.started_at = url.number_or("timestamp", entry.registered_at);
         registration.process_id = url.number_or("pid", 0);

@@ -9,7 +9,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::InstanceKey;
 use orana_state::{
     ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State,
-    path,
+    is_registration_node, path,
 };
 use orana_wire::discovery::{CuratorInstance, CuratorNode, PayloadKind, ServiceInstance, tls_port_of_node};
 use serde::{Deserialize, Serialize};
@@ -117,8 +117,10 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
 /// The readers of a service expect the payload that ZooKeeper clients write there.
 fn expected_payload(state: &State, directory: &ServiceDirectory) -> Option<PayloadKind> {
     let entries = state.instances(directory).take(MAX_SAMPLED_NODES);
-    let mut nodes = entries.take_while(|entry| entry.protocol.is_none());
-    nodes.find_map(|node| PayloadKind::of_node(node.data))
+    let nodes = entries.take_while(|entry| entry.protocol.is_none());
+    nodes
+        .filter(|node| is_registration_node(&directory.path, &node.name, node.data))
+        .find_map(|node| PayloadKind::of_node(node.data))
 }
 
 /// Whether the session has registered an instance of Spring Cloud Zookeeper. Dubbo has a session of its own, also in
@@ -130,7 +132,9 @@ fn is_spring_session(state: &State, session: LeaseId) -> bool {
     })
 }
 
-/// Reads an instance that a ZooKeeper client has written. `None` if the node is something else.
+/// Reads an instance that a ZooKeeper client has written. `None` if the node has no address.
+///
+/// A lock can have an address too; [`is_registration_node`] tells them apart.
 pub fn read_tree_node(directory: &str, name: &str, data: Option<&[u8]>) -> Option<(InstanceKind, InstanceRecord)> {
     if tree::category_of_directory(directory).is_some() {
         let url = ServiceUrl::from_node_name(name).ok()?;
@@ -253,7 +257,7 @@ mod tests {
             if let Some(payload) = written {
                 fixture.create(
                     "/services/shop/z",
-                    &format!(r#"{{"address":"h","port":9,"payload":{payload}}}"#),
+                    &format!(r#"{{"name":"shop","id":"z","address":"h","port":9,"registrationTimeUTC":1,"payload":{payload}}}"#),
                 );
             }
             fixture.register(ClientProtocol::Eureka, "n", 1, |_| {});

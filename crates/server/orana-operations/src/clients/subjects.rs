@@ -11,7 +11,7 @@ use orana_catalog::{Config, ConfigId, FollowedSubject, Service, ServiceId, Snaps
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{LeaseId, ServiceDirectory, State, is_service_directory, path};
+use orana_state::{LeaseId, ServiceDirectory, State, is_registration_node, path};
 
 use crate::tree::rights;
 
@@ -56,12 +56,13 @@ pub(super) fn service_use(kind: UseKind, id: &ServiceId) -> ClientUse {
 
 /// The ephemeral nodes of a lease that are no registrations.
 pub(super) fn owned_nodes(state: &State, lease: LeaseId, caller: &Caller) -> Vec<ClientUse> {
-    let others = state
-        .owned_paths(lease)
-        .filter(|owned| !is_service_directory(path::parent(owned)));
-    let rows = others.filter_map(|owned| {
+    let rows = state.owned_paths(lease).filter_map(|owned| {
+        let node = state.node(&owned)?;
+        if is_registration_node(path::parent(&owned), &node.name(), node.data().unwrap_or_default()) {
+            return None;
+        }
         Some(ClientUse {
-            since: state.node(&owned).map(|node| node.stat().ctime),
+            since: Some(node.stat().ctime),
             ..plain_use(
                 UseKind::Owns,
                 PUBLIC_NAMESPACE,

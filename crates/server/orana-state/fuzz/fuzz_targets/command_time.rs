@@ -95,8 +95,11 @@ impl Directory {
 impl Write {
     fn build(self, number: usize, scale: usize) -> WriteOp {
         let name = if self.has_own_name { number } else { 0 };
-        let path = format!("{}/dubbo%3A%2F%2Fh%3A1%2Fa.Shop%3Fn%3D{name}", self.directory.path()).into();
-        let instance = |port: usize| format!(r#"{{"address":"h","port":{port},"registrationTimeUTC":1}}"#).into_bytes();
+        let id = format!("dubbo%3A%2F%2Fh%3A1%2Fa.Shop%3Fn%3D{name}");
+        let path = format!("{}/{id}", self.directory.path()).into();
+        let instance = |port: usize| {
+            format!(r#"{{"name":"shop","id":"{id}","address":"h","port":{port},"registrationTimeUTC":1}}"#).into_bytes()
+        };
         let data = Some(match self.content {
             Content::SameInstance => instance(1),
             Content::OwnInstance => instance(number + 1),

@@ -5,7 +5,11 @@ use crate::{
     AclEntry, ChangeKind, Command, CommandAction, CommandEffect, LogEntry, NodeLifetime, RefusalReason, WriteOp,
 };
 
-const DUBBO: &[u8] = br#"{"payload":{"@class":"org.apache.dubbo.registry.zookeeper.ZookeeperInstance"}}"#;
+/// The data of the Dubbo instance `id` of `shop`.
+fn dubbo(id: &str) -> Vec<u8> {
+    let payload = r#"{"@class":"org.apache.dubbo.registry.zookeeper.ZookeeperInstance"}"#;
+    format!(r#"{{"name":"shop","id":"{id}","address":"h","port":1,"payload":{payload}}}"#).into_bytes()
+}
 
 struct Registry {
     state: State,
@@ -212,7 +216,10 @@ fn an_instance_that_is_registered_twice_stays_until_the_last_lease_ends() {
     let session = registry.session();
     let (lease, _) = registry.register(ClientProtocol::Nacos, InstanceKind::DubboApplication, "a1");
     // ZooKeeper's answer would be `node exists`, and Dubbo would delete and create for ever.
-    assert_eq!(registry.create(session, "a1", DUBBO), ["DataSet /services/shop/a1"]);
+    assert_eq!(
+        registry.create(session, "a1", &dubbo("a1")),
+        ["DataSet /services/shop/a1"]
+    );
     assert_eq!(registry.names(), ["a1"]);
     let (_, changes) = registry.apply(None, CommandAction::Revoke(session));
     assert_eq!(describe(&changes), ["DataSet /services/shop/a1"]);
@@ -226,12 +233,21 @@ fn an_instance_that_is_registered_twice_stays_until_the_last_lease_ends() {
     assert_eq!(registry.names(), ["a1"]);
 
     let session = registry.session();
-    registry.create(session, "a1", DUBBO);
-    let (result, _) = registry.apply(Some(session), create("/services/shop/a1", DUBBO));
+    registry.create(session, "a1", &dubbo("a1"));
+    let (result, _) = registry.apply(Some(session), create("/services/shop/a1", &dubbo("a1")));
     assert_eq!(result, Err(RefusalReason::NodeExists));
     assert!(registry.apply(None, CommandAction::Revoke(lease)).1.is_empty());
     let (_, changes) = registry.apply(Some(session), delete("/services/shop/a1"));
     assert_eq!(describe(&changes), ["Deleted /services/shop/a1"]);
+}
+
+#[test]
+fn a_lock_does_not_decide_which_kind_of_instances_zookeeper_clients_see() {
+    let mut registry = Registry::new();
+    let session = registry.session();
+    registry.register(ClientProtocol::Nacos, InstanceKind::DubboApplication, "a1");
+    registry.create(session, "leader", b"h");
+    assert_eq!(registry.names(), ["leader", "a1"]);
 }
 
 #[test]
@@ -240,7 +256,7 @@ fn zookeeper_clients_see_one_kind_of_instances() {
     let session = registry.session();
     registry.register(ClientProtocol::Eureka, InstanceKind::Plain, "web");
     registry.register(ClientProtocol::Http, InstanceKind::Plain, "web2");
-    let changes = registry.create(session, "10.0.0.1:20880", DUBBO);
+    let changes = registry.create(session, "10.0.0.1:20880", &dubbo("10.0.0.1:20880"));
     let expected = [
         "Created /services/shop/10.0.0.1:20880",
         "Deleted /services/shop/web",
@@ -449,7 +465,7 @@ fn a_copy_is_replaced_by_the_registration_of_its_client() {
     assert_eq!(registry.apply(None, copy()).0, Err(RefusalReason::NodeExists));
 }
 
-const CURATOR: &[u8] = br#"{"address":"h","port":1,"registrationTimeUTC":1}"#;
+const CURATOR: &[u8] = br#"{"name":"shop","id":"a1","address":"h","port":1,"registrationTimeUTC":1}"#;
 
 #[test]
 fn a_suspect_keeps_its_registrations_and_loses_its_locks() {

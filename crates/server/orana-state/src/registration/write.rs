@@ -204,8 +204,8 @@ impl State {
     }
 
     /// The kinds of the instances that ZooKeeper clients have created in a directory.
-    pub(super) fn tree_kinds(&self, directory: &str) -> KindSet {
-        let Some(directory) = self.tree.find(directory) else {
+    pub(super) fn tree_kinds(&self, path: &str) -> KindSet {
+        let Some(directory) = self.tree.find(path) else {
             return KindSet::default();
         };
         let children = self.tree.children(directory);
@@ -213,9 +213,14 @@ impl State {
         if matches!(self.tree.node(directory).stored_name(), b"providers" | b"consumers") {
             return KindSet::default();
         }
-        children
-            .map(|slot| InstanceKind::of_curator_data(self.tree.node(slot).data()))
-            .collect()
+        let mut kinds = KindSet::default();
+        for slot in children {
+            let kind = InstanceKind::of_curator_data(self.tree.node(slot).data());
+            if !kinds.contains(kind) && self.is_registration_slot(path, slot) {
+                kinds.insert(kind);
+            }
+        }
+        kinds
     }
 
     pub(super) fn set_summary(&mut self, directory: NodeSlot, summary: DirectorySummary) {

@@ -66,9 +66,10 @@ impl Fixture {
     }
 
     fn create_node(&mut self, name: &str) {
+        let data = format!(r#"{{"name":"shop","id":"{name}","address":"h","port":1,"registrationTimeUTC":1}}"#);
         self.apply(CommandAction::Write(WriteOp::CreateWithParents {
             path: format!("{SHOP}/{name}").into(),
-            data: Some(br#"{"address":"h","port":1}"#.to_vec()),
+            data: Some(data.into_bytes()),
             acl: vec![AclEntry::open()],
             lifetime: NodeLifetime::Persistent,
             siblings: Vec::new(),

@@ -69,7 +69,7 @@ fn an_instance_is_listed_again_when_its_last_drain_ends() -> Result<(), RefusalR
 #[test]
 fn a_drain_reads_the_directories_of_its_scope_and_those_that_have_changed_since() -> Result<(), RefusalReason> {
     let [found, skipped, later] =
-        ["a", "b", "c"].map(|name| format!("/dubbo/{name}/providers/dubbo%3A%2F%2Fh%3A1%2Fa"));
+        ["a", "b", "c"].map(|name| format!("/dubbo/{name}/providers/dubbo%3A%2F%2Fh%3A1%2F{name}"));
     let (state, mut action) = (&mut State::new(), set_drain("h:1", true));
     for path in [&found, &skipped] {
         apply(state, CommandAction::Write(create(path, "")))?;

@@ -3,6 +3,7 @@
 mod audited_changes;
 mod golden;
 mod imported_stats;
+mod locks;
 mod model;
 mod shared_names;
 mod site_copies;

@@ -116,7 +116,10 @@ impl Entry {
 
     fn registration(&self, lease: LeaseId) -> CommandAction {
         if self.host == "local0" {
-            let data = format!(r#"{{"address":"{}","port":1,"registrationTimeUTC":1}}"#, self.host);
+            let data = format!(
+                r#"{{"name":"shop","id":"{0}","address":"{0}","port":1,"registrationTimeUTC":1}}"#,
+                self.host
+            );
             return CommandAction::Write(WriteOp::CreateWithParents {
                 path: self.path().into(),
                 data: Some(data.into_bytes()),

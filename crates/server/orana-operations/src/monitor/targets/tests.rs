@@ -11,11 +11,13 @@ fn url(text: &str) -> FixtureNode {
 }
 
 fn instance(application: &str, host: &str, port: u16, metadata: Value) -> FixtureNode {
-    let data =
-        json!({"name": application, "id": "1", "address": host, "port": port, "payload": {"metadata": metadata}});
-    let name = orana_core::percent::encode(host);
+    let id = format!("{}:{port}", orana_core::percent::encode(host));
+    let data = json!({
+        "name": application, "id": id, "address": host, "port": port,
+        "payload": {"metadata": metadata}, "registrationTimeUTC": 1,
+    });
     FixtureNode {
-        path: format!("/services/{application}/{name}:{port}"),
+        path: format!("/services/{application}/{id}"),
         data: Some(data.to_string().into_bytes()),
     }
 }

@@ -6,7 +6,7 @@ use orana_core::Category;
 use orana_core::registry::tree::{category_of_directory, is_application_directory};
 use orana_state::{
     AclEntry, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, NodeStat, RefusalReason, WriteOp,
-    path,
+    is_registration_node, path,
 };
 use orana_wire::zookeeper as wire;
 use orana_wire::zookeeper::record::Record;
@@ -178,10 +178,11 @@ fn with_dubbo_directories(write: WriteOp) -> WriteOp {
     let siblings = match &write {
         WriteOp::Create {
             path,
+            data,
             lifetime: NodeLifetime::Ephemeral,
             sequential: false,
             ..
-        } => dubbo_siblings(path::parent(path)),
+        } => dubbo_siblings(path, data.as_deref().unwrap_or_default()),
         _ => None,
     };
     match (write, siblings) {
@@ -205,8 +206,8 @@ fn with_dubbo_directories(write: WriteOp) -> WriteOp {
     }
 }
 
-/// The directories to create beside `directory`. `None` if it is no directory of a Dubbo registry.
-fn dubbo_siblings(directory: &str) -> Option<Vec<Arc<str>>> {
+/// The directories to create beside the parent of `node`. `None` if the node is not a registration in a Dubbo registry.
+fn dubbo_siblings(node: &str, data: &[u8]) -> Option<Vec<Arc<str>>> {
     /// Consumers also watch the directories of rules, which may be empty.
     static ALL_BUT_PROVIDERS: LazyLock<Vec<Arc<str>>> = LazyLock::new(|| {
         let others = Category::ALL
@@ -214,6 +215,10 @@ fn dubbo_siblings(directory: &str) -> Option<Vec<Arc<str>>> {
             .filter(|category| *category != Category::Providers);
         others.map(|category| Arc::from(category.name())).collect()
     });
+    let (directory, name) = path::split(node)?;
+    if !is_registration_node(directory, name, data) {
+        return None;
+    }
     match category_of_directory(directory) {
         Some(Category::Providers) => Some(ALL_BUT_PROVIDERS.clone()),
         Some(_) => Some(Vec::new()),
@@ -346,7 +351,7 @@ mod tests {
     fn siblings(path: &'static str, flags: i32, dubbo_directories: bool) -> Option<Vec<Arc<str>>> {
         let create = CreateRequest {
             path: Some(path.into()),
-            data: None,
+            data: Some(br#"{"name":"shop","id":"h:1","address":"h","port":1,"registrationTimeUTC":1}"#),
             acl: Some(vec![wire::Acl::open_unsafe()]),
             flags,
             ttl: None,
@@ -361,12 +366,18 @@ mod tests {
     #[test]
     fn only_ephemeral_nodes_of_dubbo_create_their_directories() {
         let others = ["consumers", "routers", "configurators"].map(Arc::from).to_vec();
-        assert_eq!(siblings("/dubbo/a.B/providers/u", 1, true), Some(others));
-        assert_eq!(siblings("/dubbo/a.B/consumers/u", 1, true), Some(Vec::new()));
-        assert_eq!(siblings("/services/shop/10.0.0.1:20880", 1, true), Some(Vec::new()));
-        assert_eq!(siblings("/dubbo/a.B/providers/u", 1, false), None, "switched off");
-        assert_eq!(siblings("/dubbo/a.B/providers/u", 0, true), None, "persistent");
-        assert_eq!(siblings("/dubbo/a.B/providers/u", 3, true), None, "sequential");
+        let provider = "/dubbo/a.B/providers/dubbo%3A%2F%2Fh%3A1%2Fa.B";
+        assert_eq!(siblings("/dubbo/a.B/providers/lock", 1, true), None, "a lock");
+        assert_eq!(siblings("/services/shop/leader", 1, true), None, "a lock");
+        assert_eq!(siblings(provider, 1, true), Some(others));
+        assert_eq!(
+            siblings("/dubbo/a.B/consumers/consumer%3A%2F%2Fh%2Fa.B", 1, true),
+            Some(Vec::new())
+        );
+        assert_eq!(siblings("/services/shop/h:1", 1, true), Some(Vec::new()));
+        assert_eq!(siblings(provider, 1, false), None, "switched off");
+        assert_eq!(siblings(provider, 0, true), None, "persistent");
+        assert_eq!(siblings(provider, 3, true), None, "sequential");
         assert_eq!(siblings("/locks/a.B/u", 1, true), None, "not a registry");
     }
 }
