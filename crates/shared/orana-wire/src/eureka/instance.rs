@@ -189,6 +189,8 @@ const NO_INSTANCE_ID: &str = "the instance has neither an id nor a host name";
 #[derive(Default)]
 pub(super) struct InstanceFields {
     instance: InstanceInfo,
+    /// Whether the document has a `status` that is not null.
+    has_status: bool,
     /// Whether metadata entries above the limit were skipped.
     too_many_entries: bool,
     /// Whether an enabled port is no number from 0 to 65535.
@@ -198,7 +200,11 @@ pub(super) struct InstanceFields {
 
 impl InstanceFields {
     /// The instance as a client registers it. Servers refuse incomplete ones with these words, in this order.
-    pub(super) fn build_registration(self) -> Result<InstanceInfo, &'static str> {
+    pub(super) fn build_registration(mut self) -> Result<InstanceInfo, &'static str> {
+        if !self.has_status {
+            // The default of Eureka's `InstanceInfo`, which scripts and small clients rely on.
+            self.instance.status = InstanceStatus::Up;
+        }
         let data_center_name = self.data_center.as_ref().map(|data_center| data_center.name.is_some());
         let has_unreadable_port = self.has_unreadable_port;
         let instance = self.build().map_err(|reason| match reason {
@@ -252,7 +258,11 @@ impl ObjectFields for InstanceFields {
             "ipAddr" => read.ip_addr = text(map)?.unwrap_or_default(),
             "port" => read.port = port(map, true, &mut self.has_unreadable_port)?,
             "securePort" => read.secure_port = port(map, false, &mut self.has_unreadable_port)?,
-            "status" => read.status = status(text(map)?),
+            "status" => {
+                let name = text(map)?;
+                self.has_status = name.is_some();
+                read.status = status(name);
+            }
             "overriddenStatus" | "overriddenstatus" => read.overridden_status = status(text(map)?),
             "leaseInfo" => read.lease = map.next_value::<LenientObject<LeaseInfo>>()?.0,
             "metadata" => {

@@ -314,6 +314,32 @@ fn the_xml_of_a_server_is_that_of_netflix() {
 }
 
 #[test]
+fn a_registration_without_a_status_is_up() {
+    for (json_field, xml_field, expected) in [
+        ("", "", InstanceStatus::Up),
+        (r#""status":"DOWN","#, "<status>DOWN</status>", InstanceStatus::Down),
+        (
+            r#""status":"other","#,
+            "<status>other</status>",
+            InstanceStatus::Unknown,
+        ),
+    ] {
+        let json = format!(
+            r#"{{"instance":{{{json_field}"hostName":"h","ipAddr":"h","app":"a","dataCenterInfo":{{"name":"MyOwn"}}}}}}"#
+        );
+        let xml = format!(
+            "<instance>{xml_field}<hostName>h</hostName><ipAddr>h</ipAddr><app>a</app>\
+             <dataCenterInfo><name>MyOwn</name></dataCenterInfo></instance>"
+        );
+        for (format, body) in [(DocumentFormat::Json, json), (DocumentFormat::Xml, xml)] {
+            let instance = decode_registration(format, body.as_bytes()).unwrap();
+            assert_eq!(instance.status, expected, "{body}");
+            assert_eq!(instance.overridden_status, InstanceStatus::Unknown, "{body}");
+        }
+    }
+}
+
+#[test]
 fn an_incomplete_registration_is_refused_with_the_words_of_netflix() {
     let mut fields = serde_json::json!({
         "hostName": "h", "ipAddr": "1.1.1.1", "app": "a", "dataCenterInfo": { "name": "MyOwn" },
