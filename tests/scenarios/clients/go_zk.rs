@@ -10,7 +10,7 @@ use orana_tests::{GoProgram, ServerProduct, ServerSetup, peer_suite::PeerSuite, 
 fn the_go_client_works() {
     let stage = PeerSuite {
         program: &GoProgram { project: "zk" },
-        scenarios: 12,
+        scenarios: 13,
         timeout: Duration::from_secs(120),
     };
     run_scenario("go-zk", 0, |scenario| {

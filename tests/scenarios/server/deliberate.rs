@@ -78,7 +78,7 @@ fn expect_end(client: &mut RawClient) -> Result<()> {
 #[tier(basic)]
 fn flags_that_do_not_belong_to_the_operation_are_refused() {
     with_client("deliberate-flags", |_, client| {
-        for flags in 4..=6 {
+        for flags in 5..=6 {
             expect(
                 client,
                 &ClientRequest::Create(create("/a", flags)),

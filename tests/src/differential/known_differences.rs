@@ -11,7 +11,7 @@ pub const NOT_SENT: &[(&str, &str)] = &[
     ),
     (
         "create, create2 with flags 4 to 6; createContainer with others than 4",
-        "3.8.0 mixes up the kinds of nodes; Orana replies BADARGUMENTS",
+        "3.8.0 mixes up the kinds of nodes; Orana replies BADARGUMENTS, except to flag 4 (see `go_zk`)",
     ),
     (
         "addWatch and persistent setWatches2 of a null path",

@@ -46,6 +46,16 @@ func nodesAreMadeReadChangedAndDeleted(stage *stage) {
 	that("it is gone", !there)
 }
 
+func aPlainCreateAcceptsTheContainerFlag(stage *stage) {
+	s := open(stage.address, 10*time.Second)
+	defer s.Close()
+	top := root(s, "container-flag")
+	equal("created", top+"/a", s.make(top+"/a", zk.FlagContainer))
+	_, err := s.Multi(&zk.CreateRequest{Path: top + "/b", Acl: anyone, Flags: zk.FlagContainer})
+	must("in a multi", err)
+	equal("a child", top+"/a/child", s.make(top+"/a/child", zk.FlagEphemeral))
+}
+
 func refusalsHaveTheirNames(stage *stage) {
 	s := open(stage.address, 10*time.Second)
 	defer s.Close()

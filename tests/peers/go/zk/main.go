@@ -9,6 +9,7 @@ func main() {
 		{"an_expired_session_is_told_and_replaced", anExpiredSessionIsToldAndReplaced},
 		{"nodes_are_made_read_changed_and_deleted", nodesAreMadeReadChangedAndDeleted},
 		{"refusals_have_their_names", refusalsHaveTheirNames},
+		{"a_plain_create_accepts_the_container_flag", aPlainCreateAcceptsTheContainerFlag},
 		{"acls_are_kept_and_checked", aclsAreKeptAndChecked},
 		{"a_multi_is_all_or_nothing", aMultiIsAllOrNothing},
 		{"watches_fire_once_and_in_time", watchesFireOnceAndInTime},

@@ -122,8 +122,8 @@ fn multi_action(ops: &[MultiOp<'_>]) -> (CommandAction, ReplyKind) {
 /// Maximum time to live: 40 bits of milliseconds.
 const MAX_TTL_MS: u64 = (1 << 40) - 1;
 
-/// The kind of a create operation. Each kind accepts only its own flags. ZooKeeper 3.8 accepts other
-/// combinations, and one of them crashes it.
+/// The kind of a create operation. Each kind accepts only the flags that clients send with it. ZooKeeper 3.8
+/// accepts other combinations, and one of them crashes it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CreateMode {
     Plain,
@@ -138,6 +138,9 @@ fn create_write(create: &CreateRequest<'_>, mode: CreateMode) -> WriteOp {
         (CreateMode::Plain, 1) => (NodeLifetime::Ephemeral, false),
         (CreateMode::Plain, 2) => (NodeLifetime::Persistent, true),
         (CreateMode::Plain, 3) => (NodeLifetime::Ephemeral, true),
+        // go-zookeeper's `Create` and `Multi` send the container flag with a plain create. ZooKeeper makes a
+        // persistent node of it, so these applications have never had to cope with the node being deleted.
+        (CreateMode::Plain, 4) => (NodeLifetime::Persistent, false),
         (CreateMode::Container, 4) => (NodeLifetime::Container, false),
         (CreateMode::Ttl, 5) => (NodeLifetime::Ttl(ttl), false),
         (CreateMode::Ttl, 6) => (NodeLifetime::Ttl(ttl), true),
