@@ -191,6 +191,21 @@ fn each_four_letter_word_has_the_fields_that_monitoring_tools_read() {
         ],
     );
     has("dump", &["ephemeral nodes dump:\n", &format!("{session}:\n\t/mine\n")]);
+    has(
+        "dump",
+        &[
+            "SessionTracker dump:\nSession Sets (",
+            "1 expire at ",
+            &format!("\t{session}\n"),
+        ],
+    );
+    has(
+        "dump",
+        &[
+            "Connections dump:\nConnections Sets (",
+            &format!(" sessionId: {session}\n"),
+        ],
+    );
     has("wchs", &["1 connections watching 1 paths\nTotal watches:1\n"]);
     has("wchc", &[&format!("{session}\n\t/mine\n")]);
     has("wchp", &[&format!("/mine\n\t{session}\n")]);

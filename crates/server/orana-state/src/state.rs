@@ -316,6 +316,12 @@ impl State {
         self.leases.iter().map(|(id, lease)| (*id, lease))
     }
 
+    /// The leases that can be ZooKeeper sessions: all but those that own only registrations of other protocols.
+    pub fn sessions(&self) -> impl Iterator<Item = (LeaseId, &Lease)> {
+        self.leases()
+            .filter(|(id, lease)| lease.owned == 0 || self.owned_paths(*id).next().is_some())
+    }
+
     /// The full paths of the nodes that a lease owns, in the order of creation. Registrations of other
     /// protocols are not included.
     pub fn owned_paths(&self, id: LeaseId) -> impl Iterator<Item = Arc<str>> + '_ {

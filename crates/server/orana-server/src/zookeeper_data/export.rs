@@ -92,10 +92,9 @@ impl ZooKeeperExport {
     }
 }
 
-/// All leases but those that own only registrations of other protocols.
+/// The timeout of each session, in milliseconds.
 fn sessions_of(state: &State) -> BTreeMap<i64, i32> {
-    let leases = state.leases();
-    let sessions = leases.filter(|(id, lease)| lease.owned == 0 || state.owned_paths(*id).next().is_some());
+    let sessions = state.sessions();
     let timeouts = sessions.map(|(id, lease)| (id.0, i32::try_from(lease.period_ms).unwrap_or(i32::MAX)));
     timeouts.collect()
 }

@@ -11,6 +11,7 @@ use orana_state::{StateStats, Zxid};
 use orana_wire::zookeeper::OpCode;
 
 use super::client_connection::ClientConnection;
+use super::dump;
 use super::ensemble::EnsembleReport;
 use super::frontend::ZooKeeperFrontend;
 use super::response_queue::CloseState;
@@ -75,7 +76,7 @@ impl FourLetterReport<'_> {
             "mntr" => self.monitor(),
             "conf" => self.configuration(),
             "envi" => environment(),
-            "dump" => self.dump(),
+            "dump" => dump::render(self.frontend, &self.open_connections()),
             "wchs" => self.watch_summary(),
             "wchc" => self.watches_by_session(),
             "wchp" => self.watches_by_path(),
@@ -267,43 +268,6 @@ impl FourLetterReport<'_> {
             config.max_session_timeout().as_millis(),
             dir = config.data.display(),
         )
-    }
-
-    fn dump(&self) -> String {
-        let open_connections = self.open_connections();
-        self.frontend.member.read(|state| {
-            let mut by_period: BTreeMap<u32, Vec<i64>> = BTreeMap::new();
-            for (id, lease) in state.leases() {
-                by_period.entry(lease.period_ms).or_default().push(id.0);
-            }
-            let mut text = format!("SessionTracker dump:\nGlobal Sessions({}):\n", state.stats().leases);
-            for (period, ids) in &by_period {
-                for id in ids {
-                    let _ = writeln!(text, "0x{id:x}\t{period}ms");
-                }
-            }
-            let owners: Vec<_> = state
-                .leases()
-                .map(|(id, _)| id)
-                .filter(|id| state.owned_paths(*id).next().is_some())
-                .collect();
-            let _ = writeln!(
-                text,
-                "ephemeral nodes dump:\nSessions with Ephemerals ({}):",
-                owners.len()
-            );
-            for owner in owners {
-                let _ = writeln!(text, "0x{:x}:", owner.0);
-                for path in state.owned_paths(owner) {
-                    let _ = writeln!(text, "\t{path}");
-                }
-            }
-            text.push_str("Connections dump:\n");
-            for one in &open_connections {
-                let _ = writeln!(text, "/{}", one.peer);
-            }
-            text
-        })
     }
 
     /// The other front-ends have watches, too, but they are no clients of this port.

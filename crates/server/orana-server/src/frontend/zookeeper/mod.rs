@@ -19,6 +19,7 @@ mod auth;
 mod client_connection;
 mod command;
 mod connection_task;
+mod dump;
 mod ensemble;
 mod error;
 mod four_letter;
