@@ -4,6 +4,7 @@
 use std::{future::Future, time::Duration};
 
 use anyhow::{Context, Result};
+use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
 use zookeeper_client::{Acls, Client, CreateMode, Error};
 
@@ -80,6 +81,14 @@ impl TreeClient {
                 .with_context(|| format!("cannot reach {}", self.address))?;
             question(client).await
         }))
+    }
+}
+
+/// The metadata in the data of an instance node, with Spring's payload or without a payload.
+pub fn instance_metadata(node: &Value) -> &Value {
+    match &node["payload"] {
+        Value::Null => &node["metadata"],
+        payload => &payload["metadata"],
     }
 }
 

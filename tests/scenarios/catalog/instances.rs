@@ -208,7 +208,7 @@ fn only_changed_entries_are_laid_over_an_instance() {
             json!({"weight": 250, "metadata": metadata}),
         )?;
         ensure_fields(&clients.ports.eureka_list("shop")?[0], json!({"metadata": metadata}))?;
-        ensure_fields(&only_node(clients, "shop")?, json!({"payload": {"metadata": metadata}}))?;
+        ensure_fields(&only_node(clients, "shop")?, json!({"metadata": metadata}))?;
         ensure!(processes(clients, "shop")?[0].weight == Some(2.5));
         Ok(())
     });

@@ -44,6 +44,21 @@ fn it_finds_the_instances_of_all_protocols_and_their_clients_find_it() {
     });
 }
 
+#[tier(peers)]
+fn it_finds_instances_without_their_metadata_if_it_does_not_register() {
+    run_scenario("spring-zookeeper-unregistered", 1, |scenario| {
+        let (_server, residents) = Residents::with_server(scenario)?;
+        let discovery = DiscoveryClient::Zookeeper.settings(residents.clients.ports);
+        let settings = [
+            "spring.cloud.zookeeper.config.enabled=false",
+            "spring.cloud.zookeeper.discovery.register=false",
+        ];
+        let mut spring = SpringApplication::start(scenario, &APPLICATION, &discovery, &settings)?;
+        residents.register_in_nacos("search", 1, json!({"zone": "a"}), &[])?;
+        wait_for_answer(&mut spring.peer, "FIND search", "[http://127.0.0.1:1 null]")
+    });
+}
+
 #[tier(peers, originals)]
 fn it_follows_its_configuration_and_stays_registered_across_a_restart() {
     run_scenario("spring-zookeeper-configuration", 1, |scenario| {

@@ -74,6 +74,25 @@ fn dubbo_and_spring_each_read_a_dubbo_instance_of_nacos_with_their_own_class() {
     });
 }
 
+#[tier(basic)]
+fn only_a_session_of_spring_gets_the_payload_class_of_spring() {
+    run_scenario("payload-of-plain-instances", 0, |scenario| {
+        let (_server, residents) = Residents::with_server(scenario)?;
+        let instance = r#"{"service":"search","id":"a","address":"h:1","ttl":"1h","metadata":{"zone":"a"}}"#;
+        residents.clients.http("POST /v1/instances", instance)?;
+        let mut reader = RawClient::connect(residents.clients.ports.zookeeper, SESSION_MS)?;
+        ensure!(read_payload(&mut reader, "/services/search/a")?.is_null());
+
+        let own_node = spring_node("shop", 1, "UP");
+        let register = requests::create("/services/shop/spring-1", own_node.as_bytes(), NodeMode::Ephemeral);
+        ensure!(reader.call(&register)?.is_ok());
+        let payload = read_payload(&mut reader, "/services/search/a")?;
+        ensure!(payload["@class"] == "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance");
+        ensure!(payload["metadata"]["zone"] == "a", "{payload}");
+        Ok(())
+    });
+}
+
 fn read_payload(client: &mut RawClient, path: &str) -> Result<Value> {
     let reply = client.call(&requests::get_data(path))?;
     let ServerReply::Data(data, stat) = reply.reply(OpCode::GetData)? else {

@@ -12,6 +12,7 @@ use orana_tests::registry_client::DubboRegistryClient;
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
 use orana_tests::test_sites::{SITE_TIMEOUT, TestLink, TestSite};
+use orana_tests::tree::instance_metadata;
 use orana_tests::{TestScenario, run_scenario};
 use orana_wire::dubbo::JavaPackage;
 use orana_wire::nacos::Instance;
@@ -371,8 +372,9 @@ impl SiteClients {
             }
             Channel::ZooKeeper => {
                 let mut nodes = self.nodes(service)?;
-                nodes.retain(|node| node["payload"]["@class"] == SPRING_CLASS && node["address"] == HOST);
-                let row = |node: &Value| of_metadata(&node["port"], &node["payload"]["metadata"]);
+                let suits_spring = |payload: &Value| payload.is_null() || payload["@class"] == SPRING_CLASS;
+                nodes.retain(|node| suits_spring(&node["payload"]) && node["address"] == HOST);
+                let row = |node: &Value| of_metadata(&node["port"], instance_metadata(node));
                 nodes.iter().map(row).collect()
             }
             Channel::NacosGrpc => {

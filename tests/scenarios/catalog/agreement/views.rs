@@ -10,6 +10,7 @@ use orana_api::services::{ListInstances, ListNamespaces, ListServices};
 use orana_tests::protocol_clients::ProtocolClients;
 use orana_tests::raw_client::RawClient;
 use orana_tests::requests;
+use orana_tests::tree::instance_metadata;
 use orana_wire::zookeeper::{OpCode, ServerReply};
 use serde_json::Value;
 
@@ -133,7 +134,7 @@ impl<'v> MemberViews<'v> {
             rows.push(ListRow {
                 port: number(&node["port"]) as u16,
                 takes_calls: true,
-                mark: number(&node["payload"]["metadata"]["mark"]),
+                mark: number(&instance_metadata(&node)["mark"]),
                 weight: None,
             });
         }

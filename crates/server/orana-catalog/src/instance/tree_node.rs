@@ -75,11 +75,14 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
     if let Some(node) = details_of_copy.as_deref().and_then(copied_node) {
         return node.into_bytes();
     }
-    // Without other nodes, the likely reader of a Nacos or Eureka instance is Spring Cloud.
     let usual_payload = match details_of_copy.as_deref() {
+        // A node from another site keeps the payload that its client wrote there.
         Some(CURATOR) => PayloadKind::Metadata,
-        _ => PayloadKind::Spring,
+        None if registration.protocol == ClientProtocol::Site => PayloadKind::Spring,
+        // Curator fails on a payload of any class but the reader's own, so an unknown reader gets none.
+        _ => PayloadKind::Other,
     };
+    let is_spring_reader = reader.is_some_and(|session| is_spring_session(state, session));
     let directory = ServiceDirectory::new(PUBLIC_NAMESPACE, path::parent(path));
     let instance = InstanceKey::of_address(&InstanceAddress {
         host: record.host.as_str().into(),
@@ -99,12 +102,13 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
         payload,
     };
     let text = match registration.kind {
+        InstanceKind::Plain if is_spring_reader => instance.to_node_json(&node(PayloadKind::Spring)),
         InstanceKind::Plain => {
             instance.to_node_json(&node(expected_payload(state, &directory).unwrap_or(usual_payload)))
         }
         // Spring cannot load the class of Dubbo's payload, and a tool that walks all services stops at that error.
         // It must not call the port of Dubbo either.
-        InstanceKind::DubboApplication if reader.is_some_and(|session| is_spring_session(state, session)) => {
+        InstanceKind::DubboApplication if is_spring_reader => {
             (instance.metadata).insert(SPRING_STATUS_KEY.to_owned(), "OUT_OF_SERVICE".to_owned());
             instance.to_node_json(&node(PayloadKind::Spring))
         }
@@ -244,9 +248,11 @@ mod tests {
     #[test]
     fn the_payload_is_the_one_that_the_readers_of_the_service_expect() {
         let spring = "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance";
+        let spring_payload = format!(r#"{{"@class":"{spring}"}}"#);
         for (written, expected) in [
+            (None, "null".to_owned()),
             (
-                None,
+                Some(spring_payload.as_str()),
                 format!(r#"{{"@class":"{spring}","id":"n","metadata":{{}},"name":"shop"}}"#),
             ),
             (Some(r#"{"zone":"a"}"#), "{}".to_owned()),

@@ -16,6 +16,8 @@ struct PlainInstance {
     port: Option<u16>,
     ssl_port: Option<u16>,
     payload: Option<Value>,
+    /// Not a field of Curator; see [`PayloadKind::Other`].
+    metadata: Option<Value>,
 }
 
 /// The payload of Spring Cloud Zookeeper.
@@ -29,7 +31,8 @@ pub enum PayloadKind {
     Metadata,
     /// Spring Cloud's `ZookeeperInstance`.
     Spring,
-    /// Any other class, or none at all. Only `null` suits each of them.
+    /// Any other class, or none at all. Only `null` suits each of them. The metadata is then written to a
+    /// top-level field `metadata`, which Curator ignores.
     Other,
 }
 
@@ -119,7 +122,7 @@ impl ServiceInstance {
             }
             PayloadKind::Other => Value::Null,
         };
-        let fields = json!({
+        let mut fields = json!({
             "name": self.application,
             "id": node.id,
             "address": self.host,
@@ -128,15 +131,21 @@ impl ServiceInstance {
             "payload": payload,
             "registrationTimeUTC": node.registered_at,
             "serviceType": "DYNAMIC",
-            "uriSpec": (node.payload == PayloadKind::Spring).then(|| uri_spec(node.tls_port.is_some())),
+            "uriSpec": (node.payload != PayloadKind::Metadata).then(|| uri_spec(node.tls_port.is_some())),
         });
+        if node.payload == PayloadKind::Other
+            && !metadata.is_empty()
+            && let Some(fields) = fields.as_object_mut()
+        {
+            fields.insert("metadata".to_owned(), json!(metadata));
+        }
         fields.to_string()
     }
 
     /// Reads the data of a node with any payload. `None` if it has no address and port.
     pub fn from_plain_json(data: &[u8]) -> Option<ServiceInstance> {
         let instance: PlainInstance = serde_json::from_slice(data).ok()?;
-        let metadata = match instance.payload {
+        let metadata = match instance.payload.or(instance.metadata) {
             // Spring Cloud nests them.
             Some(Value::Object(mut payload)) => match payload.get_mut("metadata") {
                 Some(Value::Object(metadata)) => texts(std::mem::take(metadata)),
