@@ -20,6 +20,7 @@ use orana_tests::{
     },
     paths, run_scenario,
     scenario::eventually,
+    tcp_proxy::TcpProxy,
     tier,
     zookeeper_data::{ensure_same_tree, export_directory, import_directory, list_tree},
 };
@@ -85,6 +86,37 @@ fn a_zookeeper_is_replaced_by_an_empty_tree_under_java_applications() {
         wait_all_registered(&tree, &java.ports(), 2, swapped)?;
         java.wait_for_instance(&tree, swapped)?;
         java.finish_with_late_provider()
+    });
+}
+
+/// The limit that the migration guide states for a server without imported data.
+#[tier(peers)]
+fn a_consumer_keeps_a_late_provider_only_until_the_empty_tree_has_a_provider_list() {
+    run_scenario("dubbo-swap-late-provider", 4, |scenario| {
+        let mut original = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;
+        let tree = TreeClient::new(original.address())?;
+        let provider_link = TcpProxy::new(original.port())?;
+        let application = |registry: String| DubboApplication::new(scenario, DubboRelease::Java27, registry);
+        let provider = application(provider_link.address().to_string())
+            .start_provider("provider")?
+            .ready()?;
+        let consumers = application(original.address());
+        let mut consumer = consumers.start_consumer("consumer")?.ready()?;
+        consumer.take_totals()?;
+
+        provider_link.cut();
+        let _successor = replace_server(scenario, &mut original)?;
+        wait_all_registered(&tree, &[], 1, Instant::now())?;
+        thread::sleep(NOTIFICATION_DELAY);
+        consumer.ensure_no_failures()?;
+
+        // A consumer that starts now creates the directory of the providers, and Dubbo believes an empty one.
+        let _newcomer = consumers.start_consumer("newcomer")?;
+        consumer.wait_until("all calls fail", |calls| calls.ok == 0 && calls.failed > 0)?;
+        ensure!(consumer.peer.log().text_from(0).contains("No provider available"));
+
+        provider_link.restore();
+        consumer.wait_answered_by(&[provider.port]).map(drop)
     });
 }
 
