@@ -17,6 +17,7 @@ const RISKY_FINDINGS: &[&str] = &[
     "invalid-text",
     "ends-gray-release",
     "adds-mask",
+    "not-utf8",
 ];
 
 /// The option `--yes`. Subcommands inherit it.

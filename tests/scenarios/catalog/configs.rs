@@ -39,7 +39,9 @@ fn read_through_api(clients: &ProtocolClients, group: &str, key: &str) -> Result
         .operate(&GetConfig {
             config: ConfigPath::new("public", group, key),
         })?
-        .text)
+        .text
+        .display()
+        .into_owned())
 }
 
 /// Creates a configuration that all can read, and none can write.
@@ -63,7 +65,7 @@ fn nacos_and_the_api_have_one_configuration_and_one_history() {
         let config = ConfigPath::new("public", "G", "a___b");
         clients.operate(&PutConfig {
             config: config.clone(),
-            text: "second".to_owned(),
+            text: "second".into(),
             if_match: Some("*".to_owned()),
             ..PutConfig::default()
         })?;

@@ -4,6 +4,7 @@ mod admin_api;
 mod cli;
 mod cli_registry;
 mod clients_and_tree;
+mod config_bytes;
 mod config_safeguards;
 mod configs;
 mod console;

@@ -457,8 +457,11 @@ fn an_undo_never_writes_substitutes_for_bytes() {
         let change = &registry.api.get("changes")?["changes"][0]["revision"];
         registry
             .api
-            .expect(409, &format!("POST /v1/changes/{change}/undo"), "")
-            .map(drop)
+            .expect(200, &format!("POST /v1/changes/{change}/undo"), "")?;
+        ensure_fields(
+            &registry.api.get("configs/public/G/gbk")?,
+            json!({"text": {"base64": "1tA="}}),
+        )
     });
 }
 

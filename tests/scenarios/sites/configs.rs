@@ -1,6 +1,7 @@
 //! `orana config diff` and `clone` between two sites, which need no link.
 
 use anyhow::{Result, ensure};
+use orana_api::ContentBytes;
 use orana_api::configs::{ConfigPath, GetConfig, PutConfig};
 use orana_tests::manual_page::{ManualPage, PageCommand};
 use orana_tests::page_shell::PageShell;
@@ -12,10 +13,10 @@ const RULE: &str = "org.example.Stock::.configurators";
 const RULE_TEXT: &str =
     "configVersion: v2.7\nscope: service\nkey: org.example.Stock\nconfigs:\n- parameters:\n    timeout: 250\n";
 
-fn put(site: &TestSite, group: &str, key: &str, text: &str) -> Result<()> {
+fn put(site: &TestSite, group: &str, key: &str, text: impl Into<ContentBytes>) -> Result<()> {
     site.operate(&PutConfig {
         config: ConfigPath::new("public", group, key),
-        text: text.to_owned(),
+        text: text.into(),
         description: Some(format!("from {}", site.name)),
         if_none_match: Some("*".to_owned()),
         ..PutConfig::default()
@@ -23,7 +24,7 @@ fn put(site: &TestSite, group: &str, key: &str, text: &str) -> Result<()> {
     Ok(())
 }
 
-fn text(site: &TestSite, namespace: &str, group: &str, key: &str) -> Result<String> {
+fn text(site: &TestSite, namespace: &str, group: &str, key: &str) -> Result<ContentBytes> {
     let config = ConfigPath::new(namespace, group, key);
     Ok(site.operate(&GetConfig { config })?.text)
 }
@@ -79,7 +80,14 @@ fn configurations_and_rules_are_compared_and_cloned_between_sites() {
         ensure!(text(&west, "public", "DEFAULT_GROUP", "cart.yaml")? == "password: hunter2\n");
         expect(shell, rules, &["GROUP KEY STATE", &format!("dubbo {RULE} same")])?;
 
-        check_other_namespace(shell, &west)
+        check_other_namespace(shell, &west)?;
+
+        let gbk = ContentBytes::from(b"name=\xd6\xd0".to_vec());
+        put(&east, "OLD", "gbk", gbk.clone())?;
+        let clone = "orana config clone OLD/gbk --to-context west --to-group COPY --yes";
+        expect(shell, clone, &["…"])?;
+        ensure!(text(&west, "public", "COPY", "gbk")? == gbk);
+        Ok(())
     });
 }
 

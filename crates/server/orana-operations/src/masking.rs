@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use orana_access::{Caller, Role};
 pub(crate) use orana_api::MASK;
-use orana_api::{Message, masked_lines, message};
+use orana_api::{ContentBytes, Message, masked_lines, message};
 
 const SECRET_WORDS: [&str; 18] = [
     "authorization",
@@ -122,6 +122,31 @@ pub(crate) fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
     masked.into()
 }
 
+/// Like [`mask_text`], for content that a client may save. Lines without a secret keep their exact bytes.
+pub(crate) fn mask_content(content: &ContentBytes, sees_secrets: bool) -> ContentBytes {
+    if sees_secrets {
+        return content.clone();
+    }
+    let view = content.display();
+    let masked_view = mask_text(&view, false);
+    let lines = content.as_bytes().split_inclusive(|byte| *byte == b'\n');
+    let mut masked = Vec::with_capacity(content.len());
+    for (line, (shown, masked_line)) in lines.zip(view.lines().zip(masked_view.lines())) {
+        if shown == masked_line {
+            masked.extend_from_slice(line);
+            continue;
+        }
+        // A name that is not UTF-8 has escapes in the view. It is masked along with its value.
+        let name = masked_line.strip_suffix(MASK).unwrap_or_default().as_bytes();
+        if line.starts_with(name) {
+            masked.extend_from_slice(name);
+        }
+        masked.extend_from_slice(MASK.as_bytes());
+        masked.push(b'\n');
+    }
+    masked.into()
+}
+
 /// The finding for a write that adds the mask. Its text was probably read as a viewer.
 pub(crate) fn find_added_mask(key: &str, before: &str, after: &str) -> Option<Message> {
     let known: HashSet<&str> = masked_lines(before).map(|(_, line)| line).collect();
@@ -136,6 +161,13 @@ pub(crate) fn find_added_mask(key: &str, before: &str, after: &str) -> Option<Me
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn masking_keeps_the_bytes_of_other_lines() {
+        let content = b"a=\xe9\r\n\npassword=\xe9\n\xe9.token=s3\nb=\xd6\xd0".to_vec().into();
+        let masked = super::mask_content(&content, false);
+        assert_eq!(masked.as_bytes(), b"a=\xe9\r\n\npassword=******\n******\nb=\xd6\xd0");
+    }
+
     #[test]
     fn secrets_of_all_formats_are_masked() {
         let text = concat!(

@@ -13,7 +13,7 @@ pub use self::gray::{
 };
 use crate::changes::ChangeResult;
 use crate::rules::RuleClause;
-use crate::{Message, Page, PathField, PathValues, Problem, TimeSpan};
+use crate::{ContentBytes, Message, Page, PathField, PathValues, Problem, TimeSpan};
 
 /// The largest text of a configuration, for all protocols.
 pub const MAX_CONFIG_BYTES: usize = 10 << 20;
@@ -290,9 +290,9 @@ pub struct Config {
     #[serde(flatten)]
     pub summary: ConfigSummary,
     /// Its text. Viewers see no secrets.
-    pub text: String,
+    pub text: ContentBytes,
     /// The text as viewers see it, if it differs from `text`.
-    pub masked_text: Option<String>,
+    pub masked_text: Option<ContentBytes>,
     /// The syntax that is checked: its format, or else the end of its key. That of a rule is `yaml`.
     #[serde(default)]
     pub syntax: String,
@@ -323,9 +323,9 @@ pub struct PutConfig {
     /// The configuration.
     #[serde(skip)]
     pub config: ConfigPath,
-    /// Its new text, of at most 10 MiB.
+    /// The new content: at most 10 MiB, in any encoding.
     #[serde(skip)]
-    pub text: String,
+    pub text: ContentBytes,
     /// Such as `text`, `yaml`, `json` or `properties`.
     pub format: Option<String>,
     /// For people.
@@ -479,7 +479,7 @@ pub struct ConfigVersion {
     #[serde(flatten)]
     pub summary: VersionSummary,
     /// Its text; empty for a deletion. Viewers see no secrets.
-    pub text: String,
+    pub text: ContentBytes,
 }
 
 /// Shows the difference between two versions.

@@ -7,7 +7,7 @@ use http::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::Problem;
+use crate::{ContentBytes, Problem};
 
 /// The decoded values of the placeholders in a path, by name.
 pub type PathValues = BTreeMap<String, String>;
@@ -48,12 +48,17 @@ pub trait Endpoint: Serialize + DeserializeOwned + Send + Sync + 'static {
     fn set_path_values(&mut self, values: &PathValues) -> Result<(), Box<Problem>>;
 
     /// The body of a request with [`RequestInput::Text`].
-    fn text(&self) -> &str {
-        ""
+    fn text(&self) -> &[u8] {
+        &[]
     }
 
     /// Sets the body of a request with [`RequestInput::Text`].
-    fn set_text(&mut self, _text: String) {}
+    ///
+    /// # Errors
+    /// If the request only takes UTF-8, and the body is something else.
+    fn set_text(&mut self, _body: Vec<u8>) -> Result<(), Box<Problem>> {
+        Ok(())
+    }
 
     /// Whether the request only shows its effect. Viewers may send such a request.
     fn is_dry_run(&self) -> bool {
@@ -119,7 +124,7 @@ impl EncodedRequest {
         }
     }
 
-    fn with_query(method: Method, path: String, query: &str, text: Option<&str>) -> EncodedRequest {
+    fn with_query(method: Method, path: String, query: &str, text: Option<&[u8]>) -> EncodedRequest {
         EncodedRequest {
             method,
             target: if query.is_empty() {
@@ -127,7 +132,10 @@ impl EncodedRequest {
             } else {
                 format!("{path}?{query}")
             },
-            content_type: text.map(|_| "text/plain; charset=utf-8"),
+            content_type: text.map(|body| match str::from_utf8(body) {
+                Ok(_) => "text/plain; charset=utf-8",
+                Err(_) => "application/octet-stream",
+            }),
             body: text.unwrap_or_default().into(),
         }
     }
@@ -141,6 +149,23 @@ pub struct EncodeError(String);
 impl EncodeError {
     fn new(cause: impl std::fmt::Display) -> EncodeError {
         EncodeError(cause.to_string())
+    }
+}
+
+/// A field of a request that is its whole body.
+pub(crate) trait BodyField: Sized {
+    fn from_body(body: Vec<u8>) -> Result<Self, Box<Problem>>;
+}
+
+impl BodyField for ContentBytes {
+    fn from_body(body: Vec<u8>) -> Result<ContentBytes, Box<Problem>> {
+        Ok(body.into())
+    }
+}
+
+impl BodyField for String {
+    fn from_body(body: Vec<u8>) -> Result<String, Box<Problem>> {
+        String::from_utf8(body).map_err(|_| Problem::field("text", "this request only accepts UTF-8").into())
     }
 }
 
@@ -218,12 +243,13 @@ macro_rules! endpoint {
             }
 
             $(
-                fn text(&self) -> &str {
-                    &self.$text
+                fn text(&self) -> &[u8] {
+                    self.$text.as_bytes()
                 }
 
-                fn set_text(&mut self, text: String) {
-                    self.$text = text;
+                fn set_text(&mut self, body: Vec<u8>) -> Result<(), Box<$crate::Problem>> {
+                    self.$text = $crate::endpoint::BodyField::from_body(body)?;
+                    Ok(())
                 }
             )?
 

@@ -232,7 +232,7 @@ pub struct StoredDocument {
     /// Counts the changes; -1 if the document does not exist.
     pub version: i32,
     /// `None` if the document does not exist.
-    pub text: Option<String>,
+    pub text: Option<crate::ContentBytes>,
 }
 
 /// The members of a cluster that have declared an address for clients.

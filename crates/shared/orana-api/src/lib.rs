@@ -22,6 +22,7 @@ pub mod client;
 pub mod clients;
 pub mod cluster;
 pub mod configs;
+mod content;
 pub mod drains;
 pub mod explain;
 pub mod imports;
@@ -49,6 +50,7 @@ pub mod traffic;
 pub mod transfers;
 pub mod tree;
 
+pub use content::ContentBytes;
 pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues, RequestInput, encode_segment};
 pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};
 pub use mask::{MASK, masked_lines};

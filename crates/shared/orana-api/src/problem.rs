@@ -112,7 +112,7 @@ pub struct TextError {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CurrentText {
     /// Empty if the configuration does not exist.
-    pub text: String,
+    pub text: crate::ContentBytes,
     /// The value for `If-Match`; `null` if the configuration does not exist.
     pub etag: Option<String>,
 }

@@ -21,7 +21,7 @@ pub struct TransferFile {
     /// `GROUP/KEY`, or `.metadata.yml`.
     pub path: String,
     /// Its content.
-    pub text: String,
+    pub text: crate::ContentBytes,
 }
 
 /// What happens if a configuration exists with another text or other attributes.
@@ -160,7 +160,7 @@ pub struct PlannedConfig {
 pub enum LeftOutReason {
     /// Its name is not `GROUP/KEY`, or cannot be the name of a file.
     Name,
-    /// It is no UTF-8 text.
+    /// It is a hidden binary file, such as `.DS_Store`.
     Binary,
     /// It has no text.
     Empty,

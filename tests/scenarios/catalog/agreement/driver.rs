@@ -280,7 +280,7 @@ impl OperationDriver {
                     if_none_match: present.is_none().then(|| "*".to_owned()),
                     if_match: present.map(|present| present.etag),
                     config: config.config_path(),
-                    text,
+                    text: text.into(),
                     description: Some(description),
                     ..PutConfig::default()
                 };

@@ -304,7 +304,7 @@ impl<'v> MemberViews<'v> {
         })?;
         let shown = shown.map(|one| {
             (
-                one.text,
+                one.text.display().into_owned(),
                 one.summary.current.attributes.description,
                 one.gray_addresses.is_some(),
             )

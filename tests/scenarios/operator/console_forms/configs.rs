@@ -10,6 +10,7 @@ use orana_tests::{run_scenario, tier};
 use serde_json::json;
 
 use super::{Browser, STOCK, register_stock};
+use crate::operator::config_bytes::{ensure_bytes, write_bytes};
 use crate::operator::configs::{Listener, ensure_texts};
 
 const PAGE: &str = "/configs/public/G/pay.yaml";
@@ -275,5 +276,41 @@ fn pages_say_that_the_listeners_of_a_silent_member_are_missing() {
         browser
             .review_text("a: 2", &etag)?
             .shows(&["It is not known who will receive this"])
+    });
+}
+
+#[tier(basic)]
+fn content_that_a_browser_would_corrupt_is_read_only_but_can_be_restored() {
+    run_scenario("console-config-bytes", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let api = AdminClient::new(ports.http);
+        let mut browser = Browser::new(api.port);
+        let explanation = ["would corrupt it"];
+        for content in [b"a: \xd6\xd0", b"a: b\0"] {
+            write_bytes(ports, "G/pay.yaml", content)?;
+            let stored = api.get("configs/public/G/pay.yaml")?;
+            let form = [
+                ("text", "a: \u{fffd}"),
+                ("etag", stored["etag"].as_str().context("no ETag")?),
+            ];
+            browser.open(PAGE)?.shows(&explanation)?;
+            for page in ["edit", "check", "publish", "gray/start", "gray/publish"] {
+                browser
+                    .submit(&format!("{PAGE}/{page}"), "confirm", &form)?
+                    .shows(&explanation)?;
+            }
+            ensure_bytes(ports, "G/pay.yaml", content)?;
+
+            write(&api, "a: 1")?;
+            let version = &stored["version"];
+            browser
+                .open(&format!("{PAGE}/edit?version={version}"))?
+                .shows(&explanation)?;
+            browser.open(&format!("{PAGE}/restore?version={version}"))?;
+            browser.confirm_review(&[("despite_warning", "true")])?;
+            ensure_bytes(ports, "G/pay.yaml", content)?;
+        }
+        Ok(())
     });
 }

@@ -125,8 +125,13 @@ fn print_difference(live: &str, gray: &str) -> Result<(), CommandError> {
 impl StartArgs {
     fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
         let client = scope.client;
+        let text = String::from_utf8(read_text(&self.file)?.into_bytes()).map_err(|_| {
+            let file = self.file.display();
+            let message = format!("`{file}` is not valid UTF-8, so no Nacos client could receive it; convert it first");
+            CommandError::new(FailureKind::Failed, message)
+        })?;
         let request = StartGrayRelease {
-            text: read_text(&self.file)?,
+            text,
             config: scope.find(&self.name)?,
             addresses: self.address.join(","),
             label: self.label,
@@ -135,7 +140,7 @@ impl StartArgs {
         };
         let config = request.config.clone();
         let live = match client.send(&GetConfig { config }) {
-            Ok(stored) => stored.text,
+            Ok(stored) => stored.text.display().into_owned(),
             Err(CommandError::Message(FailureKind::NotFound, _)) => String::new(),
             Err(error) => return Err(error),
         };
@@ -187,7 +192,7 @@ fn show(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     }
     let receivers = open.stored.listeners.iter().filter(|listener| listener.gray);
     print::text(&format!("{heading}\nreaches {}", describe_clients(receivers)))?;
-    print_difference(&open.stored.text, &open.text)
+    print_difference(&open.stored.text.display(), &open.text)
 }
 
 impl PromoteArgs {
@@ -205,7 +210,7 @@ impl PromoteArgs {
         let is_new = open.stored.text.is_empty();
         let write = PutConfig {
             config: open.path,
-            text: open.text,
+            text: open.text.into(),
             format: type_of_key(self.name.key()).filter(|_| is_new),
             if_match: Some(open.stored.etag),
             reason: self.change.reason.clone(),

@@ -7,7 +7,7 @@ use orana_api::configs::{ConfigName, ConfigPath, GetConfig};
 use orana_api::transfers::{
     ComparedConfig, ComparisonState, ExportConfigs, ExportedConfigs, LeftOutFile, LeftOutReason, TransferFile,
 };
-use orana_api::{MASK, masked_lines};
+use orana_api::{ContentBytes, MASK, masked_lines};
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use serde::Serialize;
 
@@ -23,7 +23,7 @@ use crate::table_cell::row;
 const HERE: &str = "here";
 
 /// By group and key.
-type Texts = BTreeMap<(String, String), String>;
+type Texts = BTreeMap<(String, String), ContentBytes>;
 
 /// The second server of a comparison.
 pub(super) struct OtherSite<'a> {
@@ -47,7 +47,7 @@ fn compare(first: &Texts, second: &Texts) -> Vec<ComparedConfig> {
         let state = match (first.get(name), second.get(name)) {
             (Some(one), Some(other)) if one == other => ComparisonState::Same,
             (Some(one), Some(other)) => {
-                diff = Some(orana_diff::patch(one, other, None));
+                diff = Some(orana_diff::patch(&one.display(), &other.display(), None));
                 ComparisonState::Different
             }
             (Some(_), None) => ComparisonState::OnlyFirst,
@@ -98,7 +98,7 @@ pub(super) fn in_group(files: Vec<TransferFile>, group: &str) -> Result<Vec<Tran
     for file in archive::to_files(configs, ArchiveForm::New) {
         files.push(TransferFile {
             path: file.path,
-            text: String::from_utf8(file.data).map_err(failure)?,
+            text: file.data.into(),
         });
     }
     Ok(files)
@@ -121,7 +121,7 @@ fn read_one(client: &OperatorArgs, name: ConfigName) -> Result<Texts, CommandErr
     let Some(stored) = unless_missing(client.send(&GetConfig { config }))? else {
         return Ok(Texts::new());
     };
-    if masked_lines(&stored.text).next().is_some() {
+    if masked_lines(&stored.text.display()).next().is_some() {
         print::note(format_args!(
             "warning: a viewer gets `{MASK}` in place of secrets, so these are not compared"
         ));
@@ -170,7 +170,7 @@ impl OtherSite<'_> {
             let exported: ExportedConfigs = unless_missing(client.send(&request))?.unwrap_or_default();
             left_out.extend(exported.left_out);
             let configs = to_configs(exported.files)?.into_iter();
-            Ok(configs.map(|one| ((one.group, one.key), one.text)).collect())
+            Ok(configs.map(|one| ((one.group, one.key), one.text.into())).collect())
         };
         let mut configs = compare(&read(scope.client, namespace)?, &read(&other, &other_namespace)?);
         if scope.is_rule {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use orana_api::configs::{ConfigListener, DiffVersions, GetConfig, GetVersion, ListListeners, ListVersions};
-use orana_api::{MASK, MAX_PAGE_SIZE, masked_lines};
+use orana_api::{ContentBytes, MASK, MAX_PAGE_SIZE, masked_lines};
 
 use super::name::{NameArgs, TextScope};
 use super::other_site::OtherSite;
@@ -48,8 +48,9 @@ pub(in crate::command) struct DiffArgs {
 }
 
 /// A terminal gets no control characters. Anything else gets the exact bytes.
-fn print_text(text: &str) -> Result<(), CommandError> {
-    if let Some((number, _)) = masked_lines(text).next() {
+fn print_text(content: &ContentBytes) -> Result<(), CommandError> {
+    let text = content.display();
+    if let Some((number, _)) = masked_lines(&text).next() {
         print::note(format_args!(
             "warning: line {number} has `{MASK}` in place of a secret, as viewers see it; do not publish this text"
         ));
@@ -57,7 +58,7 @@ fn print_text(text: &str) -> Result<(), CommandError> {
     if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
         print::text(&text.replace("\r\n", "\n"))
     } else {
-        print::bytes(text.as_bytes())
+        print::bytes(content.as_bytes())
     }
 }
 
@@ -75,7 +76,7 @@ impl GetArgs {
         let stored = client.send(&GetConfig { config })?;
         match &stored.gray_text {
             _ if client.is_json() => print::json(&stored),
-            Some(text) if self.gray => print_text(text),
+            Some(text) if self.gray => print_text(&text.as_str().into()),
             None if self.gray => {
                 let message = format!("`{}` has no gray release", self.name.key());
                 Err(CommandError::new(FailureKind::NotFound, message))
@@ -108,7 +109,7 @@ impl DiffArgs {
             // Unlike a dry run, this also works for a file with errors.
             let text = read_text(file)?;
             let stored = client.send(&GetConfig { config })?;
-            let diff = orana_diff::patch(&stored.text, &text, None);
+            let diff = orana_diff::patch(&stored.text.display(), &text.display(), None);
             if client.is_json() {
                 return print::json(&serde_json::json!({"diff": diff}));
             }

@@ -300,6 +300,9 @@ impl PlanArgs {
                 ))?;
             }
         }
+        for finding in plan.change.findings.iter().filter(|finding| finding.code == "not-utf8") {
+            print::note(format_args!("warning: {finding}"));
+        }
         print_left_out(&plan.left_out);
         print::text(&format!(
             "{} new, {} changed, {} the same",
@@ -343,7 +346,7 @@ pub(super) fn print_left_out(files: &[LeftOutFile]) {
     for LeftOutFile { path, reason } in files {
         let reason = match reason {
             LeftOutReason::Name => "it has no name of the form GROUP/KEY",
-            LeftOutReason::Binary => "it is no UTF-8 text",
+            LeftOutReason::Binary => "it is a hidden binary file",
             LeftOutReason::Empty => "it is empty",
             LeftOutReason::Missing => "only the metadata name it",
             LeftOutReason::Encrypted => "it is encrypted, and a file has no place for its key",

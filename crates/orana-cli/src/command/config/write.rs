@@ -1,12 +1,13 @@
 //! The commands that change a text. Each makes a dry run first, and asks if that finds a risk.
 
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use clap::Args;
-use orana_api::TimeSpan;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::{DeleteConfig, GetConfig, PutConfig, RestoreVersion};
+use orana_api::{ContentBytes, TimeSpan};
 
 use super::name::{NameArgs, TextScope};
 use crate::command::change::report;
@@ -80,13 +81,14 @@ pub(in crate::command) struct DeleteArgs {
     change: ChangeArgs,
 }
 
-pub(super) fn read_text(file: &Path) -> Result<String, CommandError> {
+pub(super) fn read_text(file: &Path) -> Result<ContentBytes, CommandError> {
     let text = if file == Path::new("-") {
-        io::read_to_string(io::stdin())
+        let mut bytes = Vec::new();
+        io::stdin().read_to_end(&mut bytes).map(|_| bytes)
     } else {
-        std::fs::read_to_string(file)
+        std::fs::read(file)
     };
-    text.map_err(|error| {
+    text.map(ContentBytes::from).map_err(|error| {
         CommandError::new(
             FailureKind::Failed,
             format!("cannot read `{}`: {error}", file.display()),
@@ -156,28 +158,56 @@ impl PutArgs {
 }
 
 /// Keeps a text that was not published in a file that only this user can read.
-fn rescue(text: &str) -> io::Result<PathBuf> {
+fn rescue(text: &ContentBytes) -> io::Result<PathBuf> {
     let file = tempfile::Builder::new().prefix("orana-edit-").tempfile()?;
     std::fs::write(file.path(), text)?;
     Ok(file.into_temp_path().keep()?)
+}
+
+/// Opens the exact bytes in the user's editor, and returns the exact bytes that it saves.
+fn run_editor(content: &ContentBytes, syntax: &str) -> io::Result<ContentBytes> {
+    // The name of the file must not come from the server unchecked.
+    let extension: String = syntax.chars().filter(char::is_ascii_alphanumeric).collect();
+    let file = tempfile::Builder::new()
+        .prefix("orana-edit-")
+        .suffix(&format!(".{extension}"))
+        .tempfile()?;
+    std::fs::write(file.path(), content)?;
+
+    let configured = |name| std::env::var(name).ok().filter(|editor| !editor.trim().is_empty());
+    let editor = configured("VISUAL").or_else(|| configured("EDITOR"));
+    let editor = editor.as_deref().unwrap_or("vi");
+    // As in Git, the variable is a shell command, so it can have arguments: `code --wait`.
+    let script = format!("{editor} \"$1\"");
+    let status = Command::new("/bin/sh")
+        .args(["-c", &script, "sh"])
+        .arg(file.path())
+        .status()?;
+    let edited = ContentBytes::from(std::fs::read(file.path())?);
+    if status.success() {
+        return Ok(edited);
+    }
+    let mut reason = format!("`{editor}` ended with {status}");
+    if edited != *content {
+        reason = format!("{reason}; your edit is in {}", rescue(&edited)?.display());
+    }
+    Err(io::Error::other(reason))
 }
 
 impl EditArgs {
     pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
         let config = scope.find(&self.name)?;
         let stored = scope.client.send(&GetConfig { config: config.clone() })?;
-        // The name of the file must not come from the server unchecked.
-        let ending: String = stored.syntax.chars().filter(char::is_ascii_alphanumeric).collect();
-        let edited = dialoguer::Editor::default()
-            .extension(&format!(".{ending}"))
-            .trim_newlines(false)
-            .require_save(false)
-            .edit(&stored.text)
-            .map_err(|error| CommandError::new(FailureKind::Failed, format!("cannot run the editor: {error}")))?;
-        let Some(text) = edited.filter(|text| *text != stored.text) else {
+        let text = run_editor(&stored.text, &stored.syntax).map_err(|error| {
+            CommandError::new(
+                FailureKind::Failed,
+                format!("the editor failed: {error}; nothing was changed"),
+            )
+        })?;
+        if text == stored.text {
             print::note("the text is the same; nothing was changed");
             return Ok(());
-        };
+        }
         let write = PutConfig {
             config,
             text,

@@ -75,7 +75,7 @@ pub(super) async fn publish(api: &ApiClient, stage: &Stage) -> Result<(), Comman
         }
         let request = PutConfig {
             config: ConfigPath::new(stage.id, GROUP, config.key),
-            text,
+            text: text.into(),
             format: Some(config.format.to_owned()),
             application: Some(config.application.to_owned()),
             description: Some(config.description.to_owned()),

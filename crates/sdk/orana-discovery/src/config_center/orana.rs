@@ -11,7 +11,7 @@ use super::{ConfigBackend, ConfigContent, ConfigKey, ConfigReceiver, ConfigSende
 use crate::backend::orana::{self, OranaSession, TopicListener};
 use crate::backend::tls::TLS_PARAMETERS;
 use crate::backend::{BackendDescription, BackendEntry, ConnectionStatus, parameter};
-use crate::error::RegistryError;
+use crate::error::{RegistryError, RegistryErrorKind};
 
 /// The entry in the table of back-ends.
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
@@ -49,7 +49,10 @@ impl OranaConfigBackend {
 
 impl ConfigBackend for OranaConfigBackend {
     fn get<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<ConfigContent, RegistryError>> {
-        Box::pin(async { self.session.document(&self.path(key)).await.map(content) })
+        Box::pin(async {
+            let document = self.session.document(&self.path(key)).await?;
+            content(document, &self.session.settings.address)
+        })
     }
 
     fn publish<'a>(&'a self, key: &'a ConfigKey, text: &'a str) -> BoxFuture<'a, Result<(), RegistryError>> {
@@ -63,8 +66,10 @@ impl ConfigBackend for OranaConfigBackend {
     fn watch<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<ConfigReceiver, RegistryError>> {
         Box::pin(async {
             let (sender, receiver) = ConfigReceiver::channel();
+            let address = Arc::clone(&self.session.settings.address);
+            let listener = DocumentListener { sender, address };
             self.session
-                .listen(format!("document:{}", self.path(key)), Box::new(sender))
+                .listen(format!("document:{}", self.path(key)), Box::new(listener))
                 .await?;
             Ok(receiver)
         })
@@ -79,17 +84,33 @@ impl ConfigBackend for OranaConfigBackend {
     }
 }
 
-impl TopicListener for ConfigSender {
+struct DocumentListener {
+    sender: ConfigSender,
+    /// The address of the server, for error messages.
+    address: Arc<str>,
+}
+
+impl TopicListener for DocumentListener {
     fn receive(&mut self, data: &[u8]) -> Result<(), serde_json::Error> {
-        self.send(Ok(content(serde_json::from_slice(data)?)));
+        self.sender.send(content(serde_json::from_slice(data)?, &self.address));
         Ok(())
     }
 
     fn is_closed(&self) -> bool {
-        ConfigSender::is_closed(self)
+        self.sender.is_closed()
     }
 }
 
-fn content(document: StoredDocument) -> ConfigContent {
-    document.text.filter(|text| !text.is_empty()).map(Arc::from)
+fn content(document: StoredDocument, address: &Arc<str>) -> Result<ConfigContent, RegistryError> {
+    match document.text.unwrap_or_default().as_utf8() {
+        Some(text) => Ok((!text.is_empty()).then(|| text.into())),
+        None => {
+            let error = RegistryError::new(
+                RegistryErrorKind::Failed,
+                Arc::clone(address),
+                "the data is not valid UTF-8",
+            );
+            Err(error.with_path(document.path))
+        }
+    }
 }

@@ -176,7 +176,7 @@ impl MetadataReport for OranaDiscovery {
                 .await?;
             stored
                 .text
-                .map(|text| parse_document(&text, &self.address(), stored.path))
+                .map(|text| parse_document(&String::from_utf8_lossy(text.as_bytes()), &self.address(), stored.path))
                 .transpose()
         })
     }
@@ -185,7 +185,7 @@ impl MetadataReport for OranaDiscovery {
         Box::pin(async move {
             let stored = self.session.document(&self.path(&["mapping", interface])).await?;
             Ok(MappingRecord {
-                text: stored.text.map(Arc::from),
+                text: stored.text.map(|text| String::from_utf8_lossy(text.as_bytes()).into()),
                 version: stored.version,
             })
         })
@@ -205,7 +205,8 @@ impl MetadataReport for OranaDiscovery {
         Box::pin(
             self.listen(format!("document:{}", self.path(&["mapping", interface])), |data| {
                 let stored: StoredDocument = serde_json::from_slice(data)?;
-                Ok(ApplicationNames::parse(&stored.text.unwrap_or_default()))
+                let names = stored.text.unwrap_or_default();
+                Ok(ApplicationNames::parse(&String::from_utf8_lossy(names.as_bytes())))
             }),
         )
     }

@@ -51,7 +51,7 @@ pub(crate) fn provided_services(
 
 fn read_text(state: &State, id: &ConfigId) -> Option<String> {
     match Config::read(state, id) {
-        Ok(config) => Some(config.current?.version.text),
+        Ok(config) => Some(config.current?.version.text.display().into_owned()),
         Err(error) => {
             tracing::warn!(%error, "the providers of an interface may be incomplete");
             None

@@ -32,8 +32,6 @@ pub struct RecordedWrite {
     pub before: Option<Version>,
     /// `None` if the command has deleted it.
     pub after: Option<Version>,
-    /// Whether a ZooKeeper client had written bytes that are no UTF-8. `before` has substitutes for them.
-    pub was_binary: bool,
 }
 
 /// The kept versions of a configuration, the newest one first. No rights are checked.
@@ -80,19 +78,13 @@ pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<Recorded
             continue;
         };
         let previous = versions.next();
-        let was_binary = previous.is_some_and(|previous| str::from_utf8(previous.data).is_err());
         let before = match previous {
             Some(before) => decode(path, &before)?,
             None if after.number == 1 => None,
             None => continue,
         };
         let after = decode(path, &after)?;
-        writes.push(RecordedWrite {
-            id,
-            before,
-            after,
-            was_binary,
-        });
+        writes.push(RecordedWrite { id, before, after });
     }
     Ok(writes)
 }
@@ -116,6 +108,6 @@ fn decode(path: &str, stored: &TextVersion<'_>) -> Result<Option<Version>, Damag
     } else {
         record::decode(&names, stored.attributes)?
     };
-    let text = String::from_utf8_lossy(stored.data).into_owned();
+    let text = stored.data.to_vec().into();
     Ok(Some(Version { text, attributes }))
 }

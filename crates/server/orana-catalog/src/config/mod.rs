@@ -22,6 +22,7 @@ mod watches;
 
 use std::sync::Arc;
 
+use orana_api::ContentBytes;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use dubbo::{mapped_applications, provided_services};
@@ -41,7 +42,7 @@ pub const MAX_CONFIG_BYTES: usize = 10 << 20;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Version {
     /// Never empty: an empty text is a missing configuration.
-    pub text: String,
+    pub text: ContentBytes,
     /// What describes the text.
     pub attributes: ConfigAttributes,
 }

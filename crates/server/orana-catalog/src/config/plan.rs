@@ -202,7 +202,13 @@ impl ConfigPlan {
         let has_text = node.is_some_and(|node| node.data().is_some_and(|data| !data.is_empty()));
         if let Some(document) = id.document_path().filter(|_| !has_text) {
             let is_shown = state.node(&document).is_some_and(|node| holds_document(id, &node));
-            if version.map_or(is_shown, |version| is_metadata_document(id, &version.text)) {
+            let is_document = |version: &Version| {
+                version
+                    .text
+                    .as_utf8()
+                    .is_some_and(|text| is_metadata_document(id, text))
+            };
+            if version.map_or(is_shown, is_document) {
                 return self.write_node(state, document, version, expected.filter(|_| is_shown));
             }
             if is_shown {

@@ -49,7 +49,7 @@ pub fn offered_document(
         return None;
     }
     let config = Config::read(state, &id).ok().filter(|config| !config.is_protected)?;
-    let text = config.current?.version.text;
+    let text = config.version()?.text.as_utf8()?.to_owned();
     is_metadata_document(&id, &text).then_some(text)
 }
 
@@ -138,7 +138,11 @@ impl SiteDocumentPlan {
             }
             let id = ConfigId::new(&application.namespace, MAPPING_GROUP, interface)?;
             let config = Config::read(state, &id)?;
-            let mut names = ApplicationNames::parse(config.version().map_or("", |version| &version.text));
+            let Some(mapping) = config.version().map_or(Some(""), |version| version.text.as_utf8()) else {
+                let reason = format!("the mapping of `{interface}` is not valid UTF-8; correct or delete it");
+                return Err(CatalogError::Invalid(reason));
+            };
+            let mut names = ApplicationNames::parse(mapping);
             if names.contains(&application.name) || names.iter().count() >= MAX_MAPPED_APPLICATIONS {
                 continue;
             }
@@ -155,7 +159,7 @@ impl SiteDocumentPlan {
                 id,
                 audience: None,
                 version: Some(Version {
-                    text,
+                    text: text.into(),
                     ..Version::default()
                 }),
                 expected: Some(changed),

@@ -1,5 +1,6 @@
 //! The one reader of configurations.
 
+use orana_api::ContentBytes;
 use orana_state::history::ATTRIBUTE_AREA;
 use orana_state::{NodeRef, Permission, State, Zxid};
 use serde::{Deserialize, Serialize};
@@ -35,8 +36,6 @@ pub struct Config {
 pub struct StoredVersion {
     /// Text and attributes.
     pub version: Version,
-    /// Whether a ZooKeeper client has written bytes that are no UTF-8. The text has substitutes for them.
-    pub is_binary: bool,
     /// The command that has created the configuration.
     pub created: Zxid,
     /// Milliseconds since 1970.
@@ -69,8 +68,8 @@ pub struct Release<'c> {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct VersionRecord {
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub(crate) content: String,
+    #[serde(skip_serializing_if = "ContentBytes::is_empty")]
+    pub(crate) content: ContentBytes,
     /// Of a gray release by address.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) addresses: Vec<String>,
@@ -178,10 +177,9 @@ impl Config {
         let attributes = record::read(state, &[ATTRIBUTE_AREA, path])?;
         self.current = Some(StoredVersion {
             version: Version {
-                text: String::from_utf8_lossy(data).into_owned(),
+                text: data.to_vec().into(),
                 attributes: attributes.map(|stored| stored.value).unwrap_or_default(),
             },
-            is_binary: std::str::from_utf8(data).is_err(),
             created: stat.czxid,
             created_at: stat.ctime,
             modified_at: stat.mtime,
@@ -200,7 +198,8 @@ impl Config {
     }
 
     /// The versions that clients of other protocols than ZooKeeper's can get. A protected configuration does not
-    /// exist for them, and neither does a blank or binary text.
+    /// exist for them, and neither does blank content. Nacos carries content in JSON strings, so content that is
+    /// not UTF-8 is hidden too: a client could only get a lossy copy, and might publish that again.
     pub fn releases(&self) -> impl Iterator<Item = Release<'_>> {
         let current = self.current.iter().map(|stored| Release { audience: None, stored });
         let gray = self.gray.iter().map(|gray| Release {
@@ -208,7 +207,8 @@ impl Config {
             stored: &gray.stored,
         });
         let is_readable = |release: &Release<'_>| {
-            !self.is_protected && !release.stored.is_binary && !release.stored.version.text.trim().is_empty()
+            let text = release.stored.version.text.as_utf8();
+            !self.is_protected && text.is_some_and(|text| !text.trim().is_empty())
         };
         current.chain(gray).filter(is_readable)
     }
@@ -233,7 +233,6 @@ pub(super) fn holds_document(id: &ConfigId, node: &NodeRef<'_>) -> bool {
 fn stored_version(stored: record::JsonRecord<VersionRecord>) -> StoredVersion {
     StoredVersion {
         version: stored.value.into_version(),
-        is_binary: false,
         created: stored.created,
         created_at: stored.created_at,
         modified_at: stored.changed_at,

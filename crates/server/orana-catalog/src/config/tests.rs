@@ -13,7 +13,7 @@ fn id(namespace: &str, group: &str, key: &str) -> ConfigId {
 
 fn version(text: &str, format: &str) -> Option<Version> {
     Some(Version {
-        text: text.to_owned(),
+        text: text.into(),
         attributes: ConfigAttributes {
             format: format.to_owned(),
             ..ConfigAttributes::default()

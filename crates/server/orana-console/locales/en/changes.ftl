@@ -6,7 +6,7 @@ message-change-without-effect = The providers, weights, time-outs and retries of
 message-change-weights-ignored = Some consumers use <code>consistenthash</code>, which ignores weights.
 message-unknown-change = There is no change { $id }.
 message-undo-without-versions = This change has written no text, or its versions are no longer kept.
-message-undo-binary = The previous version of <code>{ $key }</code> is no UTF-8 text. Write it again with a ZooKeeper client.
+message-rule-not-utf8 = <code>{ $key }</code> is not valid UTF-8, so it cannot be changed automatically. Use <code>orana rule edit</code>.
 message-undo-changed-again = <code>{ $key }</code> was changed again. Undo the later changes first, or edit the text.
 
 ## Differences
@@ -42,6 +42,7 @@ changes-receivers = { $count ->
   }
 changes-more = and { $count } more
 changes-checks = Checks
+changes-accept-not-utf8 = Publish even though Nacos clients cannot read this content
 changes-accept-invalid = Publish although the text is not valid. Clients may fail to read it.
 changes-undo-title = Undo a change in { $namespaces }
 

@@ -51,7 +51,7 @@ transfer-left-out = { $count ->
    *[other] { $count } files are left out
   }
 transfer-left-out-name = { $path } has no name of the form GROUP/KEY.
-transfer-left-out-binary = { $path } is no UTF-8 text.
+transfer-left-out-binary = { $path } is a hidden binary file.
 transfer-left-out-empty = { $path } is empty.
 transfer-left-out-missing = { $path } is named in the metadata, but there is no such file.
 transfer-left-out-encrypted = { $path } is encrypted, and a file has no place for its key.

@@ -6,7 +6,7 @@ message-change-without-effect = 所有已注册消费者的提供者、权重、
 message-change-weights-ignored = 部分消费者使用 <code>consistenthash</code>，它会忽略权重。
 message-unknown-change = 没有变更 { $id }。
 message-undo-without-versions = 此变更没有写入内容，或其版本已不再保留。
-message-undo-binary = <code>{ $key }</code> 的上一版本不是 UTF-8 文本，请用 ZooKeeper 客户端重新写入。
+message-rule-not-utf8 = <code>{ $key }</code> 不是有效的 UTF-8，无法自动修改。请使用 <code>orana rule edit</code>。
 message-undo-changed-again = <code>{ $key }</code> 之后又被修改过。请先撤销之后的变更，或直接编辑内容。
 
 ## Differences
@@ -30,6 +30,7 @@ changes-no-receivers = 没有运行中的客户端会收到此变更
 changes-receivers = { $count } 个客户端将收到此变更
 changes-more = 另有 { $count } 个
 changes-checks = 检查
+changes-accept-not-utf8 = 即使 Nacos 客户端无法读取，仍然发布
 changes-accept-invalid = 内容无效，仍要发布。客户端可能无法读取。
 changes-undo-title = 撤销 { $namespaces } 中的变更
 

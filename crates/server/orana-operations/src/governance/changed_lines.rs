@@ -66,7 +66,11 @@ impl ChangedLines {
         for write in recorded_writes(state, entry)? {
             if caller.overrides_access_lists() || !write.id.is_protected(state) {
                 changed.creates |= write.before.is_none() && write.after.is_some();
-                changed.add(&write.id, text_of(write.before.as_ref()), text_of(write.after.as_ref()));
+                changed.add(
+                    &write.id,
+                    &text_of(write.before.as_ref()),
+                    &text_of(write.after.as_ref()),
+                );
             }
         }
         Ok(changed)

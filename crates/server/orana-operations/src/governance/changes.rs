@@ -16,6 +16,7 @@ use super::configs::next_version;
 use super::intents::plan_intent;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::undo::{find_change, plan_undo, unknown_change};
+use super::versions::editable_text;
 use crate::expiry::{REQUESTS, REVERTS, Timer};
 use crate::inventory::{ServiceRef, find_service, may_read_details, visible_services};
 use crate::{OperationError, OperationResult, Operations, audit, shorten};
@@ -143,7 +144,9 @@ impl IntentScope {
         let mut writes = Vec::new();
         for (key, text) in plan.texts {
             let present = Config::read(&book.state, &ConfigId::of_rule(&self.namespace, &key)?)?;
-            let after = (!text.is_empty()).then(|| next_version(present.version(), text));
+            // The plan has edited a view of the rule, which is only exact for UTF-8.
+            editable_text(&present.id, present.version())?;
+            let after = (!text.is_empty()).then(|| next_version(present.version(), text.into()));
             writes.push(PlannedWrite::new(&present, after));
         }
         let mut change = PlannedChange::new(&request.intent.to_string(), &self.subject, writes);

@@ -37,7 +37,7 @@ pub(super) fn add_authors(state: &State, id: &ConfigId, clauses: &mut [RuleClaus
         if open.is_empty() || searched_bytes > MAX_SEARCHED_BYTES {
             return;
         }
-        let then = clauses::of_document(&id.dubbo_key(), text);
+        let then = clauses::of_document(&id.dubbo_key(), &text);
         open.retain(|clause| {
             let mut same = then.iter().map(|placed| &placed.clause);
             !text.is_empty() && same.any(|old| old.action == clause.action && old.enabled == clause.enabled)

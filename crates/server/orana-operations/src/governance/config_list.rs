@@ -46,7 +46,8 @@ impl ConfigSearch {
             return false;
         };
         let Version { text, attributes } = &current.version;
-        let text = mask_text(text, sees_secrets(caller));
+        let view = text.display();
+        let text = mask_text(&view, sees_secrets(caller));
         self.words
             .occur_in(&format!("{} {} {text}", attributes.tags, attributes.description))
     }

@@ -9,13 +9,13 @@ use orana_api::configs::{
     self as api, ConfigPath, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
 };
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_api::{CurrentText, Message, Problem, ProblemCode, TextList, message};
+use orana_api::{ContentBytes, CurrentText, Message, Problem, ProblemCode, TextList, message};
 use orana_catalog::{Access, CatalogError, Config, ConfigId, Snapshot, Version, check_rights};
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
-use super::versions::{describe_current, etag, text_of, unified_diff};
+use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
 use super::{describe_config_id, gray, validation};
-use crate::masking::{mask_text, sees_secrets};
+use crate::masking::sees_secrets;
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_DELETIONS: usize = 1_000;
@@ -51,12 +51,12 @@ impl Precondition<'_> {
         let replaced = OperationError::from(CatalogError::Replaced(write.id.shown_key()));
         Err(Problem {
             current: Some(CurrentText {
-                text: mask_text(present, sees_secrets(caller)).into_owned(),
+                text: visible_content(write.before.as_ref(), sees_secrets(caller)),
                 etag: tag,
             }),
             diff: Some(unified_diff(
-                present,
-                text_of(write.after.as_ref()),
+                &present,
+                &text_of(write.after.as_ref()),
                 sees_secrets(caller),
             )),
             ..*replaced.into_problem()
@@ -89,7 +89,7 @@ fn missing(id: &ConfigId) -> OperationError {
 }
 
 /// A version with this text and the attributes of the present one.
-pub(super) fn next_version(present: Option<&Version>, text: String) -> Version {
+pub(super) fn next_version(present: Option<&Version>, text: ContentBytes) -> Version {
     let mut attributes = present.map(|version| version.attributes.clone()).unwrap_or_default();
     // That name belongs to the Nacos client that has published the present version.
     attributes.claimed_user.clear();
@@ -131,20 +131,21 @@ impl Operations {
         if !config.exists() {
             return Err(missing(&id));
         }
-        let findings = match config.version() {
+        let mut findings = match config.version() {
             Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.into_message()]),
             None => vec![message!(
                 "config-only-gray",
                 "only the clients of a gray release get this configuration"
             )],
         };
-        let shown = |version: Option<&Version>| mask_text(text_of(version), sees_secrets(caller)).into_owned();
+        findings.extend(validation::check_encoding(&id, None, config.version()));
+        let shown = |version: Option<&Version>| visible_content(version, sees_secrets(caller));
         let current = describe_current(&snapshot.state, &config)?;
         let release = gray::open_release(&config);
         let gray = release.map(|release| gray::describe_release(&snapshot.state, &config, release));
         drop(snapshot);
         let text = shown(config.version());
-        let masked_text = mask_text(text_of(config.version()), false).into_owned();
+        let masked_text = visible_content(config.version(), false);
         let format = config.version().map_or("", |version| &version.attributes.format);
         let addresses = gray.as_ref().map(|gray| gray.addresses.clone());
         Ok(api::Config {
@@ -163,7 +164,7 @@ impl Operations {
             listeners: self.describe_listeners(&config).await,
             gray,
             gray_addresses: addresses.filter(|addresses| !addresses.is_empty()),
-            gray_text: release.map(|release| shown(Some(&release.stored.version))),
+            gray_text: release.and_then(|release| shown(Some(&release.stored.version)).as_utf8().map(str::to_owned)),
         })
     }
 

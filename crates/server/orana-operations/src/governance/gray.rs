@@ -287,14 +287,14 @@ impl Operations {
         if request.text.is_empty() {
             return Err(OperationError::missing("text"));
         }
-        let version = next_version(config.version(), request.text);
+        let version = next_version(config.version(), request.text.into());
         let mut findings = validation::check_version(&id, &version)?;
         findings.extend(unmatched_selectors(&audience, &receivers));
         if sees_secrets(caller) {
             findings.extend(find_added_mask(
                 &id.shown_key(),
-                text_of(config.version()),
-                &version.text,
+                &text_of(config.version()),
+                &version.text.display(),
             ));
         }
 

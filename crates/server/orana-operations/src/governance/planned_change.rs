@@ -14,7 +14,7 @@ use orana_member::unix_ms;
 use orana_state::{RecordWrite, State, Zxid};
 
 use super::dry_run::{DRY_RUN_TIME, RuleComparison};
-use super::versions::{etag, text_of, unified_diff};
+use super::versions::{content_size, etag, text_of, unified_diff};
 use super::{clauses, describe_config_id, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::{REVERTS, Timer};
 use crate::inventory::visible_services;
@@ -87,15 +87,15 @@ impl PlannedWrite {
     fn added_mask(&self) -> Option<Message> {
         find_added_mask(
             &self.id.shown_key(),
-            text_of(self.before.as_ref()),
-            text_of(self.after.as_ref()),
+            &text_of(self.before.as_ref()),
+            &text_of(self.after.as_ref()),
         )
     }
 
     /// Whether a provider no longer gets a weight from this rule.
     fn removes_weights(&self) -> bool {
         let weighted = |version: &Option<Version>| {
-            clauses::weighted_addresses(&clauses::of_document(&self.id.dubbo_key(), text_of(version.as_ref())))
+            clauses::weighted_addresses(&clauses::of_document(&self.id.dubbo_key(), &text_of(version.as_ref())))
         };
         !weighted(&self.before).is_subset(&weighted(&self.after))
     }
@@ -106,8 +106,8 @@ impl PlannedWrite {
             name: describe_config_id(&self.id),
             etag: etag(written.unwrap_or(self.changed)),
             diff: unified_diff(
-                text_of(self.before.as_ref()),
-                text_of(self.after.as_ref()),
+                &text_of(self.before.as_ref()),
+                &text_of(self.after.as_ref()),
                 sees_secrets(caller),
             ),
         }
@@ -144,7 +144,7 @@ impl PlannedChange {
             plan.change.writes.extend(legacy_rules::update_copies(
                 state,
                 &write.id,
-                text_of(write.after.as_ref()),
+                &text_of(write.after.as_ref()),
             ));
         }
         for write in &self.gray_writes {
@@ -156,11 +156,7 @@ impl PlannedChange {
 
     /// Checks size and syntax, and collects the warnings.
     fn validate(&mut self) -> OperationResult<()> {
-        let bytes: usize = self
-            .writes
-            .iter()
-            .map(|write| text_of(write.after.as_ref()).len())
-            .sum();
+        let bytes: usize = self.writes.iter().map(|write| content_size(write.after.as_ref())).sum();
         if self.writes.len() > 1 && bytes > MAX_CONFIG_BYTES {
             return Err(OperationError::new(
                 ProblemCode::PayloadTooLarge,
@@ -169,12 +165,17 @@ impl PlannedChange {
         }
         for write in &self.writes {
             let Some(version) = &write.after else { continue };
+            self.warnings.extend(validation::check_encoding(
+                &write.id,
+                write.before.as_ref(),
+                Some(version),
+            ));
             match validation::check_version(&write.id, version) {
                 Ok(warnings) => self.warnings.extend(warnings),
                 Err(error) if self.restores_versions => self.warnings.push(error.into_message()),
                 Err(error) => return Err(error),
             }
-            if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.text) {
+            if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.text.display()) {
                 self.warnings.push(message!(
                     "rule-not-for-dubbo-2-6",
                     "Dubbo 2.6 does not get this rule, because it names too many addresses"
@@ -279,7 +280,7 @@ impl Operations {
                 let is_written =
                     |rule: &&&PlannedWrite| rule.id.namespace == service.id.namespace && rule.id.dubbo_key() == key;
                 match rules.iter().find(is_written) {
-                    Some(rule) => rule.after.as_ref().map(|version| version.text.as_str().into()),
+                    Some(rule) => rule.after.as_ref().map(|version| version.text.display().into()),
                     None => present(key),
                 }
             };
@@ -289,7 +290,7 @@ impl Operations {
         }
         let only_removes = rules
             .iter()
-            .all(|rule| text_of(rule.after.as_ref()).len() < text_of(rule.before.as_ref()).len());
+            .all(|rule| content_size(rule.after.as_ref()) < content_size(rule.before.as_ref()));
         if !comparison.has_effect && !only_removes {
             change.warnings.push(message!(
                 "change-without-effect",

@@ -59,7 +59,7 @@ impl RuleBook {
         for id in ConfigId::all(&book.state, None).into_iter().filter(ConfigId::is_rule) {
             match Config::read(&book.state, &id) {
                 Ok(config) => {
-                    let text = config.version().map_or("", |version| &version.text).into();
+                    let text = super::versions::text_of(config.version()).into();
                     let of_namespace = book.rules.entry(id.namespace.clone()).or_default();
                     of_namespace.insert(
                         id.dubbo_key(),

@@ -14,6 +14,7 @@ use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::rule_book::ROUTING_KINDS;
 use super::rule_editor::set_field;
 use super::rule_subject_of;
+use super::versions::editable_text;
 use crate::{OperationError, OperationResult, Operations};
 
 impl Operations {
@@ -32,9 +33,13 @@ impl Operations {
             let cause = message!("unknown-rule", "there is no rule `{key}` with a switch", key = key);
             return Err(OperationError::not_found(cause));
         };
-        let text = set_field(&present.text, "enabled", &request.enabled.to_string());
+        let text = set_field(
+            editable_text(&id, Some(present))?,
+            "enabled",
+            &request.enabled.to_string(),
+        );
         let text = text.map_err(|refusal| refusal.into_error(key))?;
-        let write = PlannedWrite::new(&config, Some(next_version(Some(present), text)));
+        let write = PlannedWrite::new(&config, Some(next_version(Some(present), text.into())));
         let action = if request.enabled { "enable rule" } else { "disable rule" };
         let change = PlannedChange::new(action, &id.shown_key(), vec![write]);
         let options = ChangeOptions::new(request.dry_run, None, request.reason);

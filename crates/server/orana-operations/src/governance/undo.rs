@@ -8,7 +8,7 @@ use orana_state::{State, Zxid};
 use super::configs::next_version;
 use super::planned_change::{PlannedChange, PlannedWrite};
 use super::rule_editor::revert_items;
-use super::versions::text_of;
+use super::versions::editable_text;
 use crate::expiry::{REVERTS, Timer};
 use crate::{OperationError, OperationResult};
 
@@ -49,13 +49,14 @@ fn reverse(made: &RecordedWrite, present: Option<&Version>) -> Result<Option<Ver
     if !made.id.is_rule() {
         return Err(ChangedAgain);
     }
+    let editable = |version| editable_text(&made.id, version).map_err(|_| ChangedAgain);
     let reverted = revert_items(
-        text_of(made.before.as_ref()),
-        text_of(made.after.as_ref()),
-        text_of(present),
+        editable(made.before.as_ref())?,
+        editable(made.after.as_ref())?,
+        editable(present)?,
     );
     let text = reverted.ok_or(ChangedAgain)?;
-    Ok((!text.is_empty()).then(|| next_version(present, text)))
+    Ok((!text.is_empty()).then(|| next_version(present, text.into())))
 }
 
 /// The writes that undo a change, and that end its timer.
@@ -70,13 +71,6 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
     }
     let mut change = PlannedChange::new("undo", &entry.note.subject, Vec::new());
     for made in &recorded {
-        if made.was_binary {
-            return Err(OperationError::conflict(message!(
-                "undo-binary",
-                "the previous version of `{key}` is no UTF-8 text; write it again with a ZooKeeper client",
-                key = made.id.shown_key()
-            )));
-        }
         let present = Config::read(state, &made.id)?;
         let Ok(after) = reverse(made, present.version()) else {
             if is_undone(state, &recorded)? {
@@ -116,7 +110,7 @@ mod tests {
             ..ConfigAttributes::default()
         };
         Some(Version {
-            text: text.to_owned(),
+            text: text.into(),
             attributes,
         })
     }
@@ -160,7 +154,6 @@ mod tests {
             ),
         ] {
             let made = RecordedWrite {
-                was_binary: false,
                 id: ConfigId::new("public", "dubbo", key).unwrap(),
                 before,
                 after,

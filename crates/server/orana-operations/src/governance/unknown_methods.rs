@@ -42,7 +42,7 @@ fn known_methods<'a>(state: &State, services: impl Iterator<Item = &'a Service>)
 pub(super) fn find(state: &State, services: &[Arc<Service>], rule: &PlannedWrite) -> Vec<Message> {
     let key = rule.id.dubbo_key();
     let added =
-        &named_methods(&key, text_of(rule.after.as_ref())) - &named_methods(&key, text_of(rule.before.as_ref()));
+        &named_methods(&key, &text_of(rule.after.as_ref())) - &named_methods(&key, &text_of(rule.before.as_ref()));
     if added.is_empty() {
         return Vec::new();
     }

@@ -129,7 +129,21 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
 }
 
 pub(super) fn check_version(id: &ConfigId, version: &Version) -> OperationResult<Vec<Message>> {
-    check(&id.shown_key(), &version.attributes.format, &version.text)
+    // Java decodes invalid bytes the same way. The backslashes of `display` would add syntax errors.
+    let text = String::from_utf8_lossy(version.text.as_bytes());
+    check(&id.shown_key(), &version.attributes.format, &text)
+}
+
+/// Warns if a write introduces content that is not UTF-8. Editing a config that already has such content is routine.
+pub(super) fn check_encoding(id: &ConfigId, before: Option<&Version>, after: Option<&Version>) -> Option<Message> {
+    let is_utf8 = |version: Option<&Version>| version.is_none_or(|version| version.text.as_utf8().is_some());
+    (is_utf8(before) && !is_utf8(after)).then(|| {
+        message!(
+            "not-utf8",
+            "`{key}` is not valid UTF-8, so Nacos clients see it as missing; convert it if they need it",
+            key = id.shown_key()
+        )
+    })
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The history of a configuration, and how the API shows names and versions.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use orana_access::Caller;
@@ -8,7 +9,7 @@ use orana_api::configs::{
     ConfigAttributes, ConfigName, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions, GetVersion, ListVersions,
     RestoreVersion, VersionDiff, VersionList, VersionSummary,
 };
-use orana_api::{TextList, message};
+use orana_api::{ContentBytes, TextList, message};
 use orana_catalog::{Access, Config, ConfigId, DamagedRecord, HistoryEntry, Version, history, latest_change};
 use orana_state::{State, Zxid};
 
@@ -16,7 +17,7 @@ use super::configs::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::{ChangedLines, gray};
 use crate::audit::unless_empty;
-use crate::masking::{mask_text, sees_secrets};
+use crate::masking::{mask_content, mask_text, sees_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
 /// The format of a text whose author has named none, as in Nacos.
@@ -34,9 +35,33 @@ pub(super) fn etag(changed: Zxid) -> String {
     format!("\"{}\"", changed.0)
 }
 
-/// Empty for a configuration that does not exist.
-pub(super) fn text_of(version: Option<&Version>) -> &str {
-    version.map_or("", |version| &version.text)
+/// A view to show or analyze, never to store: see [`ContentBytes::display`]. Empty for a config that does not exist.
+pub(super) fn text_of(version: Option<&Version>) -> Cow<'_, str> {
+    version.map(|version| version.text.display()).unwrap_or_default()
+}
+
+/// The content for a response. Empty for a config that does not exist.
+pub(super) fn visible_content(version: Option<&Version>, sees_secrets: bool) -> ContentBytes {
+    version
+        .map(|version| mask_content(&version.text, sees_secrets))
+        .unwrap_or_default()
+}
+
+/// In bytes; 0 for a config that does not exist.
+pub(super) fn content_size(version: Option<&Version>) -> usize {
+    version.map_or(0, |version| version.text.len())
+}
+
+/// The content of a rule that the server is about to edit as text. Empty for a rule that does not exist.
+pub(super) fn editable_text<'v>(id: &ConfigId, version: Option<&'v Version>) -> OperationResult<&'v str> {
+    let text = version.map_or(Some(""), |version| version.text.as_utf8());
+    text.ok_or_else(|| {
+        OperationError::conflict(message!(
+            "rule-not-utf8",
+            "cannot change `{key}` automatically, because it is not valid UTF-8; use `orana rule edit`",
+            key = id.shown_key()
+        ))
+    })
 }
 
 pub(super) fn unified_diff(before: &str, after: &str, sees_secrets: bool) -> String {
@@ -59,7 +84,7 @@ fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
     VersionSummary {
         version: Some(entry.number),
         at: Some(entry.at),
-        bytes: Some(text_of(entry.version.as_ref()).len()),
+        bytes: Some(content_size(entry.version.as_ref())),
         attributes: entry.version.as_ref().map(describe_attributes).unwrap_or_default(),
         id: audit.map(|audit| audit.zxid.0.to_string()),
         action: audit.map(|audit| audit.note.action.clone()),
@@ -121,7 +146,7 @@ fn find_version<'h>(
     }
 }
 
-fn text_of_entry(entry: Option<&HistoryEntry>) -> &str {
+fn text_of_entry(entry: Option<&HistoryEntry>) -> Cow<'_, str> {
     text_of(entry.and_then(|entry| entry.version.as_ref()))
 }
 
@@ -130,7 +155,7 @@ fn summarize_change(history: &[HistoryEntry], id: &ConfigId, number: u64) -> Opt
     let before = find_version(history, id, number.checked_sub(1)?).ok()?;
     let after = find_version(history, id, number).ok()?;
     let mut lines = ChangedLines::default();
-    lines.add(id, text_of_entry(before), text_of_entry(after));
+    lines.add(id, &text_of_entry(before), &text_of_entry(after));
     lines.summary()
 }
 
@@ -158,7 +183,7 @@ impl Operations {
         let entry = find_version(&history, &id, request.number)?;
         Ok(ConfigVersion {
             summary: entry.map(describe_entry).unwrap_or_default(),
-            text: mask_text(text_of_entry(entry), sees_secrets(caller)).into_owned(),
+            text: visible_content(entry.and_then(|entry| entry.version.as_ref()), sees_secrets(caller)),
         })
     }
 
@@ -175,7 +200,7 @@ impl Operations {
         Ok(VersionDiff {
             version: request.number,
             with,
-            diff: unified_diff(before, after, sees_secrets(caller)),
+            diff: unified_diff(&before, &after, sees_secrets(caller)),
         })
     }
 
@@ -196,15 +221,6 @@ impl Operations {
             );
             return Err(OperationError::conflict(cause));
         };
-        // The history shows bytes that are no UTF-8 as this character.
-        if version.text.contains(char::REPLACEMENT_CHARACTER) {
-            let cause = message!(
-                "version-binary",
-                "version {number} is no UTF-8 text",
-                number = request.number
-            );
-            return Err(OperationError::conflict(cause));
-        }
         let config = Config::read(&snapshot.state, &id)?;
         let write = PlannedWrite::new(&config, Some(version));
         if let Some(known) = &request.if_match {

@@ -122,7 +122,7 @@ pub struct StartGrayRelease {
     /// The configuration.
     #[serde(skip)]
     pub config: ConfigPath,
-    /// The text for those clients.
+    /// The content for those clients. It must be UTF-8, because Nacos clients cannot receive anything else.
     #[serde(skip)]
     pub text: String,
     /// Their reported IP addresses, with commas between them. The address of a listener's connection, also with

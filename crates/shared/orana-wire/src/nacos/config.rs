@@ -38,7 +38,7 @@ pub struct ConfigListenContext {
 }
 
 /// The checksum of a text: its MD5 in lowercase hexadecimal digits.
-pub fn content_md5(content: &str) -> String {
+pub fn content_md5(content: &(impl AsRef<[u8]> + ?Sized)) -> String {
     Md5::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

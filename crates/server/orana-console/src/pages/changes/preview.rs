@@ -162,6 +162,9 @@ impl Preview {
             let is_error = matches!(&*finding.code, "invalid-syntax" | "invalid-text");
             if is_error {
                 self.warning = Some(request.say("changes-accept-invalid"));
+            } else if finding.code == "not-utf8" {
+                self.warning
+                    .get_or_insert_with(|| request.say("changes-accept-not-utf8"));
             }
             self.checks.push(Check {
                 level: if is_error { Level::Down } else { Level::Warn },

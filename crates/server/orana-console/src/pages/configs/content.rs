@@ -114,10 +114,11 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     let masked = stored
         .masked_text
         .as_ref()
-        .map(|masked| masked.replace(":******", ": ******"));
-    let text = match &masked {
+        .map(|masked| masked.display().replace(":******", ": ******"));
+    let unmasked = stored.text.display();
+    let text: &str = match &masked {
         Some(masked) if !request.flag("secrets") => masked,
-        _ => &stored.text,
+        _ => &unmasked,
     };
     let template = ContentTemplate {
         request,

@@ -63,12 +63,24 @@ enum EditorPart<'a> {
     },
 }
 
+/// Checks that content survives a round trip through a form. `utf8` is `None` for content in another encoding.
+/// Browsers also replace NUL with U+FFFD when they parse a page.
+pub(super) fn editable_text(utf8: Option<&str>) -> ApiResult<&str> {
+    utf8.filter(|text| !text.contains('\0')).ok_or_else(|| {
+        let cause = message!(
+            "content-read-only",
+            "this content is not UTF-8 text, so a browser would corrupt it; use `orana config edit`"
+        );
+        Problem::new(ProblemCode::Conflict, cause).into()
+    })
+}
+
 impl Edit {
     /// The edit that a form has sent; `None` if it has sent no text.
     pub(super) fn posted(config: &OpenConfig<'_>) -> Option<Edit> {
         let request = config.request;
         Some(Edit {
-            text: restore_line_ends(request.form.get("text")?, config.text()),
+            text: restore_line_ends(request.form.get("text")?, &config.text()),
             etag: request.value("etag").to_owned(),
             is_beside_draft: request.flag("beside_draft"),
         })
@@ -100,7 +112,7 @@ impl Edit {
         let is_other_type = |format: &String| config.stored.is_none() || format != config.syntax();
         PutConfig {
             config: config.path(),
-            text: self.text.clone(),
+            text: self.text.as_str().into(),
             format: posted("type").filter(is_other_type),
             description: posted("description"),
             tags: posted("tags"),
@@ -145,7 +157,7 @@ async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
     let mut findings = match &config.stored {
         _ if edit.text.is_empty() => return Html::default(),
         // A dry run does not look at a text that stays the same.
-        Some(stored) if stored.text == edit.text && write.format.is_none() => stored.findings.clone(),
+        Some(stored) if stored.text == edit.text.as_str() && write.format.is_none() => stored.findings.clone(),
         _ => match request.call_quietly(&write).await {
             Ok(tried) => tried.change.findings,
             Err(problem) => vec![problem.cause.map_or(Message::from(problem.detail), |cause| *cause)],
@@ -200,7 +212,7 @@ async fn other_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
         number,
     };
     Ok(Some(Edit {
-        text: request.call(&query).await?.text,
+        text: editable_text(request.call(&query).await?.text.as_utf8())?.to_owned(),
         etag: config.etag().to_owned(),
         is_beside_draft: true,
     }))
@@ -244,7 +256,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     }
     let drafts = request.call_quietly(&GetDraft { config: config.path() }).await?;
     let mut edit = Edit {
-        text: config.text().to_owned(),
+        text: config.text().into_owned(),
         etag: config.etag().to_owned(),
         is_beside_draft: false,
     };

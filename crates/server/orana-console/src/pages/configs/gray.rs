@@ -81,7 +81,7 @@ impl GrayTemplate<'_> {
     }
 
     fn difference(&self, edit: &Edit) -> Html {
-        let unified = orana_diff::unified_diff(self.config.text(), &edit.text);
+        let unified = orana_diff::unified_diff(&self.config.text(), &edit.text);
         let title = self.request.say("configs-side-gray");
         self.request.diff_table(&unified, self.config.live_title(), title)
     }
@@ -195,7 +195,7 @@ pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
         }
         Err(problem) => preview = Preview::refused(problem)?,
     }
-    let unified = orana_diff::unified_diff(config.text(), &edit.text);
+    let unified = orana_diff::unified_diff(&config.text(), &edit.text);
     let difference = request.diff(&unified, config.live_title(), request.say("configs-side-gray"));
     preview.differences.push(difference);
     if preview.receivers.is_empty() && preview.warning.is_none() {
@@ -228,7 +228,7 @@ pub(super) async fn review_stop(config: &OpenConfig<'_>) -> PageResult {
         return PageAnswer::redirect(config.link_to("gray"));
     };
     let mut preview = Preview::default();
-    let unified = orana_diff::unified_diff(text, config.text());
+    let unified = orana_diff::unified_diff(text, &config.text());
     let difference = request.diff(&unified, request.say("configs-side-gray"), config.live_title());
     preview.differences.push(difference);
     preview.receivers = config

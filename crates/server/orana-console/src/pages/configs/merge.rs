@@ -102,7 +102,7 @@ pub(super) async fn base_text(config: &OpenConfig<'_>, etag: &str) -> ApiResult<
         config: config.path(),
         number,
     };
-    Ok(config.request.call_quietly(&query).await?.text)
+    Ok(config.request.call_quietly(&query).await?.text.display().into_owned())
 }
 
 /// Asks which side of each conflict stays. The answers hold for the present version only.

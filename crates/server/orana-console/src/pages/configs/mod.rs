@@ -17,6 +17,8 @@ mod listeners;
 mod merge;
 mod publish;
 
+use std::borrow::Cow;
+
 use axum::http::StatusCode;
 use orana_api::configs::{Config, ConfigName, ConfigPath, GetConfig, ListListeners};
 
@@ -75,6 +77,14 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         _ => return PageAnswer::not_found(),
     };
     let config = OpenConfig::read(request, name).await?;
+    let uses_editor = match rest {
+        ["edit"] => request.action() != "discard",
+        ["check" | "publish"] | ["gray", "start" | "publish"] => true,
+        _ => false,
+    };
+    if uses_editor {
+        config.check_editable()?;
+    }
     match rest {
         [] => content::show(&config).await,
         ["edit"] => editor::show(&config).await,
@@ -125,9 +135,20 @@ impl<'a> OpenConfig<'a> {
         page.split('/').fold(self.link(), Link::segment)
     }
 
-    /// Empty if it does not exist.
-    fn text(&self) -> &str {
-        self.stored.as_ref().map_or("", |stored| &stored.text)
+    /// Fails if the editor would corrupt the live content or that of the canary release.
+    fn check_editable(&self) -> ApiResult<()> {
+        if let Some(stored) = &self.stored {
+            editor::editable_text(stored.text.as_utf8())?;
+        }
+        editor::editable_text(Some(self.gray_text().unwrap_or_default())).map(drop)
+    }
+
+    /// Empty if it does not exist. It is only exact if [`Self::check_editable`] succeeds.
+    fn text(&self) -> Cow<'_, str> {
+        self.stored
+            .as_ref()
+            .map(|stored| stored.text.display())
+            .unwrap_or_default()
     }
 
     /// Empty if it does not exist.

@@ -103,7 +103,7 @@ fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview,
         preview.add_check(Level::Ok, request.say("configs-check-newest").with("version", version));
     }
     match config.gray_text() {
-        Some(gray) if gray == write.text => preview.add_check(Level::Ok, request.say("configs-check-is-gray")),
+        Some(gray) if write.text == gray => preview.add_check(Level::Ok, request.say("configs-check-is-gray")),
         // The dry run has a finding for this.
         Some(_) => {}
         None => preview.add_check(Level::Ok, request.say("configs-check-no-gray")),
@@ -203,7 +203,7 @@ async fn merge_and_review(config: &OpenConfig<'_>, mut edit: Edit) -> PageResult
     let is_merged = edit.etag != config.etag();
     if is_merged && config.stored.is_some() {
         let base = merge::base_text(config, &edit.etag).await?;
-        let parts = merge::merge(&base, &edit.text, config.text());
+        let parts = merge::merge(&base, &edit.text, &config.text());
         let has_choices = request.value("merged_with") == config.etag();
         let choice = |number: usize| {
             if has_choices {

@@ -5,19 +5,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::Caller;
+use orana_api::ContentBytes;
 use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState, NamespaceComparison};
 use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, Snapshot};
 
 use super::RUNNING_TRANSFERS;
 use super::selection::{parse_name, visible_ids};
-use crate::governance::versions::unified_diff;
+use crate::governance::versions::{text_of, unified_diff};
 use crate::masking::sees_secrets;
 use crate::{OperationError, OperationResult, Operations};
 
 /// After this time, the rows have no differences.
 const DIFF_TIME: Duration = Duration::from_secs(1);
 
-fn state_of(first: Option<&str>, second: Option<&str>) -> Option<ComparisonState> {
+fn state_of(first: Option<&ContentBytes>, second: Option<&ContentBytes>) -> Option<ComparisonState> {
     match (first, second) {
         (None, None) => None,
         (Some(_), None) => Some(ComparisonState::OnlyFirst),
@@ -52,14 +53,18 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
         }
         let first = Config::read(&snapshot.state, &first)?;
         let second = Config::read(&snapshot.state, &second)?;
-        let [one, other] = [&first, &second].map(|config| config.version().map(|version| version.text.as_str()));
+        let [one, other] = [&first, &second].map(|config| config.version().map(|version| &version.text));
         let Some(state) = state_of(one, other) else {
             continue;
         };
         let mut diff = None;
         let has_room = rows.is_empty() || (Instant::now() < deadline && diff_bytes < MAX_CONFIG_BYTES);
         if state == ComparisonState::Different && has_room {
-            let text = unified_diff(one.unwrap_or_default(), other.unwrap_or_default(), sees_secrets(caller));
+            let text = unified_diff(
+                &text_of(first.version()),
+                &text_of(second.version()),
+                sees_secrets(caller),
+            );
             diff_bytes += text.len();
             diff = Some(text);
         }

@@ -129,7 +129,7 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
         let config = ArchivedConfig {
             group: selected.id.group.to_string(),
             key: selected.id.key.to_string(),
-            text: selected.version.text,
+            text: selected.version.text.into_bytes(),
             format: Some(attributes.format).filter(|format| !format.is_empty()),
             application: Some(attributes.application),
             description: Some(attributes.description),
@@ -154,7 +154,7 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
     for file in files {
         exported.files.push(TransferFile {
             path: file.path,
-            text: String::from_utf8(file.data).map_err(OperationError::internal)?,
+            text: file.data.into(),
         });
     }
     Ok(exported)

@@ -14,9 +14,9 @@ use super::selection::left_out;
 use super::too_large;
 use crate::governance::configs::next_version;
 use crate::governance::planned_change::PlannedWrite;
-use crate::governance::versions::{text_of, unified_diff};
+use crate::governance::versions::{content_size, text_of, unified_diff};
 use crate::governance::{describe_config_id, validation};
-use crate::masking::{mask_text, sees_secrets};
+use crate::masking::{mask_content, sees_secrets};
 use crate::{OperationError, OperationResult};
 
 /// A transfer whose differences take longer is refused as too large.
@@ -68,7 +68,7 @@ impl IncomingContent {
                     Some(present) if present.attributes.format.is_empty() && file.format == guessed => None,
                     Some(_) => file.format,
                 };
-                let mut version = next_version(present, file.text);
+                let mut version = next_version(present, file.text.into());
                 let attributes = &mut version.attributes;
                 for (attribute, wanted) in [
                     (&mut attributes.format, format),
@@ -79,7 +79,7 @@ impl IncomingContent {
                         *attribute = wanted;
                     }
                 }
-                if version.text != text_of(present) {
+                if present.is_none_or(|present| present.text != version.text) {
                     version.attributes.encrypted_data_key.clear();
                 }
                 version
@@ -100,7 +100,7 @@ impl IncomingContent {
 /// A viewer compares masked texts. It could otherwise guess a secret, by trying texts until one is the same.
 fn status_of(present: Option<&Version>, arriving: &Version, may_write: bool) -> TransferStatus {
     let shown = |version: &Version| Version {
-        text: mask_text(&version.text, may_write).into_owned(),
+        text: mask_content(&version.text, may_write),
         attributes: version.attributes.clone(),
     };
     match present {
@@ -176,7 +176,7 @@ pub(super) fn plan_transfer(
         check_unchanged(&incoming, &present, terms.planned_at)?;
         let version = incoming.content.into_version(present.version());
         let before = text_of(present.version());
-        replaced_bytes += before.len();
+        replaced_bytes += content_size(present.version());
         arriving_bytes += version.text.len();
         if replaced_bytes.max(arriving_bytes) > MAX_CONFIG_BYTES {
             return Err(too_large());
@@ -186,7 +186,7 @@ pub(super) fn plan_transfer(
             name: describe_config_id(&id),
             status,
             written: false,
-            lines: version.text.lines().count(),
+            lines: version.text.display().lines().count(),
             diff: String::new(),
             error_line: error_line(&id, &version),
             has_gray_release: !present.gray.is_empty(),
@@ -196,7 +196,7 @@ pub(super) fn plan_transfer(
             if Instant::now() > deadline {
                 return Err(too_large());
             }
-            row.diff = unified_diff(before, &version.text, sees_secrets(caller));
+            row.diff = unified_diff(&before, &version.text.display(), sees_secrets(caller));
         }
         planned.push((row, PlannedWrite::new(&present, Some(version))));
     }
@@ -224,7 +224,7 @@ mod tests {
 
     fn version(text: &str, format: &str, tags: &str) -> Version {
         let mut version = Version {
-            text: text.to_owned(),
+            text: text.into(),
             ..Version::default()
         };
         version.attributes.format = format.to_owned();
@@ -237,7 +237,7 @@ mod tests {
         let file = |format: Option<&str>| {
             IncomingContent::File(ArchivedConfig {
                 key: "a.yml".to_owned(),
-                text: "new".to_owned(),
+                text: "new".into(),
                 format: format.map(str::to_owned),
                 ..ArchivedConfig::default()
             })

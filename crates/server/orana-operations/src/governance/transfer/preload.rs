@@ -8,6 +8,7 @@ use orana_wire::nacos::archive::ArchiveFile;
 use super::files::to_input;
 use super::plan::IncomingConfig;
 use crate::governance::planned_change::{PlannedChange, PlannedWrite};
+use crate::governance::validation::check_encoding;
 use crate::inventory::check_namespace_id;
 use crate::operations::audit_note;
 use crate::{OperationResult, Operations};
@@ -18,7 +19,11 @@ fn plan_preload(state: &State, namespace: &str, configs: Vec<IncomingConfig>) ->
     for incoming in configs {
         let present = Config::read(state, &incoming.id)?;
         if !present.exists() && latest_change(state, &incoming.id)?.is_none() {
-            writes.push(PlannedWrite::new(&present, Some(incoming.content.into_version(None))));
+            let version = incoming.content.into_version(None);
+            if let Some(warning) = check_encoding(&incoming.id, None, Some(&version)) {
+                tracing::warn!(namespace, "{warning}");
+            }
+            writes.push(PlannedWrite::new(&present, Some(version)));
         }
     }
     let mut plan = ConfigPlan::default();

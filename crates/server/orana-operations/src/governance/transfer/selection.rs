@@ -85,10 +85,6 @@ impl Selection {
                     group = id.group
                 )));
             };
-            if stored.is_binary {
-                selection.left_out.push(left_out(&id, LeftOutReason::Binary));
-                continue;
-            }
             bytes += stored.version.text.len();
             if bytes > MAX_CONFIG_BYTES {
                 return Err(too_large());

@@ -10,6 +10,7 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use orana_access::{Caller, Role};
+use orana_api::ContentBytes;
 use orana_api::instances::StoredDocument;
 use orana_catalog::{Author, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Version};
 use orana_member::MemberHandle;
@@ -72,7 +73,7 @@ pub(super) fn read(member: &MemberHandle, path: &str) -> StoredDocument {
         StoredDocument {
             path: path.to_owned(),
             version: node.map_or(ABSENT, |node| node.stat().version),
-            text: node.map(|node| String::from_utf8_lossy(node.data().unwrap_or_default()).into_owned()),
+            text: node.map(|node| node.data().unwrap_or_default().to_vec().into()),
         }
     })
 }
@@ -109,11 +110,7 @@ pub(super) async fn put(
     let path = writable_path(&server.caller, path)?;
     let expected = query?.version;
     match server.member().read(|state| config_at(state, &path)) {
-        Some(id) => {
-            let text = String::from_utf8(data)
-                .map_err(|_| ApiError::new(StatusCode::BAD_REQUEST, "the text is not valid UTF-8"))?;
-            write_config(&server, id, &path, Some(text), expected).await?;
-        }
+        Some(id) => write_config(&server, id, &path, Some(data.into()), expected).await?,
         None => write_node(&server, path, data, expected).await?,
     }
     Ok(StatusCode::NO_CONTENT)
@@ -141,7 +138,7 @@ async fn write_config(
     server: &InstanceServer,
     id: ConfigId,
     path: &str,
-    text: Option<String>,
+    text: Option<ContentBytes>,
     expected: Option<i32>,
 ) -> Result<(), ApiError> {
     server.catch_up().await?;

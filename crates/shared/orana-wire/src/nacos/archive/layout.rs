@@ -18,8 +18,8 @@ pub struct ArchivedConfig {
     pub group: String,
     /// Its data id.
     pub key: String,
-    /// Its text.
-    pub text: String,
+    /// Its content, in any encoding.
+    pub text: Vec<u8>,
     /// Its type, such as `yaml`.
     pub format: Option<String>,
     /// The application that owns it.
@@ -42,7 +42,7 @@ pub enum ArchiveForm {
 pub enum FileDefect {
     /// Its path is not `GROUP/KEY`.
     Name,
-    /// It is no UTF-8 text.
+    /// It is a hidden binary file, such as `.DS_Store` or an editor's swap file.
     Binary,
     /// It is blank.
     Empty,
@@ -106,14 +106,15 @@ pub fn is_portable_path(path: &str) -> bool {
 /// If the metadata are wrong, or there are too many configurations.
 pub fn to_configs(files: Vec<ArchiveFile>) -> Result<ArchiveContent, ArchiveError> {
     let text_of = |path: &str| {
-        let file = files.iter().find(|file| file.path == path)?;
-        Some(String::from_utf8_lossy(&file.data).into_owned())
+        let file = files.iter().find(|file| file.path == path);
+        let text = file.map(|file| String::from_utf8(file.data.clone())).transpose();
+        text.map_err(|_| ArchiveError::Metadata(format!("`{path}` is not valid UTF-8; convert it to UTF-8")))
     };
-    let mut described = match text_of(METADATA) {
+    let mut described = match text_of(METADATA)? {
         Some(text) => read_metadata(&text)?,
         None => BTreeMap::new(),
     };
-    let old_metadata = text_of(OLD_METADATA).unwrap_or_default();
+    let old_metadata = text_of(OLD_METADATA)?.unwrap_or_default();
     let applications: HashMap<&str, &str> = old_metadata.lines().filter_map(|line| line.split_once('=')).collect();
 
     let mut content = ArchiveContent::default();
@@ -145,14 +146,15 @@ fn read_config(path: &str, data: Vec<u8>, attributes: ArchivedConfig) -> Result<
         Some(names) if is_portable_path(path) => names,
         _ => return Err(FileDefect::Name),
     };
-    let text = String::from_utf8(data).map_err(|_| FileDefect::Binary)?;
-    if text.trim().is_empty() {
-        return Err(FileDefect::Empty);
+    match str::from_utf8(&data) {
+        Ok(text) if text.trim().is_empty() => return Err(FileDefect::Empty),
+        Err(_) if key.starts_with('.') => return Err(FileDefect::Binary),
+        _ => {}
     }
     Ok(ArchivedConfig {
         group: group.to_owned(),
         key: key.to_owned(),
-        text,
+        text: data,
         ..attributes
     })
 }
@@ -172,7 +174,7 @@ fn read_metadata(text: &str) -> Result<BTreeMap<String, ArchivedConfig>, Archive
         let config = ArchivedConfig {
             group: required("group")?,
             key: required("dataId")?,
-            text: String::new(),
+            text: Vec::new(),
             format: Some(required("type")?),
             application: Some(field(item, "appName").unwrap_or_default()),
             description: Some(field(item, "desc").unwrap_or_default()),
@@ -199,7 +201,7 @@ pub fn to_files(configs: Vec<ArchivedConfig>, form: ArchiveForm) -> Vec<ArchiveF
     for config in configs {
         files.push(ArchiveFile {
             path: config.path(),
-            data: config.text.into_bytes(),
+            data: config.text,
         });
     }
     if !metadata.is_empty() {

@@ -13,7 +13,7 @@ fn shop_config() -> ArchivedConfig {
     ArchivedConfig {
         group: "SHOP".to_owned(),
         key: "order.v2.yml".to_owned(),
-        text: "名称: a\r\n".to_owned(),
+        text: "名称: a\r\n".into(),
         format: Some("yaml".to_owned()),
         application: Some("order".to_owned()),
         description: Some("a \"b\" \\ 订单\n- c: \u{85}\u{7f}".to_owned()),
@@ -50,7 +50,7 @@ fn files_that_are_no_configurations_are_reported() {
         file("../a", "a"),
         file(".git/config", "a"),
         file("G/..", "a"),
-        file("G/image", [0xff]),
+        file("G/.DS_Store", [0xff]),
         file("G/blank", " \n"),
     ];
     let content = to_configs(files).unwrap();
@@ -70,6 +70,14 @@ fn wrong_metadata_refuse_the_whole_archive() {
         let content = to_configs(vec![file(".metadata.yml", metadata), file("G/a", "a")]);
         assert!(matches!(content, Err(ArchiveError::Metadata(_))), "{metadata}");
     }
+}
+
+#[test]
+fn content_can_have_any_encoding_but_metadata_must_be_utf8() {
+    let gbk = file("G/a", b"\xd6\xd0");
+    assert_eq!(to_configs(vec![gbk]).unwrap().configs[0].text, b"\xd6\xd0");
+    let content = to_configs(vec![file(".meta.yml", b"G.a.app=\xd6\xd0"), file("G/a", "a")]);
+    assert!(matches!(content, Err(ArchiveError::Metadata(_))));
 }
 
 #[test]

@@ -71,7 +71,7 @@ pub(super) struct RawInput<'a> {
     pub(super) fields: SentFields<'a>,
     pub(super) path: PathValues,
     /// The body of a route with [`RequestInput::Text`].
-    pub(super) text: String,
+    pub(super) text: Vec<u8>,
     /// The format that the `Accept` header asks for.
     pub(super) accepted_format: Option<ExportFormat>,
 }
@@ -183,7 +183,6 @@ impl RouteSpec {
         let path = Path::<PathValues>::from_request_parts(head, &()).await;
         let Path(mut path) = path.map_err(|rejection| invalid(rejection.body_text()))?;
         rule_path::place_rule(&mut path, rule_namespace)?;
-        let text = str::from_utf8(text).map_err(|error| invalid(format!("invalid body: {error}")))?;
         Ok(RawInput {
             fields,
             path,

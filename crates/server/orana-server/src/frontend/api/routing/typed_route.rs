@@ -152,7 +152,7 @@ impl<C: RouteContext, E: Endpoint> Operation for TypedOperation<C, E> {
     fn decode<'a>(&'a self, caller: &'a Caller, input: RawInput<'_>) -> Result<PendingCall<'a>, ApiError> {
         let mut request: E = input.fields.decode()?;
         request.set_path_values(&input.path).map_err(ApiError)?;
-        request.set_text(input.text);
+        request.set_text(input.text).map_err(ApiError)?;
         let mut format = None;
         if let Some(export) = &self.steps.export {
             // The handler reads the format too, because an export has no pages.

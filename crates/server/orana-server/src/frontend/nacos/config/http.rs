@@ -148,7 +148,7 @@ fn get_text(request: &ConfigRequest) -> Response {
         header::CONTENT_TYPE,
         HeaderValue::from_static("text/plain;charset=UTF-8"),
     );
-    (headers, version.text.clone()).into_response()
+    (headers, version.text.as_bytes().to_vec()).into_response()
 }
 
 fn get_beta(request: &ConfigRequest) -> Result<Response, ConfigError> {

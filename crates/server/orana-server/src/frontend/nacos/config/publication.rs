@@ -81,7 +81,7 @@ pub(crate) async fn publish(
         audience: audience(&publication.attributes),
         replaced_md5: publication.replaced_md5,
         version: Some(Version {
-            text: publication.content,
+            text: publication.content.into(),
             attributes: attributes(&publication.attributes),
         }),
     };

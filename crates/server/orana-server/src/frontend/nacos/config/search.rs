@@ -121,7 +121,7 @@ pub(super) async fn list(
         let mut found = Vec::new();
         for id in searchable_ids(state, tenant.as_deref()) {
             if let Some(mut stored) = visible_version(state, &caller, &id)? {
-                stored.version.text = String::new();
+                stored.version.text = orana_api::ContentBytes::default();
                 found.push((id, stored));
             }
         }
@@ -215,7 +215,7 @@ impl ConfigSearch {
                 .any(|format| format.trim() == format_of(version))
         };
         (self.formats.is_empty() || has_format())
-            && (self.content.is_empty() || matches_pattern(&format!("*{}*", self.content), &version.text))
+            && (self.content.is_empty() || matches_pattern(&format!("*{}*", self.content), &version.text.display()))
             && (self.numbers.is_empty() || self.numbers.contains(&numeric_id(id, stored)))
     }
 

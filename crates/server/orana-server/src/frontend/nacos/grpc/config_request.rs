@@ -70,12 +70,13 @@ fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Paylo
     if let Some(subscription) = context.connection.configs.lock().get_mut(&config.id) {
         subscription.note_md5(&md5);
     }
-    let Some(release) = release else {
+    let content = release.and_then(|release| release.stored.version.text.as_utf8());
+    let Some((release, content)) = release.zip(content) else {
         return encode_failure(QUERIED, FAILURE, NOT_FOUND, "config data not exist");
     };
     let version = &release.stored.version;
     let response = QueriedConfig {
-        content: &version.text,
+        content,
         content_type: format_of(version),
         md5: &md5,
         last_modified: release.stored.modified_at,

@@ -96,7 +96,7 @@ fn to_archived(id: &ConfigId, stored: StoredVersion) -> Result<ArchivedConfig, C
     let config = ArchivedConfig {
         group: id.group.to_string(),
         key: id.key.to_string(),
-        text: stored.version.text,
+        text: stored.version.text.into_bytes(),
         format,
         application: Some(attributes.application),
         description: Some(attributes.description),
