@@ -105,3 +105,49 @@ fn a_deletion_and_a_second_undo_are_called_by_their_names() {
         ensure_outcome(&api, undo, 1, "changed again")
     });
 }
+
+#[tier(basic)]
+fn an_operator_can_publish_despite_any_syntax_error() {
+    run_scenario("safeguards-syntax", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        for (key, invalid, valid) in [
+            ("a.json", "{", "{\n// a comment\n}"),
+            ("a.yaml", "a: !secret", "a: '!secret'"),
+            ("a.properties", r"a=C:\users", r"a=C:\\users"),
+            ("a.condition-router", "conditions: [", "conditions: ['=> region=east']"),
+        ] {
+            let directory = scenario.dir().join(key);
+            std::fs::create_dir_all(directory.join("dubbo"))?;
+            let name = format!("dubbo/{key}");
+            let file = directory.join(&name);
+            let put = format!("config put {name} --file {}", file.display());
+            let import = format!("config import {} --policy overwrite", directory.display());
+            let rollback = format!("config rollback {name} 2");
+            let canary = format!("config gray start {name} --address 10.1.0.1 --file {}", file.display());
+            let path = format!("configs/public/{name}");
+            for (command, field) in [
+                (&put, "text"),
+                (&import, "text"),
+                (&rollback, "text"),
+                (&canary, "gray_text"),
+            ] {
+                std::fs::write(&file, valid)?;
+                api.command(&put)?;
+                std::fs::write(&file, invalid)?;
+                ensure_outcome(&api, command, 1, "add `--yes`")?;
+                ensure_fields(&api.get(&path)?, json!({"text": valid}))?;
+                ensure_outcome(&api, &format!("{command} --yes"), 0, "line 1")?;
+                ensure!(api.get(&path)?[field] == invalid, "{command}");
+            }
+            api.command(&format!("config gray promote {name} --yes"))?;
+            ensure_fields(&api.get(&path)?, json!({"text": invalid}))?;
+        }
+
+        let written = api.expect(201, "PUT /v1/configs/public/G/b.json?if_none_match=*", "{")?;
+        ensure_fields(&written, json!({"findings": [{"code": "invalid-syntax"}]}))?;
+        let rule = "PUT /v1/rules/b.tag-router?if_none_match=*";
+        api.expect(422, rule, "tags: [")?;
+        api.expect(201, &format!("{rule}&force=true"), "tags: [").map(drop)
+    });
+}

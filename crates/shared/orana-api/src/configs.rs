@@ -338,6 +338,9 @@ pub struct PutConfig {
     pub if_match: Option<String>,
     /// `*` if the configuration must be new.
     pub if_none_match: Option<String>,
+    /// Publishes a Dubbo rule even if it is invalid, and reports the error as a warning. Other configs never need this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
     /// Only shows the effect.
     #[serde(default)]
     pub dry_run: bool,

@@ -190,6 +190,22 @@ fn a_gray_release_is_started_stopped_and_published_with_forms() {
 }
 
 #[tier(basic)]
+fn invalid_json_and_invalid_rules_are_published_after_a_confirmation() {
+    run_scenario("console-config-invalid", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let mut browser = Browser::new(api.port);
+        for path in ["configs/public/G/a.json", "configs/public/dubbo/a.tag-router"] {
+            browser.submit(&format!("/{path}/publish"), "confirm", &[("text", "{")])?;
+            api.expect(404, &format!("GET /v1/{path}"), "")?;
+            browser.confirm_review(&[("despite_warning", "true")])?;
+            ensure_fields(&api.get(path)?, json!({"text": "{"}))?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn a_rule_that_cuts_consumers_off_needs_a_tick_in_the_editor_too() {
     run_scenario("console-config-rule", 0, |scenario| {
         let cluster = FrontendCluster::start(scenario, 1, &[])?;

@@ -135,6 +135,7 @@ impl StartArgs {
             config: scope.find(&self.name)?,
             addresses: self.address.join(","),
             label: self.label,
+            force: self.change.allows_invalid_rules(),
             dry_run: self.change.dry_run,
             reason: self.change.reason,
         };
@@ -214,6 +215,7 @@ impl PromoteArgs {
             format: type_of_key(self.name.key()).filter(|_| is_new),
             if_match: Some(open.stored.etag),
             reason: self.change.reason.clone(),
+            force: self.change.allows_invalid_rules(),
             ..PutConfig::default()
         };
         let send = |dry_run| -> Result<_, CommandError> {

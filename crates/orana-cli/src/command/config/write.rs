@@ -97,6 +97,11 @@ pub(super) fn read_text(file: &Path) -> Result<ContentBytes, CommandError> {
 }
 
 impl ChangeArgs {
+    /// A real change asks for confirmation instead of failing. `--dry-run` still fails, so that scripts can lint rules.
+    pub(super) fn allows_invalid_rules(&self) -> bool {
+        !self.dry_run
+    }
+
     /// `send` makes the change, or a dry run if its argument is true.
     fn apply(
         &self,
@@ -115,6 +120,7 @@ impl ChangeArgs {
             let request = PutConfig {
                 dry_run,
                 reason: self.reason.clone(),
+                force: self.allows_invalid_rules(),
                 ..write.clone()
             };
             Ok(scope.client.send(&request)?.change)

@@ -190,6 +190,7 @@ impl Operations {
             }
         }
         let mut change = PlannedChange::new("write", &id.shown_key(), vec![write]);
+        change.allows_invalid_rules = request.force;
         change.end_gray_release(&config);
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
         let change = self.publish(snapshot, caller, change, &options).await?;

@@ -288,7 +288,10 @@ impl Operations {
             return Err(OperationError::missing("text"));
         }
         let version = next_version(config.version(), request.text.into());
-        let mut findings = validation::check_version(&id, &version)?;
+        let mut findings = match validation::check_version(&id, &version) {
+            Err(error) if request.force => vec![error.into_message()],
+            checked => checked?,
+        };
         findings.extend(unmatched_selectors(&audience, &receivers));
         if sees_secrets(caller) {
             findings.extend(find_added_mask(

@@ -42,8 +42,8 @@ pub(crate) struct PlannedChange {
     /// Timers that start or end with the change.
     pub(super) records: Vec<RecordWrite>,
     pub(super) warnings: Vec<Message>,
-    /// Whether it brings back earlier versions. Client protocols store any text, so findings do not stop it.
-    pub(super) restores_versions: bool,
+    /// Whether an invalid rule is only a warning: the operator has forced it, or it is restored or imported.
+    pub(super) allows_invalid_rules: bool,
 }
 
 #[derive(Default)]
@@ -172,7 +172,7 @@ impl PlannedChange {
             ));
             match validation::check_version(&write.id, version) {
                 Ok(warnings) => self.warnings.extend(warnings),
-                Err(error) if self.restores_versions => self.warnings.push(error.into_message()),
+                Err(error) if self.allows_invalid_rules => self.warnings.push(error.into_message()),
                 Err(error) => return Err(error),
             }
             if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.text.display()) {

@@ -90,7 +90,7 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
         }
         change.writes.push(PlannedWrite::new(&present, after));
     }
-    change.restores_versions = true;
+    change.allows_invalid_rules = true;
     let timers = Timer::all(state, REVERTS)
         .into_iter()
         .filter(|timer| timer.created == id);

@@ -102,7 +102,8 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
         ("condition-router", _) => remarks(rule::parse_condition_rule(key, text), |_| Vec::new()),
         ("tag-router", _) => remarks(rule::parse_tag_rule(key, text), tag_problems),
         ("migration", _) => remarks(rule::parse_migration_rule(key, text), |_| Vec::new()),
-        (_, "json") => syntax::check_json(text).map(|()| Vec::new()),
+        (_, "json") => Ok(warn("JSON", syntax::check_json(text))),
+        (_, "properties") => Ok(warn("Properties", syntax::check_properties(text))),
         (_, "yaml" | "xml" | "toml") if text.len() > syntax::MAX_CHECKED_BYTES => Ok(vec![message!(
             "syntax-not-checked",
             "the text is too large for a check of its syntax"
@@ -151,7 +152,7 @@ mod tests {
     use super::check;
 
     #[test]
-    fn rules_and_json_must_be_valid_and_yaml_only_gets_a_warning() {
+    fn only_an_invalid_rule_is_an_error() {
         for (key, format, text, warnings) in [
             ("web.condition-router", "", "conditions: [", None),
             (
@@ -178,14 +179,15 @@ mod tests {
                 "{key: a, configs: [{side: consumer, parameters: {timeout: 3s}}]}",
                 Some(1),
             ),
-            ("a.json", "", "{", None),
-            ("a", "json", "{", None),
+            ("a.json", "", "{", Some(1)),
+            ("a", "json", "{", Some(1)),
             ("a.json", "", "{}", Some(0)),
             ("a.yaml", "", "a: [", Some(1)),
             ("a", "yaml", "a: [", Some(1)),
             ("a.json", "yaml", "a: 1", Some(0)),
             ("a.json", "text", "{", Some(0)),
             ("a.xml", "", "<a>", Some(1)),
+            ("a.properties", "", r"a=\user", Some(1)),
             ("a.properties", "", "{", Some(0)),
         ] {
             assert_eq!(

@@ -232,7 +232,7 @@ impl Operations {
             "restore"
         };
         let mut change = PlannedChange::new(action, &id.shown_key(), vec![write]);
-        change.restores_versions = true;
+        change.allows_invalid_rules = true;
         change.end_gray_release(&config);
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
         self.publish(snapshot, caller, change, &options).await

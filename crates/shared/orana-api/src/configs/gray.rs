@@ -131,6 +131,9 @@ pub struct StartGrayRelease {
     pub addresses: String,
     /// Their label, as `KEY=VALUE`.
     pub label: Option<String>,
+    /// Publishes a Dubbo rule even if it is invalid, and reports the error as a warning. Other configs never need this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
     /// Only shows the effect.
     #[serde(default)]
     pub dry_run: bool,

@@ -63,7 +63,7 @@ struct StatusTemplate<'a> {
 
 /// Whether the server checks texts of this syntax.
 pub(super) fn is_checked(syntax: &str) -> bool {
-    matches!(syntax, "yaml" | "json" | "xml" | "toml")
+    matches!(syntax, "yaml" | "json" | "xml" | "toml" | "properties")
 }
 
 /// The first finding about a text, or that it is valid.

@@ -155,6 +155,8 @@ fn requested_release(config: &OpenConfig<'_>, edit: &Edit) -> StartGrayRelease {
         config: config.path(),
         text: edit.text.clone(),
         reason: request.text("reason"),
+        // The review asks for confirmation if a rule is invalid.
+        force: true,
         ..StartGrayRelease::default()
     };
     match (request.value("by"), config.release()) {

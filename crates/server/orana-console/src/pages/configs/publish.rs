@@ -119,6 +119,8 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         if_none_match: edit.etag.is_empty().then(|| "*".to_owned()),
         revert_after: request.parsed("revert_after")?,
         reason: request.text("reason"),
+        // The review asks for confirmation if a rule is invalid.
+        force: true,
         ..edit.to_write(config)
     };
     let dry_run = PutConfig {
@@ -133,7 +135,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     }
     let has_findings = tried.as_ref().is_ok_and(|change| {
         let mut codes = change.findings.iter().map(|finding| &finding.code);
-        codes.any(|code| code.contains("syntax"))
+        codes.any(|code| code.contains("syntax") || code == "invalid-text")
     });
     let mut preview = Preview::of(request, tried).await?;
     if is_merged {

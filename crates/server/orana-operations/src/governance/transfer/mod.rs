@@ -193,7 +193,7 @@ impl Operations {
         }
         let mut change = PlannedChange::new(order.action, &order.subject, plan.writes);
         // These texts are in use elsewhere. The rows report their errors.
-        change.restores_versions = true;
+        change.allows_invalid_rules = true;
         let change = Box::pin(self.publish(snapshot, caller, change, &order.options)).await?;
 
         if order.options.dry_run {
