@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use crate::raw_client::RawClient;
 use crate::requests::{self, NodeMode};
-use crate::{http, paths};
+use crate::scenario::eventually;
+use crate::{TestServer, http, paths};
 
 /// A client of the HTTP port of one member.
 #[derive(Clone, Debug)]
@@ -86,11 +87,23 @@ impl AdminClient {
         Ok(self.with_bearer(&self.expect(201, "POST /v1/setup", fields)?["ticket"]))
     }
 
+    /// Like [`set_up`](Self::set_up), and also creates [`USER`]. That user can log in over SASL, too.
+    pub fn set_up_with_user(server: &TestServer) -> Result<AdminClient> {
+        let api = AdminClient::new(server.admin().port());
+        let root = eventually(std::time::Duration::from_secs(60), || api.set_up(&server.data()))?;
+        let user = serde_json::json!({"name": USER, "password": PASSWORD, "role": "client", "digest_md5": true});
+        root.expect(201, "POST /v1/users", user)?;
+        Ok(root)
+    }
+
     /// A client of the same port with a token or a ticket.
     pub fn with_bearer(&self, token: &Value) -> AdminClient {
         AdminClient::new(self.port).with(&format!("Authorization: Bearer {}", token.as_str().unwrap_or_default()))
     }
 }
+
+/// The user that client libraries log in as. It has the role `client`.
+pub const USER: &str = "ann";
 
 /// The password of all users in the scenarios.
 pub const PASSWORD: &str = "correct-horse";

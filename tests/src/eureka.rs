@@ -4,10 +4,15 @@
 use std::{fs, path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 
 use crate::{
-    JavaProgram, PeerProcess, PeerProgram, ServerProduct, ServerSetup, TestScenario, TestServer, process::LogFile,
-    scenario::eventually, shared_server::RestartableServer,
+    JavaProgram, PeerProcess, PeerProgram, ServerProduct, ServerSetup, TestScenario, TestServer,
+    admin_client::{AdminClient, PASSWORD, USER},
+    process::LogFile,
+    scenario::eventually,
+    shared_server::RestartableServer,
 };
 
 /// How often the server removes expired leases.
@@ -29,6 +34,8 @@ const PROGRAM: JavaProgram = JavaProgram {
 pub struct EurekaServer {
     port: u16,
     process: EurekaProcess,
+    /// `USER:PASSWORD`, if the server requires a login.
+    login: Option<String>,
 }
 
 enum EurekaProcess {
@@ -60,6 +67,7 @@ impl EurekaServer {
         Ok(EurekaServer {
             port,
             process: EurekaProcess::Spring(server),
+            login: None,
         })
     }
 
@@ -71,6 +79,7 @@ impl EurekaServer {
         Ok(EurekaServer {
             port,
             process: EurekaProcess::Orana(Box::new(scenario.start_server(setup)?)),
+            login: None,
         })
     }
 
@@ -80,6 +89,19 @@ impl EurekaServer {
             ServerProduct::Orana => EurekaServer::launch_orana(scenario),
             ServerProduct::Zookeeper => EurekaServer::launch(scenario, &[]),
         }
+    }
+
+    /// Turns auth on for Orana's Eureka port. From then on, the service URL and all requests carry credentials. The
+    /// upstream server stays open.
+    pub fn require_login(&mut self) -> Result<()> {
+        if let EurekaProcess::Orana(server) = &mut self.process {
+            AdminClient::set_up_with_user(server)?;
+            server.terminate()?;
+            server.change_setting("anonymous", "http");
+            server.restart()?;
+            self.login = Some(format!("{USER}:{PASSWORD}"));
+        }
+        Ok(())
     }
 
     /// The port on 127.0.0.1.
@@ -110,18 +132,27 @@ impl EurekaServer {
 
     /// The URL for clients of Spring and Netflix.
     pub fn service_url(&self) -> String {
-        service_url(self.port)
+        match &self.login {
+            Some(login) => format!("http://{login}@{}/eureka/", self.address()),
+            None => service_url(self.port),
+        }
     }
 
     /// Sends a request as an operator would. `body` is JSON. Returns the body of the response, which
     /// must have a status of 20x.
     pub fn request(&self, method: &str, path: &str, body: &str) -> Result<String> {
-        request(self.port, method, path, body)
+        request(self.port, method, path, &self.authorization(), body)
     }
 
     /// Sends a request. `headers` are lines that end with `\r\n`. Returns the status and the body.
     pub fn send(&self, method: &str, path: &str, headers: &str, body: &str) -> Result<(u16, String)> {
-        send(self.port, method, path, headers, body)
+        send(self.port, method, path, &(self.authorization() + headers), body)
+    }
+
+    /// The header line with the credentials; empty for an open server.
+    fn authorization(&self) -> String {
+        let header = |login| format!("Authorization: Basic {}\r\n", STANDARD.encode(login));
+        self.login.as_ref().map(header).unwrap_or_default()
     }
 }
 
@@ -129,9 +160,9 @@ fn service_url(port: u16) -> String {
     format!("http://127.0.0.1:{port}/eureka/")
 }
 
-fn request(port: u16, method: &str, path: &str, body: &str) -> Result<String> {
-    let headers = "Accept: application/json\r\nContent-Type: application/json\r\n";
-    let (status, body) = send(port, method, path, headers, body)?;
+fn request(port: u16, method: &str, path: &str, headers: &str, body: &str) -> Result<String> {
+    let headers = format!("{headers}Accept: application/json\r\nContent-Type: application/json\r\n");
+    let (status, body) = send(port, method, path, &headers, body)?;
     ensure!(status / 10 == 20, "{method} {path}: {status} {body}");
     Ok(body)
 }
@@ -224,6 +255,6 @@ impl SpringServer {
         {
             return Ok(());
         }
-        eventually(START_TIMEOUT, || request(self.port, "GET", "apps/", "").map(drop))
+        eventually(START_TIMEOUT, || request(self.port, "GET", "apps/", "", "").map(drop))
     }
 }

@@ -89,9 +89,9 @@ impl NacosConnection {
         pushed.replace(Vec::new()).unwrap_or_default()
     }
 
-    /// Sends this access token with each further request.
-    pub fn set_token(&mut self, token: &str) {
-        self.headers.insert("accessToken".to_owned(), token.to_owned());
+    /// Sends this header, such as `accessToken`, with each further request.
+    pub fn set_header(&mut self, name: &str, value: &str) {
+        self.headers.insert(name.to_owned(), value.to_owned());
     }
 
     /// Sends a request, and fails unless the server accepts it.

@@ -12,6 +12,8 @@ use zookeeper_client::{Acls, Client, CreateMode, Error};
 #[derive(Debug)]
 pub struct TreeClient {
     address: String,
+    /// `USER:PASSWORD`
+    login: Option<String>,
     runtime: Runtime,
 }
 
@@ -21,8 +23,15 @@ impl TreeClient {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         Ok(TreeClient {
             address: address.into(),
+            login: None,
             runtime,
         })
+    }
+
+    /// Logs in on each connection, with the scheme `digest`.
+    pub fn with_login(mut self, user: &str, password: &str) -> TreeClient {
+        self.login = Some(format!("{user}:{password}"));
+        self
     }
 
     /// The sorted names of the children. Empty if the node does not exist.
@@ -72,9 +81,12 @@ impl TreeClient {
 
     fn with_client<T>(&self, question: impl AsyncFnOnce(Client) -> Result<T>) -> Result<T> {
         self.runtime.block_on(within(async {
-            let connector = Client::connector()
+            let mut connector = Client::connector()
                 .with_session_timeout(Duration::from_secs(6))
                 .with_fail_eagerly();
+            if let Some(login) = &self.login {
+                connector = connector.with_auth("digest", login.as_bytes());
+            }
             let client = connector
                 .connect(&self.address)
                 .await

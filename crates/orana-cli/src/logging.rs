@@ -16,6 +16,8 @@ const NOISY_TARGETS: &[&str] = &["fjall", "lsm_tree"];
 const SDK_TARGETS: [&str; 3] = ["orana::governance", "orana_routing", "orana_discovery"];
 /// Warns ten times per second about each member that is not reachable. `orana_member` logs the same once.
 const NOISIEST_TARGET: &str = "openraft";
+/// At `debug`, it logs the query of a malformed request, where Nacos clients put their password.
+const HTTP2_TARGET: &str = "h2";
 
 /// Writes each event as one line, without colours. Values of clients can contain line breaks and escape
 /// sequences, which would forge events.
@@ -46,8 +48,8 @@ fn escape_for(format: LogFormat) -> fn(&str) -> String {
     }
 }
 
-/// Starts logging for the process. Further calls have no effect.
-pub(crate) fn start(ours: LevelFilter, format: LogFormat) {
+/// The level of each library, given the level of our own code.
+fn targets(ours: LevelFilter) -> Targets {
     let limited = |limit| {
         if ours >= LevelFilter::DEBUG {
             ours
@@ -55,11 +57,16 @@ pub(crate) fn start(ours: LevelFilter, format: LogFormat) {
             ours.min(limit)
         }
     };
-    let targets = Targets::new()
+    Targets::new()
         .with_default(ours)
         .with_targets(NOISY_TARGETS.iter().map(|target| (*target, limited(LevelFilter::WARN))))
         .with_targets(SDK_TARGETS.map(|target| (target, limited(LevelFilter::OFF))))
-        .with_target(NOISIEST_TARGET, limited(LevelFilter::ERROR));
+        .with_target(HTTP2_TARGET, ours.min(LevelFilter::INFO))
+        .with_target(NOISIEST_TARGET, limited(LevelFilter::ERROR))
+}
+
+/// Starts logging for the process. Further calls have no effect.
+pub(crate) fn start(ours: LevelFilter, format: LogFormat) {
     let lines = fmt::layer().with_writer(move || EventWriter {
         out: io::stderr(),
         escape: escape_for(format),
@@ -69,7 +76,7 @@ pub(crate) fn start(ours: LevelFilter, format: LogFormat) {
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
     // Fails only if a subscriber is already installed, which then stays in use.
-    let _ = registry().with(lines.with_filter(targets)).try_init();
+    let _ = registry().with(lines.with_filter(targets(ours))).try_init();
 }
 
 #[cfg(test)]
@@ -77,6 +84,13 @@ mod tests {
     use std::fs::File;
 
     use super::*;
+
+    #[test]
+    fn malformed_http2_requests_are_not_logged_at_any_level() {
+        let targets = targets(LevelFilter::TRACE);
+        assert!(targets.would_enable("orana_server", &tracing::Level::TRACE));
+        assert!(!targets.would_enable("h2::server", &tracing::Level::DEBUG));
+    }
 
     #[test]
     fn a_value_with_line_breaks_stays_in_one_log_line() {

@@ -1,14 +1,15 @@
-//! Unmodified clients of ZooKeeper, Nacos and Eureka log in as users of the server.
+//! Unmodified clients of ZooKeeper and Nacos log in as users of the server. `nacos_grpc`,
+//! `nacos_maintainer` and `eureka_clients` also run with auth on.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
+use orana_tests::admin_client::{AdminClient, PASSWORD, USER, ensure_fields};
 use orana_tests::dubbo::{DubboApplication, DubboRelease};
 use orana_tests::frontends::FrontendCluster;
-use orana_tests::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NacosSdk};
+use orana_tests::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
 use orana_tests::scenario::eventually;
-use orana_tests::{JavaProgram, PeerProgram, PythonProgram, TestScenario, program, run_scenario, tier};
+use orana_tests::{GoProgram, JavaProgram, PeerProgram, PythonProgram, TestScenario, program, run_scenario, tier};
 use serde_json::json;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -16,13 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Starts a server with the user `ann`, which has a hash for SASL.
 fn start(scenario: &TestScenario) -> Result<(FrontendCluster, AdminClient)> {
     let mut cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
-    let (api, data) = (
-        AdminClient::new(cluster.ports[0].http),
-        cluster.members.server(0).data(),
-    );
-    let root = eventually(TIMEOUT, || api.set_up(&data))?;
-    let user = json!({"name": "ann", "password": PASSWORD, "role": "client", "digest_md5": true});
-    root.expect(201, "POST /v1/users", user)?;
+    let root = AdminClient::set_up_with_user(cluster.members.server(0))?;
     Ok((cluster, root))
 }
 
@@ -46,6 +41,59 @@ fn dubbo_logs_in_over_zookeeper_and_nacos() {
             .argument("centres=off")
             .start_provider("stranger")?
             .expect_failure("anonymous")
+    });
+}
+
+#[tier(peers)]
+fn dubbo_3_0_and_3_2_log_in_over_zookeeper() {
+    run_scenario("access-dubbo-3", 2, |scenario| {
+        let (cluster, _) = start(scenario)?;
+        let registry = format!("zookeeper://{USER}:{PASSWORD}@127.0.0.1:{}", cluster.ports[0].zookeeper);
+        let [older, newer] = ["dubbo30", "dubbo32"].map(|project| JavaProgram {
+            project,
+            main: "org.orana.interop.DubboApplication",
+            with_sources_of: &["dubbo33"],
+        });
+        let provider = DubboApplication::from_program(scenario, &newer, &registry)
+            .start_provider("provider")?
+            .ready()?;
+        let consumer = DubboApplication::from_program(scenario, &older, &registry).start_consumer("consumer")?;
+        consumer.ready()?.wait_answered_by(&[provider.port]).map(drop)
+    });
+}
+
+/// Its ZooKeeper registry does not send credentials.
+#[tier(peers)]
+fn dubbo_go_logs_in_over_nacos() {
+    run_scenario("access-dubbo-go", 0, |scenario| {
+        let (cluster, _) = start(scenario)?;
+        let registry = format!("nacos://{USER}:{PASSWORD}@127.0.0.1:{}", cluster.ports[0].nacos);
+        let application = DubboApplication::new(scenario, DubboRelease::Go, registry);
+        let provider = application.start_provider("provider")?.ready()?;
+        let mut consumer = application.start_consumer("consumer")?.ready()?;
+        consumer.wait_answered_by(&[provider.port]).map(drop)
+    });
+}
+
+#[tier(quick)]
+fn kazoo_and_go_zookeeper_log_in() {
+    run_scenario("access-zookeeper-clients", 0, |scenario| {
+        let (cluster, _) = start(scenario)?;
+        let arguments = [
+            cluster.addresses(|ports| ports.zookeeper),
+            format!("login={USER}:{PASSWORD}"),
+        ];
+        let kazoo = PythonProgram {
+            project: "kazoo",
+            script: "login.py",
+        };
+        let clients: [(&str, &dyn PeerProgram); 2] = [("kazoo", &kazoo), ("go", &GoProgram { project: "zk" })];
+        for (name, program) in clients {
+            scenario
+                .start_peer(program, name, &arguments)?
+                .wait_for("CREATED", TIMEOUT)?;
+        }
+        Ok(())
     });
 }
 
@@ -89,15 +137,16 @@ fn remote_dubbo_applications_work_with_grants_and_as_guests() {
 fn sasl_works_only_for_users_with_its_hash() {
     run_scenario("access-sasl", 1, |scenario| {
         let (cluster, _) = start(scenario)?;
-        let client = JavaProgram {
-            project: "zk39",
+        let client = |project| JavaProgram {
+            project,
             main: "",
             with_sources_of: &["stage", "zkclient"],
         };
-        for (name, password, is_accepted) in [
-            ("ann", PASSWORD, true),
-            ("ann", "guess", false),
-            ("root", PASSWORD, false),
+        for (project, name, password, is_accepted) in [
+            ("zk38", "ann", PASSWORD, true),
+            ("zk39", "ann", PASSWORD, true),
+            ("zk39", "ann", "guess", false),
+            ("zk39", "root", PASSWORD, false),
         ] {
             let (file, module) = (
                 scenario.dir().join("jaas.conf"),
@@ -113,7 +162,7 @@ fn sasl_works_only_for_users_with_its_hash() {
             shell.args([
                 "-Dzookeeper.fips-mode=false",
                 "-cp",
-                &format!("{}:/usr/share/java/commons-cli.jar", client.class_path()?),
+                &format!("{}:/usr/share/java/commons-cli.jar", client(project).class_path()?),
                 "org.apache.zookeeper.ZooKeeperMain",
             ]);
             let output = shell
@@ -129,44 +178,43 @@ fn sasl_works_only_for_users_with_its_hash() {
 }
 
 #[tier(peers)]
-fn nacos_and_eureka_clients_log_in() {
+fn nacos_clients_log_in_for_a_token() {
     run_scenario("access-sdks", 1, |scenario| {
-        let (cluster, root) = start(scenario)?;
-        let address = cluster.addresses(|ports| ports.nacos);
-        let clients: [(&str, &dyn PeerProgram); 4] =
-            [("java1", &JAVA_1), ("java2", &JAVA_2), ("java3", &JAVA_3), ("go", &GO)];
-        for (name, program) in clients {
-            let mut client = NacosSdk::start(scenario, program, name, &address, Some(("ann", PASSWORD)))?;
-            client.register(name, 80, &[])?;
-            eventually(TIMEOUT, || {
-                (client.selected_ports(name)? == [80])
-                    .then_some(())
-                    .context("not listed")
-            })?;
-            drop(client);
-            let anonymous = NacosSdk::start(scenario, program, &format!("{name}-anonymous"), &address, None);
-            ensure!(
-                anonymous.and_then(|mut client| client.register(name, 81, &[])).is_err(),
-                "{name} registers without a user"
-            );
-        }
-        let url = format!(
-            "http://ann:{PASSWORD}@{}/eureka",
-            cluster.addresses(|ports| ports.eureka)
-        );
-        let _eureka = scenario.start_peer(
-            &PythonProgram {
-                project: "eureka",
-                script: "application.py",
-            },
-            "eureka",
-            &[&url, "80"],
-        )?;
-        eventually(TIMEOUT, || {
-            root.get("instances/python")?["instances"]
-                .get(0)
-                .map(drop)
-                .context("not registered")
-        })
+        let clients: [(&str, &dyn PeerProgram); 5] = [
+            ("java1", &JAVA_1),
+            ("java2", &JAVA_2),
+            ("java3", &JAVA_3),
+            ("go", &GO),
+            ("python", &PYTHON),
+        ];
+        register_only_with_a_login(scenario, &clients)
     });
+}
+
+#[tier(quick)]
+fn nacos_clients_send_their_password_with_each_request() {
+    run_scenario("access-sdk-passwords", 0, |scenario| {
+        register_only_with_a_login(scenario, &[("python", &PYTHON_HTTP), ("node", &NODE)])
+    });
+}
+
+fn register_only_with_a_login(scenario: &TestScenario, clients: &[(&str, &dyn PeerProgram)]) -> Result<()> {
+    let (cluster, _) = start(scenario)?;
+    let address = cluster.addresses(|ports| ports.nacos);
+    for &(name, program) in clients {
+        let mut client = NacosSdk::start(scenario, program, name, &address, Some(("ann", PASSWORD)))?;
+        client.register(name, 80, &[])?;
+        eventually(TIMEOUT, || {
+            (client.selected_ports(name)? == [80])
+                .then_some(())
+                .context("not listed")
+        })?;
+        drop(client);
+        let anonymous = NacosSdk::start(scenario, program, &format!("{name}-anonymous"), &address, None);
+        ensure!(
+            anonymous.and_then(|mut client| client.register(name, 81, &[])).is_err(),
+            "{name} registers without a user"
+        );
+    }
+    Ok(())
 }

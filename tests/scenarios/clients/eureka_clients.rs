@@ -20,6 +20,7 @@ fn clients_find_each_other_through_a_restart_and_follow_an_operator() {
     // The original server needs a permit, too.
     run_scenario("eureka-clients", 3, |scenario| {
         let mut server = EurekaServer::launch_subject(scenario)?;
+        server.require_login()?;
         let mut applications = start_applications(scenario, &server)?;
         wait_for_everyone(&mut applications, "UP")?;
         if let Some(orana) = server.orana() {

@@ -1,11 +1,12 @@
 //! Configurations in `orana server`: the original clients of Nacos and ZooKeeper clients read, write and
-//! watch the same texts.
+//! watch the same texts, with auth on.
 
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::{
     ServerProduct, ServerSetup, TreeClient,
+    admin_client::{AdminClient, PASSWORD, USER},
     nacos_config_peer::{GO, JAVA_2, JAVA_3, NODE, NacosConfigPeer, PYTHON},
     program::PeerProgram,
     run_scenario, tier,
@@ -26,8 +27,9 @@ fn clients_of_nacos_and_zookeeper_share_configurations() {
     run_scenario("nacos-configurations", 2, |scenario| {
         let address = format!("127.0.0.1:{}", scenario.reserve_port_pair(GRPC_PORT_OFFSET)?);
         let setup = ServerSetup::new(ServerProduct::Orana).setting(ServerProduct::Orana, "nacos", &address);
-        let mut server = scenario.start_server(setup)?;
-        let tree = TreeClient::new(server.address())?;
+        let mut server = scenario.start_server(setup.setting(ServerProduct::Orana, "anonymous", "none"))?;
+        AdminClient::set_up_with_user(&server)?;
+        let tree = TreeClient::new(server.address())?.with_login(USER, PASSWORD);
         let port = scenario.reserve_port()?.to_string();
         // Clients of 3.x can name the namespace that older ones leave empty.
         let programs: [(&str, &dyn PeerProgram, &[&str]); 5] = [
@@ -37,9 +39,12 @@ fn clients_of_nacos_and_zookeeper_share_configurations() {
             ("python", &PYTHON, &["namespace=public"]),
             ("node", &NODE, &[&port]),
         ];
-        let clients = programs
-            .iter()
-            .map(|(name, program, options)| NacosConfigPeer::start(scenario, *program, name, &address, options));
+        let username = format!("username={USER}");
+        let password = format!("password={PASSWORD}");
+        let clients = programs.iter().map(|(name, program, options)| {
+            let options = [*options, &[username.as_str(), password.as_str()]].concat();
+            NacosConfigPeer::start(scenario, *program, name, &address, &options)
+        });
         let mut clients: Vec<NacosConfigPeer> = clients.collect::<Result<_>>()?;
         for client in &mut clients {
             client.wait_until_ready()?;

@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 #[tier(peers)]
 fn the_maintainer_client_manages_namespaces_configurations_services_and_instances() {
     run_scenario("nacos-maintainer", 1, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
         let ports = cluster.ports[0];
         let root = AdminClient::new(ports.http).set_up(&cluster.members.server(0).data())?;
         let address = format!("127.0.0.1:{}", ports.nacos);

@@ -334,3 +334,34 @@ impl AccessControl {
         Err(unavailable("other clients keep changing the account"))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use orana_member::{MemberConfig, MemberHandle};
+
+    use super::*;
+
+    /// Eureka clients and some Nacos clients send their password with every request.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn only_the_first_check_of_a_password_needs_the_slow_hash() {
+        let dir = tempfile::tempdir().unwrap();
+        let member = MemberHandle::start(MemberConfig::new(dir.path()), Default::default())
+            .await
+            .unwrap();
+        let control = AccessControl::new(member.clone(), Default::default());
+        let mut user = Account::new(AccountKind::User, "ann");
+        user.set_password("correct-horse", false).unwrap();
+        let save = Command::of_server(CommandAction::WriteRecord(user.save()));
+        member.propose(save).await.unwrap();
+        let address = IpAddr::from([127, 0, 0, 1]);
+        assert!(control.check_password(address, "ann", "correct-horse").await.is_ok());
+
+        let _blocks_all_hashes = control.hashes.wait(HashLane::NewPassword).await.unwrap();
+        for (password, is_accepted) in [("correct-horse", true), ("guess", false)] {
+            let check = control.check_password(address, "ann", password);
+            let checked = tokio::time::timeout(Duration::from_secs(20), check).await;
+            assert_eq!(checked.expect("no wait for a hash").is_ok(), is_accepted);
+        }
+        member.stop(Duration::from_secs(20)).await;
+    }
+}

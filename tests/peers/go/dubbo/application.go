@@ -36,14 +36,23 @@ func newInstance(name, address string, byInstance bool) *dubbo.Instance {
 		))
 	} else if servers, isNacos := strings.CutPrefix(address, "nacos://"); isNacos {
 		servers = strings.Replace(servers, "?backup=", ",", 1)
+		var user, password string
+		if login, rest, found := strings.Cut(servers, "@"); found {
+			user, password, _ = strings.Cut(login, ":")
+			servers = rest
+		}
 		// The registry is the metadata report, too.
 		options = append(options, dubbo.WithRegistry(
 			registry.WithNacos(),
 			registry.WithAddress(servers),
+			registry.WithUsername(user),
+			registry.WithPassword(password),
 			registry.WithRegisterInterface(),
 		), dubbo.WithConfigCenter(
 			config_center.WithNacos(),
 			config_center.WithAddress(servers),
+			config_center.WithUsername(user),
+			config_center.WithPassword(password),
 			config_center.WithDataID(name),
 			config_center.WithGroup("dubbo"),
 		))

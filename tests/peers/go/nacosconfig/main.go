@@ -40,9 +40,10 @@ func connect(address string, options []string) (config_client.IConfigClient, err
 	if err != nil {
 		return nil, err
 	}
-	namespace := ""
+	settings := map[string]string{}
 	for _, option := range options {
-		namespace = strings.TrimPrefix(option, "namespace=")
+		key, value, _ := strings.Cut(option, "=")
+		settings[key] = value
 	}
 	// The client writes its files to the working directory, which belongs to this program.
 	client := constant.NewClientConfig(
@@ -51,7 +52,9 @@ func connect(address string, options []string) (config_client.IConfigClient, err
 		constant.WithCacheDir("cache"),
 		constant.WithNotLoadCacheAtStart(true),
 		constant.WithDisableUseSnapShot(true),
-		constant.WithNamespaceId(namespace),
+		constant.WithNamespaceId(settings["namespace"]),
+		constant.WithUsername(settings["username"]),
+		constant.WithPassword(settings["password"]),
 	)
 	return clients.NewConfigClient(vo.NacosClientParam{
 		ClientConfig:  client,

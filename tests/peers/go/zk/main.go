@@ -1,10 +1,26 @@
 // Scenarios for the Go client github.com/go-zookeeper/zk: calls, watches and locks, with disconnects and
-// server restarts.
+// server restarts. With the arguments `ADDRESS login=USER:PASSWORD`, it only logs in and creates a node.
 package main
 
-import "os"
+import (
+	"fmt"
+	"os"
+	"strings"
+	"time"
+)
+
+func createAsUser(address, login string) {
+	s := open(address, 10*time.Second)
+	defer s.Close()
+	must("log in", s.AddAuth("digest", []byte(login)))
+	fmt.Println("CREATED", s.make("/go", 0))
+}
 
 func main() {
+	if login, found := strings.CutPrefix(os.Args[len(os.Args)-1], "login="); found {
+		createAsUser(os.Args[1], login)
+		return
+	}
 	newStage(os.Args[1]).play([]scenario{
 		{"an_expired_session_is_told_and_replaced", anExpiredSessionIsToldAndReplaced},
 		{"nodes_are_made_read_changed_and_deleted", nodesAreMadeReadChangedAndDeleted},

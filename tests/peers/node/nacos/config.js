@@ -1,7 +1,7 @@
 // A peer with the configuration client of the package nacos. The protocol is described in
 // tests/peers/java/nacosclient/src/org/orana/interop/NacosConfigPeer.java; this client has no `REPLACE`.
 //
-//     config.js ADDRESS PORT
+//     config.js ADDRESS PORT [username=NAME password=PASSWORD]
 //
 // All processes of a machine would share one client through this port.
 
@@ -9,11 +9,12 @@
 
 const readline = require('readline');
 
-const [serverAddr, port] = process.argv.slice(2);
+const [serverAddr, port, ...words] = process.argv.slice(2);
+const options = Object.fromEntries(words.map((word) => word.split('=')));
 process.env.NODE_CLUSTER_CLIENT_PORT = port;
 const { NacosConfigClient } = require('nacos');
 
-const configs = new NacosConfigClient({ serverAddr, requestTimeout: 6000 });
+const configs = new NacosConfigClient({ serverAddr, requestTimeout: 6000, ...options });
 configs.on('error', (error) => console.error(error));
 
 async function obey([word, id, group, text]) {

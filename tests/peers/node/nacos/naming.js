@@ -1,5 +1,5 @@
 // A peer with the naming client of the package nacos. tests/peers/go/nacos/main.go describes the protocol; this peer has
-// `REGISTER`, `DEREGISTER` and `SUBSCRIBE`.
+// `REGISTER`, `DEREGISTER`, `SELECT` and `SUBSCRIBE`.
 
 'use strict';
 
@@ -20,6 +20,8 @@ async function execute([command, service, ip, port, ...metadata]) {
     case 'DEREGISTER':
       await naming.deregisterInstance(service, instance);
       return 'DEREGISTERED';
+    case 'SELECT':
+      return ['SELECTED', ...(await naming.selectInstances(service)).map((host) => host.port)].join(' ');
     case 'SUBSCRIBE':
       naming.subscribe(service, (hosts) => {
         const ports = hosts.filter((host) => host.healthy).map((host) => host.port);

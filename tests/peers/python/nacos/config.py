@@ -14,6 +14,7 @@ async def main():
     # The client writes its files to the working directory, which belongs to this program.
     builder = ClientConfigBuilder().server_address(address).log_dir("log").cache_dir("cache")
     builder = builder.namespace_id(options.get("namespace", ""))
+    builder = builder.username(options.get("username")).password(options.get("password"))
     configs = await NacosConfigService.create_config_service(builder.build())
     say("READY")
     lines = asyncio.StreamReader()

@@ -15,9 +15,9 @@ CLUSTER = "DEFAULT"
 
 
 class Peer:
-    def __init__(self, address):
+    def __init__(self, address, options):
         # The client writes its files to the working directory, which belongs to this program.
-        self.client = nacos.NacosClient(address, logDir="log")
+        self.client = nacos.NacosClient(address, logDir="log", **options)
         self.instances = {}
         threading.Thread(target=self.send_beats, daemon=True).start()
 
@@ -50,7 +50,10 @@ class Peer:
         if word == "REGISTER":
             ip, port, *metadata = rest
             metadata = dict(entry.split("=", 1) for entry in metadata)
-            if not self.client.add_naming_instance(service, ip, int(port), CLUSTER, metadata=metadata):
+            if self.client.username:
+                # This version sends no credentials with `add_naming_instance`. A heartbeat has them, and also registers.
+                self.client.send_heartbeat(service, ip, int(port), CLUSTER, metadata=metadata)
+            elif not self.client.add_naming_instance(service, ip, int(port), CLUSTER, metadata=metadata):
                 return say("ERROR not registered")
             self.instances[service, ip, int(port)] = metadata
             say("REGISTERED")
@@ -78,7 +81,7 @@ def say(*words):
 
 
 if __name__ == "__main__":
-    peer = Peer(sys.argv[1])
+    peer = Peer(sys.argv[1], dict(option.split("=", 1) for option in sys.argv[2:]))
     say("READY")
     for line in sys.stdin:
         word, service, *rest = line.split()

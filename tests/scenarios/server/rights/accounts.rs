@@ -134,7 +134,7 @@ fn the_anonymous_operator_ends_with_the_first_administrator() {
 }
 
 /// The content of all files below a directory, as text.
-fn read_files(directory: &Path) -> Result<String> {
+pub(super) fn read_files(directory: &Path) -> Result<String> {
     let mut content = String::new();
     for entry in std::fs::read_dir(directory)? {
         let path = entry?.path();

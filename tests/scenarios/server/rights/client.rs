@@ -83,7 +83,7 @@ impl RightsClient {
             let form = format!("username={name}&password={password}");
             let nacos = AdminClient::new(self.ports.nacos).with(http::FORM.trim());
             let login = nacos.expect(200, "POST /nacos/v1/auth/login", form)?;
-            connection.set_token(login["accessToken"].as_str().context("a token")?);
+            connection.set_header("accessToken", login["accessToken"].as_str().context("a token")?);
         }
         Ok(connection)
     }

@@ -6,6 +6,7 @@ mod client;
 mod drainers;
 mod guests;
 mod health_checks;
+mod nacos_passwords;
 mod rig;
 mod routes;
 mod same_data;

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use axum::http::{HeaderMap, Method, Uri, header};
+use axum::extract::Request;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, header};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use orana_access::{AccessControl, AccessDenied, Caller, ClientOrigin, Credentials, Frontend, SITE_KEY_PREFIX};
 use orana_api::site_offer::SITE_KEY_PATHS;
 
-use super::PathAccess;
+use super::request_body::peek_body;
 use super::session_cookie::session_cookie;
+use super::{ApiError, MAX_FORM_WITH_CREDENTIALS_BYTES, NacosCredentials, PathAccess};
 
 pub(crate) fn is_read(method: &Method) -> bool {
     method == Method::GET || method == Method::HEAD
@@ -20,21 +23,32 @@ fn is_of_site(method: &Method, path: &str) -> bool {
     method == Method::POST && SITE_KEY_PATHS.contains(&path)
 }
 
-fn credentials(frontend: Frontend, uri: &Uri, headers: &HeaderMap) -> Option<Credentials> {
-    if frontend == Frontend::Nacos {
-        let in_query = || {
-            uri.query()
-                .filter(|query| query.contains("accessToken="))?
-                .split('&')
-                .find_map(|pair| pair.strip_prefix("accessToken="))
-        };
-        let in_header = headers
-            .get(const { header::HeaderName::from_static("accesstoken") })
-            .and_then(|value| value.to_str().ok());
-        if let Some(token) = in_header.or_else(in_query).filter(|token| !token.is_empty()) {
-            return Some(Credentials::Bearer(token.to_owned()));
-        }
+/// Finds the credentials of a request. If they can only be in a Nacos form, the body is buffered, and `on_buffered`
+/// is called with its size in bytes as it grows.
+pub(super) async fn find_credentials(
+    frontend: Frontend,
+    required: PathAccess,
+    request: &mut Request,
+    on_buffered: impl FnMut(usize),
+) -> Result<Option<Credentials>, ApiError> {
+    let in_header = authorization(request.headers());
+    if frontend != Frontend::Nacos {
+        return Ok(in_header);
     }
+    let mut found = NacosCredentials::from_head(request);
+    // The login route checks its own password. Checking it here as well would count each wrong guess twice.
+    if !found.has_token() && (in_header.is_some() || required == PathAccess::Public) {
+        return Ok(in_header);
+    }
+    if !found.is_complete()
+        && let Some(form) = peek_body(request.body_mut(), MAX_FORM_WITH_CREDENTIALS_BYTES, on_buffered).await?
+    {
+        found.add_form(request.headers(), form).await;
+    }
+    Ok(found.select())
+}
+
+fn authorization(headers: &HeaderMap) -> Option<Credentials> {
     let (scheme, value) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let basic = scheme
         .eq_ignore_ascii_case("basic")
@@ -62,14 +76,16 @@ pub(super) async fn admit(
     origin: ClientOrigin,
     certificate: Option<&str>,
     required: PathAccess,
-    method: &Method,
-    uri: &Uri,
-    headers: &HeaderMap,
+    credentials: Option<Credentials>,
+    head: &Parts,
 ) -> Result<Caller, AccessDenied> {
+    let Parts {
+        method, uri, headers, ..
+    } = head;
     let path = uri.path();
     let frontend = origin.frontend;
     let mut caller = None;
-    if let Some(credentials) = credentials(frontend, uri, headers) {
+    if let Some(credentials) = credentials {
         let authenticated = match credentials {
             Credentials::Bearer(key) if key.starts_with(SITE_KEY_PREFIX) && is_of_site(method, path) => {
                 access.authenticate_site(origin, &key)

@@ -108,20 +108,26 @@ impl ConnectionHandler {
         }
         let required = (protocol.access)(method, uri.path());
         let certificate = self.certificate_name.as_deref();
-        let admitted = access::admit(
-            &routes.access,
-            origin,
-            certificate,
-            required,
-            method,
-            uri,
-            request.headers(),
-        );
-        let caller = match admitted.await {
-            Ok(caller) => caller,
-            Err(denial) => return (protocol.refuse)(denial, uri),
-        };
         let only_reads = (protocol.only_reads)(method, uri.path());
+        let mut buffered = self.client.claim_received();
+        let found = access::find_credentials(protocol.frontend, required, &mut request, |bytes| {
+            // On an open port, the smaller budget for clients without a login does not apply.
+            if !self.client.is_logged_in() && routes.access.anonymous(origin).role().is_some() {
+                self.client.note_login();
+            }
+            self.progress.report();
+            buffered.set(bytes);
+        });
+        let credentials = match found.await {
+            Ok(credentials) => credentials,
+            Err(unreadable) => return unreadable.into_response(),
+        };
+        let (head, body) = request.into_parts();
+        let caller = match access::admit(&routes.access, origin, certificate, required, credentials, &head).await {
+            Ok(caller) => caller,
+            Err(denial) => return (protocol.refuse)(denial, &head.uri),
+        };
+        let mut request = Request::from_parts(head, body);
         let has_role = caller.role().is_some();
         if has_role {
             self.client.note_login();
@@ -129,7 +135,7 @@ impl ConnectionHandler {
         // A write holds its body until it is done. A read, such as a long poll, is done with it at its end.
         let mut _body_claim = None;
         if !request.body().is_end_stream() {
-            let claim = Arc::new(Mutex::new(self.client.claim_received()));
+            let claim = Arc::new(Mutex::new(buffered));
             _body_claim = (!only_reads).then(|| claim.clone());
             request = request.map(|body| {
                 Body::new(RequestBody {

@@ -15,9 +15,9 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::http::{Method, StatusCode};
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use orana_access::{AccessControl, Frontend, Role};
+use orana_access::{AccessControl, AccessDenied, Frontend, Role};
 use orana_catalog::Catalog;
 use orana_operations::Operations;
 use tokio::sync::watch;
@@ -28,7 +28,7 @@ use self::grpc::NacosGrpcFrontend;
 use self::http::UdpPushes;
 use self::naming::NamingService;
 use crate::config::ServerConfig;
-use crate::http::{HttpProtocol, PathAccess, is_read};
+use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read};
 
 /// A `POST` that only waits for changes.
 const LONG_POLL: &str = "/nacos/v1/cs/configs/listener";
@@ -40,8 +40,7 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     ignores_final_slash: true,
     access,
     only_reads,
-    // After this status, Nacos clients log in again.
-    refuse: |denial, _| (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
+    refuse: |denial, _| refuse(&denial),
     answer_when_down: |_, reason| http::server_down(reason).into_response(),
 };
 
@@ -86,6 +85,18 @@ impl NacosFrontend {
             .route("/nacos/{*path}", any(unsupported::refuse_path))
             .with_state(self.clone())
     }
+}
+
+fn refuse(denial: &AccessDenied) -> Response {
+    let reason = match denial {
+        AccessDenied::Anonymous(_) => format!(
+            "{denial}; send `accessToken`, or `username` and `password`, in the query or in a form of at most {} MiB",
+            MAX_FORM_WITH_CREDENTIALS_BYTES >> 20
+        ),
+        _ => denial.to_string(),
+    };
+    // After this status, Nacos clients log in again.
+    (StatusCode::FORBIDDEN, reason).into_response()
 }
 
 fn only_reads(method: &Method, path: &str) -> bool {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use orana_access::{AccessDenied, Caller, Credentials, Frontend, Role};
+use orana_access::{AccessDenied, Caller, Frontend, Role};
 use orana_catalog::ConfigClient;
 use orana_member::panic_policy::isolate_future;
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::client_connection::ClientConnection;
 use super::{NacosGrpcFrontend, config_request, fuzzy_watch, naming_request};
 use crate::admission::RequestPermit;
+use crate::http::NacosCredentials;
 
 /// Codes in responses of the type `ErrorResponse`. Clients connect again after the first two.
 const SERVER_NOT_READY: i64 = 300;
@@ -138,10 +139,12 @@ async fn admit(
     let NacosGrpcFrontend { access, config, .. } = frontend;
     let origin = RequestPermit::of_current_call(|permit| permit.route.origin(Frontend::Nacos));
     let mut origin = origin.unwrap_or_else(|| config.origin(Frontend::Nacos, connection.peer, false));
-    // Passwords travel over HTTP only. A token is accepted wherever such a login is possible.
-    origin.is_encrypted |= config.http_tls != crate::config::TlsMode::Off;
-    let token = header(payload, "accessToken");
-    let credentials = (!token.is_empty()).then_some(Credentials::Bearer(token));
+    let headers = payload.metadata.iter().flat_map(|metadata| &metadata.headers);
+    let found = NacosCredentials::from_headers(headers.map(|(name, value)| (name.as_str(), value.as_bytes())));
+    // Clients can log in over HTTPS and still use plain gRPC, so a token is accepted wherever such a login is
+    // possible. A password gets no such exception.
+    origin.is_encrypted |= found.has_token() && config.http_tls != crate::config::TlsMode::Off;
+    let credentials = found.select();
     let caller = match credentials.filter(|credentials| !access.ignores(origin, credentials)) {
         Some(credentials) => access.authenticate(origin, credentials).await?,
         None => {

@@ -1,0 +1,116 @@
+//! Finds the credentials of a Nacos request without checking them. Like Nacos, it looks for `accessToken`, `username`
+//! and `password` in the headers, the query and the form.
+
+use std::borrow::Cow;
+use std::convert::Infallible;
+
+use axum::extract::Request;
+use axum::http::{HeaderMap, header};
+use bytes::Bytes;
+use orana_access::Credentials;
+use orana_core::percent;
+
+/// The largest form that is searched for credentials. The Node.js client puts them after the content of a config, so
+/// the whole form is buffered before its sender is known. This is Tomcat's default limit for forms.
+pub(crate) const MAX_FORM_WITH_CREDENTIALS_BYTES: usize = 2 << 20;
+
+/// The first non-empty value of each field. Seata's script sends empty values when it has no user.
+///
+/// It does not implement `Debug`, so that it cannot end up in a log.
+#[derive(Default)]
+pub(crate) struct NacosCredentials {
+    token: String,
+    username: String,
+    password: String,
+}
+
+impl NacosCredentials {
+    /// Reads the headers of an HTTP request or of a gRPC payload.
+    pub(crate) fn from_headers<'h>(headers: impl Iterator<Item = (&'h str, &'h [u8])>) -> NacosCredentials {
+        let mut found = NacosCredentials::default();
+        for (name, value) in headers {
+            if let Some(field) = found.missing_field(name.as_bytes()) {
+                *field = String::from_utf8_lossy(value).into_owned();
+            }
+        }
+        found
+    }
+
+    /// Reads the headers and the query.
+    pub(super) fn from_head(request: &Request) -> NacosCredentials {
+        let headers = request.headers().iter();
+        let mut found = NacosCredentials::from_headers(headers.map(|(name, value)| (name.as_str(), value.as_bytes())));
+        found.add_urlencoded(request.uri().query().unwrap_or_default().as_bytes());
+        found
+    }
+
+    /// Reads a request body. As in the routes, every body that is not JSON counts as a form.
+    pub(super) async fn add_form(&mut self, headers: &HeaderMap, body: Bytes) {
+        let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        let content_type = content_type.unwrap_or_default();
+        if content_type.starts_with("multipart/") {
+            // The route reports a malformed form, if the caller is allowed to get that far.
+            let _ = Box::pin(self.add_multipart(content_type, body)).await;
+        } else if !content_type.starts_with("application/json") {
+            self.add_urlencoded(&body);
+        }
+    }
+
+    /// Whether the request has an access token.
+    pub(crate) fn has_token(&self) -> bool {
+        !self.token.is_empty()
+    }
+
+    /// Whether the request has a token, or both a username and a password.
+    pub(super) fn is_complete(&self) -> bool {
+        self.has_token() || !(self.username.is_empty() || self.password.is_empty())
+    }
+
+    /// The credentials to check; `None` for an anonymous request. A token takes precedence, even an invalid one.
+    pub(crate) fn select(self) -> Option<Credentials> {
+        if self.has_token() {
+            Some(Credentials::Bearer(self.token))
+        } else if self.is_complete() {
+            Some(Credentials::Password(self.username, self.password))
+        } else {
+            None
+        }
+    }
+
+    /// Decodes only the credentials, because the other fields can be large or malformed.
+    fn add_urlencoded(&mut self, encoded: &[u8]) {
+        for pair in encoded.split(|byte| *byte == b'&') {
+            let mut halves = pair.splitn(2, |byte| *byte == b'=');
+            if let Some(field) = halves.next().and_then(|name| self.missing_field(name)) {
+                let value = String::from_utf8_lossy(halves.next().unwrap_or_default());
+                // Scripts forget to encode a `%`. The route explains that better than "wrong password" would.
+                *field = percent::decode(&value).map_or_else(|_| value.to_string(), Cow::into_owned);
+            }
+        }
+    }
+
+    async fn add_multipart(&mut self, content_type: &str, body: Bytes) -> multer::Result<()> {
+        let whole = futures_util::stream::iter([Ok::<_, Infallible>(body)]);
+        let mut parts = multer::Multipart::new(whole, multer::parse_boundary(content_type)?);
+        while let Some(part) = parts.next_field().await? {
+            if let Some(field) = self.missing_field(part.name().unwrap_or_default().as_bytes()) {
+                *field = String::from_utf8_lossy(&part.bytes().await?).into_owned();
+            }
+        }
+        Ok(())
+    }
+
+    /// The field called `name`, unless it already has a value.
+    fn missing_field(&mut self, name: &[u8]) -> Option<&mut String> {
+        let field = if name.eq_ignore_ascii_case(b"accessToken") {
+            &mut self.token
+        } else if name.eq_ignore_ascii_case(b"username") {
+            &mut self.username
+        } else if name.eq_ignore_ascii_case(b"password") {
+            &mut self.password
+        } else {
+            return None;
+        };
+        field.is_empty().then_some(field)
+    }
+}
