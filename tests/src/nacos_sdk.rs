@@ -71,7 +71,17 @@ impl NacosSdk {
         if let Some((user, password)) = login {
             arguments.extend([format!("username={user}"), format!("password={password}")]);
         }
-        let mut sdk = NacosSdk(scenario.start_peer(program, name, &arguments)?);
+        NacosSdk::start_with(scenario, program, name, &arguments)
+    }
+
+    /// Starts a client with an address followed by `KEY=VALUE` arguments, which Java clients use as properties.
+    pub fn start_with(
+        scenario: &TestScenario,
+        program: &dyn PeerProgram,
+        name: &str,
+        arguments: &[String],
+    ) -> Result<NacosSdk> {
+        let mut sdk = NacosSdk(scenario.start_peer(program, name, arguments)?);
         sdk.answer("READY", START_TIMEOUT)?;
         Ok(sdk)
     }

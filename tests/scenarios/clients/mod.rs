@@ -11,6 +11,7 @@ mod eureka_clients;
 mod go_zk;
 mod kazoo;
 mod mixed_clients;
+mod nacos_addresses;
 mod nacos_clients;
 mod nacos_grpc;
 mod nacos_maintainer;

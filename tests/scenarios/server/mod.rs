@@ -16,6 +16,7 @@ mod lifecycle;
 mod memory_limits;
 mod metrics;
 mod nacos_requests;
+mod nacos_setup;
 mod nacos_tools;
 mod proxies;
 mod real_proxies;

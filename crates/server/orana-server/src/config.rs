@@ -30,6 +30,8 @@ pub use self::source::{ConfigFile, ConfigSources, SettingOrigin};
 pub use self::value::{FOUR_LETTER_WORDS, FourLetterWords, LogFormat, SessionBound, TlsMode};
 pub(crate) use self::value::{format_duration, parse_duration};
 
+pub(crate) const DEFAULT_NACOS_CONTEXT_PATH: &str = "/nacos";
+
 /// The settings of one server. The `doc` text of each entry of [`KEYS`] is the reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerConfig {
@@ -43,6 +45,8 @@ pub struct ServerConfig {
     pub nacos: Option<SocketAddr>,
     /// The second address for Nacos clients, which serves only gRPC.
     pub nacos_grpc: GrpcAddress,
+    /// The path of the Nacos HTTP API on the Nacos port: `/`, or a path without a trailing slash.
+    pub nacos_context_path: String,
     /// Address for Eureka clients; `None` if the front-end is off.
     pub eureka: Option<SocketAddr>,
     /// The settings above whose address is a default that another process may use. The server then starts
@@ -388,6 +392,7 @@ impl Default for ServerConfig {
             http: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7710))),
             nacos: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8848))),
             nacos_grpc: GrpcAddress::Derived,
+            nacos_context_path: DEFAULT_NACOS_CONTEXT_PATH.to_owned(),
             eureka: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8761))),
             optional_ports: vec!["nacos", "eureka"],
             host_names: Vec::new(),

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use crate::config::ServerConfig;
 use crate::frontend::{api, eureka, nacos};
-use crate::http::{HttpSite, PathPrefix, RequestGuard};
+use crate::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard};
 
 /// An open port.
 pub(super) struct HttpPort {
@@ -43,6 +43,8 @@ impl HttpPort {
             guard: RequestGuard::new(address, config.host_names.clone(), identity),
             prefix,
             grpc: OnceLock::new(),
+            nacos_context_path: NacosContextPath::new(&config.nacos_context_path)
+                .filter(|_| frontend == Frontend::Nacos),
             routes: OnceLock::new(),
             starting,
             stopping,

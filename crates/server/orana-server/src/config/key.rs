@@ -10,7 +10,7 @@ use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
 use super::ServerConfig;
-use super::network::{GrpcAddress, parse_networks, parse_prefix};
+use super::network::{GrpcAddress, parse_context_path, parse_networks, parse_prefix};
 use super::value::*;
 use crate::scheduled_backup::parse_recipients;
 
@@ -33,6 +33,7 @@ pub(super) enum SettingField {
     GrpcAddress(Field<GrpcAddress>),
     Networks(Field<Vec<ipnet::IpNet>>),
     PathPrefix(Field<String>),
+    ContextPath(Field<String>),
     Directory(Field<PathBuf>),
     Flag(Field<bool>),
     Switch(Field<bool>),
@@ -88,7 +89,7 @@ impl SettingKey {
             SettingField::Address(_) => "ADDR|off",
             SettingField::GrpcAddress(_) => "ADDR|auto|off",
             SettingField::Networks(_) => "CIDR,…",
-            SettingField::PathPrefix(_) => "PATH",
+            SettingField::PathPrefix(_) | SettingField::ContextPath(_) => "PATH",
             SettingField::Directory(_) | SettingField::OptionalDirectory(_) => "DIR",
             SettingField::OptionalFile(_) => "FILE",
             SettingField::Recipients(_) => "KEY,…",
@@ -119,6 +120,7 @@ impl SettingKey {
             SettingField::GrpcAddress(field) => *field(config) = GrpcAddress::parse(text)?,
             SettingField::Networks(field) => *field(config) = parse_networks(text)?,
             SettingField::PathPrefix(field) => *field(config) = parse_prefix(text)?,
+            SettingField::ContextPath(field) => *field(config) = parse_context_path(text)?,
             SettingField::Directory(_) if text.is_empty() => return Err("a directory".to_owned()),
             SettingField::Directory(field) => *field(config) = text.into(),
             SettingField::Flag(field) => *field(config) = text.parse().map_err(|_| "`true` or `false`")?,
@@ -164,7 +166,7 @@ impl SettingKey {
             SettingField::Address(field) => field(config).map_or("off".to_owned(), |address| address.to_string()),
             SettingField::GrpcAddress(field) => field(config).to_string(),
             SettingField::Networks(field) => Vec::from_iter(field(config).iter().map(ToString::to_string)).join(","),
-            SettingField::PathPrefix(field) => field(config).clone(),
+            SettingField::PathPrefix(field) | SettingField::ContextPath(field) => field(config).clone(),
             SettingField::Directory(field) => field(config).display().to_string(),
             SettingField::Flag(field) => field(config).to_string(),
             SettingField::Duration(field, _) => format_duration(*field(config)),
@@ -243,6 +245,11 @@ pub const KEYS: &[SettingKey] = &[
         name: "nacos-grpc",
         doc: "Second address for Nacos clients, only for gRPC; auto is the port 1,000 higher, where clients expect it",
         field: SettingField::GrpcAddress(|c| &mut c.nacos_grpc),
+    },
+    SettingKey {
+        name: "nacos-context-path",
+        doc: "Context path of the Nacos HTTP API on the Nacos port, such as / or /registry; /nacos always works too",
+        field: SettingField::ContextPath(|c| &mut c.nacos_context_path),
     },
     SettingKey {
         name: "eureka",

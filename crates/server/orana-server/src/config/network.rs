@@ -59,11 +59,7 @@ pub(super) fn parse_prefix(text: &str) -> Result<String, String> {
     if prefix.is_empty() {
         return Ok(String::new());
     }
-    let is_plain = |segment: &str| {
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-        !segment.is_empty() && segment.bytes().all(is_allowed)
-    };
-    let Some(path) = prefix.strip_prefix('/').filter(|path| path.split('/').all(is_plain)) else {
+    let Some(path) = prefix.strip_prefix('/').filter(|path| is_plain_path(path)) else {
         return Err("a path of letters, digits, `-` and `_`, such as `/orana`".to_owned());
     };
     let first = path.split('/').next().unwrap_or_default();
@@ -74,9 +70,39 @@ pub(super) fn parse_prefix(text: &str) -> Result<String, String> {
     Ok(prefix.to_owned())
 }
 
+/// Parses a context path. Nacos clients accept it with or without slashes around it.
+pub(super) fn parse_context_path(text: &str) -> Result<String, String> {
+    let path = text.trim_matches('/');
+    if !path.is_empty() && !is_plain_path(path) {
+        return Err("`/`, or a path of letters, digits, `-` and `_`, such as `/registry`".to_owned());
+    }
+    Ok(format!("/{path}"))
+}
+
+fn is_plain_path(relative: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    relative
+        .split('/')
+        .all(|segment| !segment.is_empty() && segment.bytes().all(is_allowed))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_context_path_is_the_root_or_a_plain_path() {
+        for (text, expected) in [
+            ("", Some("/")),
+            ("/", Some("/")),
+            ("nacos", Some("/nacos")),
+            ("/tools/registry/", Some("/tools/registry")),
+            ("/a/../b", None),
+            ("/a?b", None),
+        ] {
+            assert_eq!(parse_context_path(text).ok().as_deref(), expected, "{text}");
+        }
+    }
 
     #[test]
     fn a_prefix_is_a_plain_path_that_hides_no_route() {

@@ -40,6 +40,9 @@ impl ConnectionHandler {
     }
 
     pub(super) async fn answer(&self, mut request: Request) -> Response {
+        if let Some(context_path) = &self.site.nacos_context_path {
+            context_path.rewrite(&mut request);
+        }
         let version = request.version();
         self.site.prefix.remove_from(&mut request);
         let route = self.client.route_of(request.headers());

@@ -7,6 +7,7 @@ mod counted_body;
 mod error;
 mod handler;
 mod login_redirect;
+mod nacos_context_path;
 mod nacos_credentials;
 mod path_prefix;
 mod probe;
@@ -32,6 +33,7 @@ use crate::traffic::HttpTraffic;
 pub(crate) use access::is_read;
 pub(crate) use bookmarks::ConsoleAddress;
 pub(crate) use error::{ApiError, PROBLEM_TYPE};
+pub(crate) use nacos_context_path::NacosContextPath;
 pub(crate) use nacos_credentials::{MAX_FORM_WITH_CREDENTIALS_BYTES, NacosCredentials};
 pub(crate) use orana_operations::shorten;
 pub(crate) use path_prefix::PathPrefix;
@@ -75,6 +77,8 @@ pub(crate) struct HttpSite {
     pub(crate) prefix: PathPrefix,
     /// Serves the gRPC calls on the port for Nacos clients, once the data are loaded.
     pub(crate) grpc: OnceLock<ConnectionServer>,
+    /// Only on the Nacos port. On the HTTP port, the root context path would collide with the API.
+    pub(crate) nacos_context_path: Option<NacosContextPath>,
     /// Empty until the data are loaded.
     pub(crate) routes: OnceLock<SiteRoutes>,
     pub(crate) starting: watch::Receiver<StartProgress>,

@@ -208,6 +208,7 @@ mod tests {
             protocols: vec![&PROTOCOL],
             guard: RequestGuard::new(address, Vec::new(), None),
             prefix: PathPrefix::default(),
+            nacos_context_path: None,
             grpc: OnceLock::new(),
             routes: OnceLock::new(),
             starting,

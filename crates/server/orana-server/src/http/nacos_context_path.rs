@@ -1,0 +1,70 @@
+//! Applies `nacos-context-path`. Requests are rewritten to the default context path when they arrive, so that probes,
+//! permission checks and routes only know that one. The default keeps working, because some clients cannot change it.
+
+use axum::extract::Request;
+use axum::http::Uri;
+
+use crate::config::DEFAULT_NACOS_CONTEXT_PATH;
+
+/// A context path other than the default, without slashes around it. Empty for the root.
+pub(crate) struct NacosContextPath(String);
+
+impl NacosContextPath {
+    /// `None` for the default, which needs no rewriting.
+    pub(crate) fn new(path: &str) -> Option<NacosContextPath> {
+        (path != DEFAULT_NACOS_CONTEXT_PATH).then(|| NacosContextPath(path.trim_matches('/').to_owned()))
+    }
+
+    pub(super) fn rewrite(&self, request: &mut Request) {
+        if let Some(uri) = self.rewritten(request.uri()) {
+            *request.uri_mut() = uri;
+        }
+    }
+
+    /// `None` if the URI stays as it is.
+    fn rewritten(&self, uri: &Uri) -> Option<Uri> {
+        let target = uri.path_and_query()?.as_str();
+        // Some clients put their own slash before the configured path.
+        let relative = target.trim_start_matches('/');
+        let rest = match self.0.as_str() {
+            "" if strip_segments(target, DEFAULT_NACOS_CONTEXT_PATH).is_some() => return None,
+            "" => relative,
+            context_path => strip_segments(relative, context_path)?,
+        };
+        let mut parts = uri.clone().into_parts();
+        parts.path_and_query = Some(format!("{DEFAULT_NACOS_CONTEXT_PATH}/{rest}").parse().ok()?);
+        Uri::from_parts(parts).ok()
+    }
+}
+
+/// What follows `prefix` and its slash, if `target` starts with these whole segments.
+fn strip_segments<'t>(target: &'t str, prefix: &str) -> Option<&'t str> {
+    let rest = target.strip_prefix(prefix)?;
+    (rest.is_empty() || rest.starts_with(['/', '?'])).then(|| rest.trim_start_matches('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_paths_below_the_context_path_are_rewritten() {
+        for (context_path, target, expected) in [
+            ("/", "/v2/a?b=c", Some("/nacos/v2/a?b=c")),
+            ("/", "///v2/a", Some("/nacos/v2/a")),
+            ("/", "/nacos/v2/a", None),
+            ("/", "/nacos", None),
+            ("/registry", "/registry", Some("/nacos/")),
+            ("/registry", "//registry/v2/a", Some("/nacos/v2/a")),
+            ("/registry", "http://h/registry/v2/a", Some("http://h/nacos/v2/a")),
+            ("/registry", "/registry2/v2/a", None),
+            ("/registry", "/nacos/v2/a", None),
+            ("/nacos/east", "/nacos/east/v2/a", Some("/nacos/v2/a")),
+        ] {
+            let uri = NacosContextPath::new(context_path)
+                .unwrap()
+                .rewritten(&target.parse().unwrap());
+            assert_eq!(uri.map(|uri| uri.to_string()).as_deref(), expected, "{target}");
+        }
+    }
+}
