@@ -1,9 +1,16 @@
 //! What existing Nacos deployments and their setup scripts rely on, besides instances and configs.
 
-use anyhow::ensure;
-use orana_tests::admin_client::{AdminClient, PASSWORD, USER};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use orana_tests::admin_client::{AdminClient, PASSWORD, USER, ensure_fields};
 use orana_tests::frontends::FrontendCluster;
-use orana_tests::{run_scenario, tier};
+use orana_tests::scenario::eventually;
+use orana_tests::{http, run_scenario, tier};
+use serde_json::json;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tier(basic)]
 fn a_custom_context_path_has_the_same_routes_probes_and_permissions() {
@@ -23,5 +30,46 @@ fn a_custom_context_path_has_the_same_routes_probes_and_permissions() {
             root.get("configs/public/G/a")?;
         }
         Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_single_server_lists_the_address_that_the_client_used_without_a_login() {
+    run_scenario("nacos-server-list", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
+        let request = "GET /nacos/serverlist?namespace=dev HTTP/1.0\r\nHost: nacos:18848\r\n\r\n";
+        let response = http::exchange(cluster.ports[0].nacos, request)?;
+        ensure!(response.ends_with("\r\n\r\nnacos:18848\n"), "{response}");
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_cluster_lists_the_nacos_ports_of_all_members_even_if_one_is_down() {
+    run_scenario("nacos-members", 0, |scenario| {
+        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let nacos = AdminClient::new(cluster.ports[0].nacos);
+        let addresses = cluster.addresses(|ports| ports.nacos);
+        let lists_all = || {
+            let list = nacos.expect(200, "GET /nacos/serverlist", "")?;
+            let listed: BTreeSet<_> = list.as_str().context("plain text")?.lines().collect();
+            ensure!(listed == BTreeSet::from_iter(addresses.split(',')), "{list}");
+            Ok(())
+        };
+        eventually(TIMEOUT, lists_all)?;
+        cluster.members.terminate(2)?;
+        let stopped = cluster.ports[2].nacos;
+        for version in ["v2", "v3/admin"] {
+            let path = format!("/nacos/{version}/core/cluster/node");
+            for filter in ["state=down".to_owned(), format!("address=127.0.0.1:{stopped}")] {
+                eventually(TIMEOUT, || {
+                    let found = nacos.expect(200, &format!("GET {path}/list?{filter}"), "")?;
+                    ensure_fields(&found["data"], json!([{"port": stopped, "state": "DOWN"}, null]))
+                })?;
+            }
+            nacos.expect(400, &format!("GET {path}/list?state=asleep"), "")?;
+            ensure!(nacos.expect(200, &format!("GET {path}/self"), "")?["data"]["state"] == "UP");
+        }
+        lists_all()
     });
 }

@@ -188,7 +188,7 @@ fn what_is_not_supported_gets_501_with_a_reason_and_has_no_effect() {
                 ("GET v1/auth/users?", "orana users"),
                 ("POST v3/auth/role?", "orana users"),
                 ("PUT v1/ns/operator/switches?", "settings"),
-                ("GET v3/admin/core/cluster/node/list?", "orana cluster"),
+                ("PUT v3/admin/core/cluster/node/list?", "orana cluster"),
                 ("GET v3/console/cs/config/list?", "console"),
             ] {
                 let line = format!("{}&{of_b}", request.replacen(' ', " /nacos/", 1));

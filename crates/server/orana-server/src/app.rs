@@ -40,7 +40,7 @@ use crate::admission::{Admission, RpcSupervisor};
 use crate::config::{ServerConfig, TlsMode};
 use crate::frontend::{dubbo, nacos, zookeeper};
 use crate::http;
-use crate::member_addresses::announce_address;
+use crate::member_addresses::{AdvertisedPort, announce_address};
 
 /// Maximum time for connections to close, and then again for accepted writes to finish.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -273,10 +273,21 @@ fn accept_clients(
         tasks.spawn(grpc.run(listener, stopping.clone(), SHUTDOWN_TIMEOUT));
     }
 
-    let announced = client_host
-        .zip(api_address)
-        .map(|(host, api)| format!("{host}:{}", api.port()));
-    tasks.spawn(announce_address(connected.member.clone(), announced, stopping.clone()));
+    let nacos_address = HttpPort::address_of(http_ports, Frontend::Nacos);
+    for (port, bound) in [
+        (AdvertisedPort::Api, api_address),
+        (AdvertisedPort::Nacos, nacos_address),
+    ] {
+        let announced = client_host
+            .zip(bound)
+            .map(|(host, bound)| format!("{host}:{}", bound.port()));
+        tasks.spawn(announce_address(
+            connected.member.clone(),
+            port,
+            announced,
+            stopping.clone(),
+        ));
+    }
     Ok(addresses.join(" "))
 }
 

@@ -1,4 +1,4 @@
-//! Where clients reach the HTTP port of each member, so that they follow changes of the cluster. Each member
+//! Where clients reach the HTTP ports of each member, so that they follow changes of the cluster. Each member
 //! records its own address in the system part of the state.
 
 use std::time::Duration;
@@ -12,13 +12,30 @@ use tokio::sync::watch;
 const AREA: &str = "http-addresses";
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// A port whose address clients can discover.
+#[derive(Clone, Copy)]
+pub(crate) enum AdvertisedPort {
+    Api,
+    Nacos,
+}
+
+impl AdvertisedPort {
+    fn record_name(self, member: MemberId) -> String {
+        match self {
+            AdvertisedPort::Api => member.to_string(),
+            AdvertisedPort::Nacos => format!("{member}-nacos"),
+        }
+    }
+}
+
 /// Records the address of this member, or removes an earlier one. Repeats that until there is a majority.
 pub(crate) async fn announce_address(
     member: MemberHandle,
+    port: AdvertisedPort,
     address: Option<String>,
     mut stopping: watch::Receiver<bool>,
 ) {
-    let id = member.status().member.to_string();
+    let id = port.record_name(member.status().member);
     let write = RecordWrite {
         names: vec![AREA.into(), id.as_str().into()],
         data: address.map(String::into_bytes),
@@ -42,18 +59,18 @@ pub(crate) async fn announce_address(
 }
 
 /// The addresses of the members that have recorded one.
-pub(crate) fn addresses(member: &MemberHandle) -> Vec<String> {
+pub(crate) fn addresses(member: &MemberHandle, port: AdvertisedPort) -> Vec<String> {
     let members = member.members();
     member.read(|state| {
         members
             .iter()
-            .filter_map(|(report, _)| http_address(state, report.member))
+            .filter_map(|(report, _)| http_address(state, report.member, port))
             .collect()
     })
 }
 
 /// The address that a member has recorded.
-pub(crate) fn http_address(state: &State, member: MemberId) -> Option<String> {
-    let record = state.record(&[AREA, &member.to_string()])?;
+pub(crate) fn http_address(state: &State, member: MemberId, port: AdvertisedPort) -> Option<String> {
+    let record = state.record(&[AREA, &port.record_name(member)])?;
     Some(String::from_utf8_lossy(record.data).into_owned())
 }

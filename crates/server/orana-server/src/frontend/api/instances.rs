@@ -20,7 +20,7 @@ use super::new_instance::{InstanceOwner, NewInstance, check_name, service_direct
 use super::shared_lease::{LeaseToken, is_provisional_lease};
 use crate::config::format_duration;
 use crate::http::{ApiError, read_body};
-use crate::member_addresses;
+use crate::member_addresses::{self, AdvertisedPort};
 
 /// The service and the id in the path of a request.
 type InstancePath = Result<Path<(String, String)>, PathRejection>;
@@ -176,7 +176,7 @@ pub(super) async fn deregister(
 )]
 pub(super) async fn list_members(server: InstanceServer) -> Json<HttpMemberList> {
     Json(HttpMemberList {
-        members: member_addresses::addresses(server.member()),
+        members: member_addresses::addresses(server.member(), AdvertisedPort::Api),
     })
 }
 

@@ -21,7 +21,7 @@ use super::instance_server::{InstanceServer, decode_path};
 use super::new_instance::parse_ttl;
 use crate::config::format_duration;
 use crate::http::{ApiError, read_body};
-use crate::member_addresses;
+use crate::member_addresses::{self, AdvertisedPort};
 
 const MAX_RETRY_SECONDS: u32 = 3;
 /// How often a binding looks whether the majority has returned.
@@ -275,7 +275,10 @@ pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Res
     if !is_renewed {
         return Err(unknown_lease());
     }
-    let members = [(MEMBERS_HEADER, member_addresses::addresses(server.member()).join(","))];
+    let members = [(
+        MEMBERS_HEADER,
+        member_addresses::addresses(server.member(), AdvertisedPort::Api).join(","),
+    )];
     let provisional = server
         .member()
         .is_provisional()

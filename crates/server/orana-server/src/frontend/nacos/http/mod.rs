@@ -9,6 +9,7 @@ mod admin;
 mod answer;
 mod client;
 mod instance;
+mod members;
 mod namespace;
 mod operator;
 mod paging;
@@ -34,11 +35,13 @@ pub(super) use udp_push::UdpPushes;
 const LOGIN_PATHS: [&str; 3] = ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"];
 /// Nacos needs no login for these, so scripts use them as probes. `http/probe.rs` has the probes that need no data.
 const STATE_PATHS: [&str; 3] = ["v1/ns/health/server", "v1/console/server/state", "v3/admin/core/state"];
+/// Clients send no credentials to the address server: they need its response to find out where to log in.
+const SERVER_LIST_PATH: &str = "serverlist";
 
 /// Whether a client without rights may use the path.
 pub(super) fn is_public(path: &str) -> bool {
     let path = path.strip_prefix("/nacos/").unwrap_or_default();
-    LOGIN_PATHS.contains(&path) || STATE_PATHS.contains(&path)
+    LOGIN_PATHS.contains(&path) || STATE_PATHS.contains(&path) || path == SERVER_LIST_PATH
 }
 
 /// A handler with the answers of version 1.
@@ -191,6 +194,8 @@ fn operators() -> Router<Arc<NacosFrontend>> {
     let (metrics, metrics_v2) = (get(v1!(operator::metrics)), get(v2!(operator::metrics)));
     let switches = get(v1!(operator::switches));
     let switches_v2 = get(v2!(operator::switches));
+    let members = get(v2!(members::list));
+    let own_member = get(v2!(members::own));
     Router::new()
         .route("/nacos/v1/ns/operator/metrics", metrics.clone())
         .route("/nacos/v1/ns/ops/metrics", metrics)
@@ -205,8 +210,13 @@ fn operators() -> Router<Arc<NacosFrontend>> {
             "/nacos/v1/ns/operator/distro/client",
             get(v1!(operator::responsible_server)),
         )
-        .route("/nacos/v1/core/cluster/nodes", get(v1!(operator::members)))
-        .route("/nacos/v1/core/cluster/self", get(v1!(operator::own_member)))
+        .route("/nacos/v1/core/cluster/nodes", get(v1!(members::list_v1)))
+        .route("/nacos/v1/core/cluster/self", get(v1!(members::own_v1)))
+        .route("/nacos/v2/core/cluster/node/list", members.clone())
+        .route("/nacos/v3/admin/core/cluster/node/list", members)
+        .route("/nacos/v2/core/cluster/node/self", own_member.clone())
+        .route("/nacos/v3/admin/core/cluster/node/self", own_member)
+        .route(&format!("/nacos/{SERVER_LIST_PATH}"), get(members::server_list))
 }
 
 /// What belongs to the server as a whole.

@@ -5,18 +5,16 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::Role;
 use orana_catalog::{DEFAULT_CLUSTER, SettingChange};
-use orana_state::InstanceAddress;
 use orana_state::setting::CheckMethod;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::change_instance;
 use crate::frontend::nacos::grpc::push_counts;
 use crate::frontend::nacos::naming::{BeatSchedule, NamingError};
-use crate::member_addresses::http_address;
 
 /// The version of Nacos whose behaviour clients can expect.
-const NACOS_VERSION: &str = "2.5.1";
+pub(super) const NACOS_VERSION: &str = "2.5.1";
 /// Lifetime of a token in seconds. Clients log in again before it ends.
 const TOKEN_TTL: u32 = 18_000;
 /// The server accepts every user, so the token has no secret.
@@ -65,37 +63,6 @@ pub(super) async fn responsible_server(request: NamingRequest) -> Answered {
     Ok(Answer::Json(
         json!({"responsibleServer": request.parameters.header(header::HOST)}),
     ))
-}
-
-fn describe_member(address: &str, state: &str) -> Value {
-    let InstanceAddress { host, port } = InstanceAddress::parse(address);
-    json!({"ip": host, "port": port, "address": address, "state": state, "extendInfo": {"version": NACOS_VERSION}})
-}
-
-/// The envelope of the answers about members in version 1.
-fn member_answer(data: Value) -> Answered {
-    Ok(Answer::Json(json!({"code": 200, "message": null, "data": data})))
-}
-
-/// `GET /v1/core/cluster/self`
-pub(super) async fn own_member(request: NamingRequest) -> Answered {
-    member_answer(describe_member(request.parameters.header(header::HOST), "UP"))
-}
-
-/// `GET /v1/core/cluster/nodes`: the HTTP addresses of the members, which serve the paths of Nacos, too. If
-/// no member has declared its address, the list contains the address of this request.
-pub(super) async fn members(request: NamingRequest) -> Answered {
-    let member = request.catalog().member();
-    let mut members = Vec::new();
-    for summary in member.cluster_report().await.members {
-        let state = if summary.load.is_some() { "UP" } else { "DOWN" };
-        let address = member.read(|replicated| http_address(replicated, summary.member));
-        members.extend(address.map(|address| describe_member(&address, state)));
-    }
-    if members.is_empty() {
-        members.push(describe_member(request.parameters.header(header::HOST), "UP"));
-    }
-    member_answer(members.into())
 }
 
 /// `GET /v1/ns/health/server`. It counts the services that the client may see, which are none without a role.

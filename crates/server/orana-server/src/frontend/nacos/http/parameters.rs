@@ -38,7 +38,11 @@ impl RequestParameters {
     }
 
     /// The parameters of a request without a body.
-    fn of_query(head: Parts) -> Result<RequestParameters, NamingError> {
+    fn of_query(mut head: Parts) -> Result<RequestParameters, NamingError> {
+        // HTTP/2 has the host in the URI.
+        if let Some(host) = head.uri.authority().and_then(|host| host.as_str().parse().ok()) {
+            head.headers.insert(header::HOST, host);
+        }
         let mut parameters = RequestParameters {
             fields: FormFields::default(),
             headers: head.headers,

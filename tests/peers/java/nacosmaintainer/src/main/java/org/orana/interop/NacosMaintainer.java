@@ -32,6 +32,9 @@ public final class NacosMaintainer {
             NamingMaintainerService naming = NamingMaintainerFactory.createNamingMaintainerService(properties);
             manageServices(naming);
             manageInstances(naming);
+            expect(List.of(arguments[0] + " UP"),
+                configs.listClusterNodes("", "").stream().map(node -> node.getAddress() + " " + node.getState()).toList());
+            expect(0, configs.listClusterNodes("", "DOWN").size());
             expectStatus(501, configs::getIdGenerators);
             System.out.println("OUTCOME passed");
         } catch (Throwable failure) {
