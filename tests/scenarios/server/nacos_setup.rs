@@ -73,3 +73,36 @@ fn a_cluster_lists_the_nacos_ports_of_all_members_even_if_one_is_down() {
         lists_all()
     });
 }
+
+#[tier(basic)]
+fn a_remote_script_creates_namespaces_only_on_an_open_nacos_port() {
+    run_scenario("nacos-open-namespaces", 0, |scenario| {
+        for (anonymous, is_open) in [("nacos,http", true), ("http", false)] {
+            let settings = [
+                ("test-remote-clients", "true"),
+                ("plain-logins", "nacos,http"),
+                ("anonymous", anonymous),
+            ];
+            let mut cluster = FrontendCluster::start(scenario, 1, &settings)?;
+            let root = AdminClient::set_up_with_user(cluster.members.server(0))?;
+            let nacos = AdminClient::new(cluster.ports[0].nacos);
+            for (id, path) in [
+                ("one", "v1/console/namespaces"),
+                ("two", "v2/console/namespace"),
+                ("three", "v3/admin/core/namespace"),
+            ] {
+                let target = format!("/nacos/{path}?namespaceId={id}&namespaceName=name-of-{id}");
+                let create = format!("POST {target}");
+                nacos.expect(403, &create, format!("username={USER}&password={PASSWORD}"))?;
+                let too_long = format!("namespaceDesc={}", "a".repeat(2_000));
+                nacos.expect(if is_open { 400 } else { 403 }, &create, too_long)?;
+                nacos.expect(if is_open { 200 } else { 403 }, &create, "")?;
+                nacos.expect(403, &format!("PUT {target}"), "")?;
+                nacos.expect(403, &format!("DELETE {target}"), "")?;
+                let listed = root.get("namespaces")?.to_string();
+                ensure!(listed.contains(&format!("name-of-{id}")) == is_open, "{listed}");
+            }
+        }
+        Ok(())
+    });
+}

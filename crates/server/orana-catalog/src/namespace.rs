@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_access::{Caller, Role};
+use orana_access::{Caller, Frontend, Role};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::history::CONFIG_AREA;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -33,6 +33,11 @@ pub struct NamespaceLabel {
 }
 
 impl NamespaceLabel {
+    /// The longest name, in characters.
+    pub const MAX_NAME_CHARS: usize = 128;
+    /// The longest description, in characters.
+    pub const MAX_DESCRIPTION_CHARS: usize = 1_024;
+
     /// The write that creates the namespace `id` with this label. It is refused if that was created before.
     pub fn to_creation(&self, id: &str) -> RecordWrite {
         RecordWrite::new(&[AREA, id], Some(record::encode(self))).expecting(Zxid(0))
@@ -89,10 +94,11 @@ impl Namespace {
 }
 
 impl Catalog {
-    /// Creates a namespace.
+    /// Creates a namespace. Besides operators, anonymous clients of an open Nacos port may do this: setup scripts
+    /// expect it, and such a client can already write to any namespace.
     ///
     /// # Errors
-    /// [`CatalogError::Conflict`] if it was created before. Also if the caller is no operator of all services.
+    /// [`CatalogError::Conflict`] if it was created before. Also if the caller lacks the permission.
     pub async fn create_namespace(
         &self,
         caller: &Caller,
@@ -103,8 +109,10 @@ impl Catalog {
         if id == PUBLIC_NAMESPACE {
             return Err(exists());
         }
+        let is_on_open_port = caller.account().is_none() && caller.origin().frontend == Frontend::Nacos;
+        let role = if is_on_open_port { Role::Client } else { Role::Operator };
         let write = label.to_creation(id);
-        match self.write_namespace(caller, "create namespace", id, write).await {
+        match self.write_namespace(caller, role, "create namespace", id, write).await {
             Err(CatalogError::Refused(RefusalReason::BadVersion)) => Err(exists()),
             written => written,
         }
@@ -116,7 +124,8 @@ impl Catalog {
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn label_namespace(&self, caller: &Caller, id: &str, label: &NamespaceLabel) -> Result<(), CatalogError> {
         let write = RecordWrite::new(&[AREA, id], Some(record::encode(label)));
-        self.write_namespace(caller, "change namespace", id, write).await
+        self.write_namespace(caller, Role::Operator, "change namespace", id, write)
+            .await
     }
 
     /// Removes the record of a namespace, if it has one. Its services and configurations stay.
@@ -125,7 +134,10 @@ impl Catalog {
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn delete_namespace(&self, caller: &Caller, id: &str) -> Result<(), CatalogError> {
         let write = RecordWrite::new(&[AREA, id], None);
-        match self.write_namespace(caller, "delete namespace", id, write).await {
+        match self
+            .write_namespace(caller, Role::Operator, "delete namespace", id, write)
+            .await
+        {
             Err(CatalogError::Refused(RefusalReason::NoNode)) => Ok(()),
             written => written,
         }
@@ -134,11 +146,12 @@ impl Catalog {
     async fn write_namespace(
         &self,
         caller: &Caller,
+        role: Role,
         action: &str,
         id: &str,
         write: RecordWrite,
     ) -> Result<(), CatalogError> {
-        caller.require(Role::Operator, action, id)?;
+        caller.require(role, action, id)?;
         caller.check_path("*", "/")?;
         let change = AuditedChange {
             note: AuditNote {

@@ -20,8 +20,6 @@ use crate::{OperationError, OperationResult, Operations, shorten};
 
 /// The limit of Nacos, in bytes.
 const MAX_ID_BYTES: usize = 128;
-const MAX_NAME_CHARS: usize = 128;
-const MAX_DESCRIPTION_CHARS: usize = 1_024;
 
 fn unknown_namespace(id: &str) -> OperationError {
     OperationError::not_found(message!(
@@ -48,8 +46,8 @@ pub(crate) fn check_namespace_id(id: &str) -> OperationResult<()> {
 /// A name must tell its namespace from the others, because commands accept names and ids alike.
 fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -> OperationResult<()> {
     for (field, text, limit) in [
-        ("name", &label.name, MAX_NAME_CHARS),
-        ("description", &label.description, MAX_DESCRIPTION_CHARS),
+        ("name", &label.name, NamespaceLabel::MAX_NAME_CHARS),
+        ("description", &label.description, NamespaceLabel::MAX_DESCRIPTION_CHARS),
     ] {
         if text.chars().count() > limit || text.contains(char::is_control) {
             let reason = message!(

@@ -33,6 +33,13 @@ use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_
 /// A `POST` that only waits for changes.
 const LONG_POLL: &str = "/nacos/v1/cs/configs/listener";
 
+/// A `POST` to one of these creates a namespace. The catalog decides which role that needs.
+const NAMESPACE_PATHS: [&str; 3] = [
+    "/nacos/v1/console/namespaces",
+    "/nacos/v2/console/namespace",
+    "/nacos/v3/admin/core/namespace",
+];
+
 /// The paths below `/nacos`, on the port for Nacos clients and on the port of the HTTP API.
 pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     frontend: Frontend::Nacos,
@@ -108,6 +115,8 @@ fn access(method: &Method, path: &str) -> PathAccess {
         PathAccess::Public
     } else if only_reads(method, path) {
         PathAccess::Role(Role::Viewer)
+    } else if method == Method::POST && NAMESPACE_PATHS.contains(&path) {
+        PathAccess::Role(Role::Client)
     } else if path.contains("/console/") || path.contains("/core/") {
         PathAccess::Role(Role::Operator)
     } else {
@@ -149,7 +158,7 @@ mod tests {
             (Method::POST, LONG_POLL, PathAccess::Role(Role::Viewer)),
             (Method::POST, "/nacos/v1/cs/configs", PathAccess::Role(Role::Client)),
             (
-                Method::POST,
+                Method::DELETE,
                 "/nacos/v1/console/namespaces",
                 PathAccess::Role(Role::Operator),
             ),

@@ -109,6 +109,22 @@ async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Valu
     Ok(namespaces)
 }
 
+fn checked_label(name: &str, description: &str) -> Result<NamespaceLabel, NamingError> {
+    for (parameter, text, limit) in [
+        ("namespaceName", name, NamespaceLabel::MAX_NAME_CHARS),
+        ("namespaceDesc", description, NamespaceLabel::MAX_DESCRIPTION_CHARS),
+    ] {
+        if text.chars().count() > limit || text.contains(char::is_control) {
+            let reason = format!("it must be one line of at most {limit} characters.");
+            return Err(NamingError::illegal(parameter, &reason));
+        }
+    }
+    Ok(NamespaceLabel {
+        name: name.to_owned(),
+        description: description.to_owned(),
+    })
+}
+
 /// Version 1 answers `false` if the namespace exists, version 2 an error.
 pub(super) async fn create(request: NamingRequest) -> Answered {
     let parameters = &request.parameters;
@@ -121,10 +137,7 @@ pub(super) async fn create(request: NamingRequest) -> Answered {
         "" => format!("{:032x}", rand::random::<u128>()),
         id => check_namespace(id)?.to_owned(),
     };
-    let label = NamespaceLabel {
-        name: name.to_owned(),
-        description: parameters.text("namespaceDesc").to_owned(),
-    };
+    let label = checked_label(name, parameters.text("namespaceDesc"))?;
     match request.catalog().create_namespace(&request.caller, &id, &label).await {
         Ok(()) => Ok(Answer::Json(true.into())),
         Err(CatalogError::Conflict(_)) => Err(NamingError::NamespaceExists(id)),
@@ -156,10 +169,7 @@ pub(super) async fn update(request: NamingRequest) -> Answered {
             "namespaceShowName"
         }));
     }
-    let label = NamespaceLabel {
-        name: name.to_owned(),
-        description: parameters.text("namespaceDesc").to_owned(),
-    };
+    let label = checked_label(name, parameters.text("namespaceDesc"))?;
     request
         .catalog()
         .label_namespace(&request.caller, check_namespace(id)?, &label)
