@@ -106,3 +106,28 @@ fn a_remote_script_creates_namespaces_only_on_an_open_nacos_port() {
         Ok(())
     });
 }
+
+#[tier(basic)]
+fn version_2_describes_services_and_instances_with_its_own_fields() {
+    run_scenario("nacos-v2-fields", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let nacos = AdminClient::new(cluster.ports[0].nacos);
+        let shop = "namespaceId=dev&groupName=G&serviceName=shop";
+        let service = format!("/nacos/v2/ns/service?{shop}");
+        let instance = format!("/nacos/v2/ns/instance?{shop}&ip=127.0.0.1&port=1&clusterName=east");
+        nacos.expect(200, &format!("POST {service}"), "protectThreshold=0.5&metadata=team=a")?;
+        nacos.expect(200, &format!("POST {instance}"), "")?;
+        let expected = json!({
+            "namespace": "dev",
+            "groupName": "G",
+            "serviceName": "shop",
+            "protectThreshold": 0.5,
+            "metadata": {"team": "a"},
+            "ephemeral": true,
+            "clusterMap": {"east": {"clusterName": "east", "healthChecker": {"type": "TCP"}}},
+        });
+        ensure_fields(&nacos.expect(200, &format!("GET {service}"), "")?["data"], expected)?;
+        let found = nacos.expect(200, &format!("GET {instance}"), "")?;
+        ensure_fields(&found["data"], json!({"serviceName": "G@@shop", "port": 1}))
+    });
+}

@@ -1,21 +1,19 @@
 //! The reads of services and instances in the admin API of version 3. Its writes are those of version 2.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use orana_catalog::{ServiceId, ServiceSettings};
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::{instance, is_same};
-use super::service::{instance_json, read, read_existing, select_page, service_summary};
+use super::service::{cluster_names, instance_json, read, read_existing, select_page, service_summary};
 use crate::frontend::nacos::naming::{NamedInstance, NamingError};
 
 /// The object `ServiceDetailInfo`, with the clusters that have instances or settings.
 fn service_details(service: &ServiceId, instances: &[NamedInstance], settings: &ServiceSettings) -> Value {
-    let present = instances.iter().map(|instance| &*instance.cluster);
-    let names: BTreeSet<&str> = present.chain(settings.clusters.keys().map(String::as_str)).collect();
     let mut clusters = BTreeMap::new();
-    for name in names {
+    for name in cluster_names(instances, settings) {
         let cluster = settings.clusters.get(name).cloned().unwrap_or_default();
         let hosts = instances.iter().filter(|instance| instance.cluster == name);
         let described = json!({

@@ -185,6 +185,16 @@ fn filter(parameters: &RequestParameters) -> InstanceFilter {
 }
 
 pub(super) async fn get(request: NamingRequest) -> Answered {
+    describe_instance(&request, "service")
+}
+
+/// `GET /v2/ns/instance`
+pub(super) async fn get_v2(request: NamingRequest) -> Answered {
+    describe_instance(&request, "serviceName")
+}
+
+/// The API versions differ only in `service_field`, the key of the service name.
+fn describe_instance(request: &NamingRequest, service_field: &str) -> Answered {
     let service = request.service()?;
     let wanted = instance(&request.parameters)?;
     let cluster = cluster_or_default(&wanted.cluster_name);
@@ -203,7 +213,7 @@ pub(super) async fn get(request: NamingRequest) -> Answered {
     let found = of_cluster.find(|instance| instance.ip == wanted.ip && instance.port == wanted.port);
     let found = found.ok_or_else(|| NamingError::UnknownInstance("no matched ip found!".to_owned()))?;
     Ok(Answer::Json(json!({
-        "service": service.grouped_name(),
+        service_field: service.grouped_name(),
         "ip": found.ip,
         "port": found.port,
         "clusterName": found.cluster,

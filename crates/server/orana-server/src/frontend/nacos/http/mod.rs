@@ -105,12 +105,12 @@ fn naming_v1() -> Router<Arc<NacosFrontend>> {
 }
 
 fn naming_v2() -> Router<Arc<NacosFrontend>> {
-    let instance = get(v2!(instance::get))
+    let instance = get(v2!(instance::get_v2))
         .post(v2!(instance::register))
         .delete(v2!(instance::deregister))
         .put(v2!(instance::update))
         .patch(v2!(instance::patch));
-    let service = get(v2!(service::get))
+    let service = get(v2!(service::get_v2))
         .post(v2!(service::create))
         .delete(v2!(service::delete))
         .put(v2!(service::update));

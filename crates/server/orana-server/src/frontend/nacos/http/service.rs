@@ -147,10 +147,42 @@ pub(super) async fn get(request: NamingRequest) -> Answered {
     })))
 }
 
+/// `GET /v2/ns/service`
+pub(super) async fn get_v2(request: NamingRequest) -> Answered {
+    let service = request.service()?;
+    let (instances, settings) = read_existing(&request, &service)?;
+    let mut clusters = BTreeMap::new();
+    for name in cluster_names(&instances, &settings) {
+        let cluster = settings.clusters.get(name).cloned().unwrap_or_default();
+        let described = json!({
+            "clusterName": name,
+            "healthChecker": cluster.health_checker,
+            "metadata": cluster.metadata,
+            "hosts": null,
+        });
+        clusters.insert(name, described);
+    }
+    let created = settings.service.clone().unwrap_or_default();
+    Ok(Answer::Json(json!({
+        "namespace": &*service.namespace,
+        "groupName": &*service.group,
+        "serviceName": &*service.name,
+        "protectThreshold": created.protect_threshold,
+        "metadata": created.metadata,
+        "selector": created.selector.unwrap_or_default(),
+        "ephemeral": instances.iter().any(|instance| instance.ephemeral),
+        "clusterMap": clusters,
+    })))
+}
+
 /// The clusters that have instances or settings.
-fn clusters(service: &ServiceId, instances: &[NamedInstance], settings: &ServiceSettings) -> Vec<Value> {
+pub(super) fn cluster_names<'s>(instances: &'s [NamedInstance], settings: &'s ServiceSettings) -> BTreeSet<&'s str> {
     let present = instances.iter().map(|instance| &*instance.cluster);
-    let names: BTreeSet<&str> = present.chain(settings.clusters.keys().map(String::as_str)).collect();
+    present.chain(settings.clusters.keys().map(String::as_str)).collect()
+}
+
+fn clusters(service: &ServiceId, instances: &[NamedInstance], settings: &ServiceSettings) -> Vec<Value> {
+    let names = cluster_names(instances, settings);
     let cluster = |name: &str| {
         let settings = settings.clusters.get(name).cloned().unwrap_or_default();
         json!({
