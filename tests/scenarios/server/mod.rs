@@ -3,6 +3,7 @@
 mod access_control;
 mod admission;
 mod deliberate;
+mod development_mode;
 mod differential;
 mod disk_full;
 mod durability;

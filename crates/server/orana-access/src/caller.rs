@@ -175,7 +175,7 @@ impl Caller {
 
     /// Whether the server has no administrator yet, so that its own user on its machine takes that part.
     pub fn precedes_setup(&self) -> bool {
-        !self.0.control.has_administrator()
+        self.0.control.needs_setup()
     }
 
     /// Whether the rights are unchanged. Otherwise connections and streams must end.

@@ -64,6 +64,16 @@ impl AccessControl {
         &self.policy
     }
 
+    /// Whether the server runs in development mode, without accounts or authentication.
+    pub fn is_development(&self) -> bool {
+        self.policy.anonymous.is_development
+    }
+
+    /// Whether the first administrator has yet to be created. Development mode never has one.
+    pub fn needs_setup(&self) -> bool {
+        !self.is_development() && !self.has_administrator()
+    }
+
     /// A client without credentials.
     pub fn anonymous(self: &Arc<Self>, origin: ClientOrigin) -> Caller {
         Caller::new(self.clone(), origin, self.anonymous_role(origin), None)

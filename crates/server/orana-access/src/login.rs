@@ -47,6 +47,9 @@ impl AccessControl {
     /// Whether the credentials are meant for another product and have no effect. Clients keep the names and
     /// tokens of the registry that Orana has replaced, and ZooKeeper's access lists have their own users.
     pub fn ignores(&self, origin: ClientOrigin, credentials: &Credentials) -> bool {
+        if self.is_development() {
+            return true;
+        }
         origin.frontend != Frontend::Http
             && self.anonymous_role(origin).is_some()
             && match credentials {

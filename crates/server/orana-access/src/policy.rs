@@ -21,12 +21,16 @@ pub struct AnonymousPolicy {
     pub on_loopback: Vec<Frontend>,
     /// On other ports, where it has the role `client`.
     pub elsewhere: Vec<Frontend>,
+    /// Development mode: there are no accounts, and every client is an administrator on every port.
+    pub is_development: bool,
 }
 
 impl AnonymousPolicy {
     /// The role of a client without an account, while there is no administrator.
     pub fn role(&self, frontend: Frontend, is_loopback_port: bool) -> Option<Role> {
-        if is_loopback_port {
+        if self.is_development {
+            Some(Role::Admin)
+        } else if is_loopback_port {
             self.on_loopback.contains(&frontend).then_some(Role::Operator)
         } else {
             self.elsewhere.contains(&frontend).then_some(Role::Client)
@@ -35,7 +39,7 @@ impl AnonymousPolicy {
 
     /// Whether Nacos clients of other machines need a login. The other ports must not give away what it protects.
     pub fn protects_configurations(&self) -> bool {
-        !self.elsewhere.contains(&Frontend::Nacos)
+        self.role(Frontend::Nacos, false).is_none()
     }
 }
 

@@ -232,6 +232,7 @@ impl Operations {
 
     /// Creates an administrator with the setup secret, and logs in.
     pub async fn set_up(self: &Arc<Self>, caller: &Caller, request: SetUp) -> OperationResult<Login> {
+        self.check_accounts_enabled()?;
         let refuse = |denial| OperationError::from(caller.refuse("set up", "", denial));
         let wrong_secret = || {
             let reason = "the setup secret is wrong, used or too old; `orana users reset` on the machine of the server \
@@ -273,7 +274,8 @@ impl Operations {
                 .patterns()
                 .map(|patterns| patterns.texts().to_vec())
                 .unwrap_or_default(),
-            needs_setup: !self.has_administrator(),
+            needs_setup: self.access.needs_setup(),
+            development_mode: self.access.is_development(),
             read_only: refusal.map(|reason| reason.to_string()),
             ticket: session.map(|(ticket, account)| ticket.extend(&account, unix_ms())),
         })
@@ -281,6 +283,7 @@ impl Operations {
 
     /// Starts a session.
     pub async fn log_in(self: &Arc<Self>, caller: &Caller, request: LogIn) -> OperationResult<Login> {
+        self.check_accounts_enabled()?;
         let (known, ticket) = self
             .access
             .log_in(caller.origin(), &request.name, &request.password)
@@ -331,7 +334,7 @@ impl Operations {
     /// Writes a setup secret if there is neither one nor an administrator.
     pub(crate) fn offer_setup(&self) {
         let setup = SetupSecret::of_directory(&self.config.directory);
-        if self.has_administrator() || setup.path.exists() {
+        if !self.access.needs_setup() || setup.path.exists() {
             return;
         }
         let file = setup.path.display();
@@ -343,6 +346,16 @@ impl Operations {
             ),
             Err(error) => tracing::warn!(%error, %file, "cannot write the setup secret; `orana users reset` makes one"),
         }
+    }
+
+    /// In development mode, anyone could create an account that would stay valid after authentication is enabled.
+    fn check_accounts_enabled(&self) -> Result<(), AccessDenied> {
+        if self.access.is_development() {
+            let reason = "development mode has no users or tokens; to enable authentication, restart the server \
+                          without `--dev`, or the container with `NACOS_AUTH_ENABLE=true`";
+            return Err(AccessDenied::Forbidden(reason.into()));
+        }
+        Ok(())
     }
 
     fn find_accounts(&self, kind: AccountKind, search: Option<&str>) -> Vec<Account> {
@@ -385,6 +398,7 @@ impl Operations {
         account: &Account,
         write: RecordWrite,
     ) -> OperationResult<()> {
+        self.check_accounts_enabled()?;
         let name = &account.name;
         let stays_administrator = account.role == Role::Admin && write.data.is_some();
         let administrators = self.access.users().into_iter().filter(|user| user.role == Role::Admin);

@@ -388,7 +388,19 @@ impl Operations {
         let ports = self.config.ports.iter();
         let mut findings: Vec<Finding> = ports.map(|port| check_port(port, policy, has_administrator)).collect();
         findings.extend(check_certificate_users(policy, &self.access.users()));
-        if !has_administrator {
+        if self.access.is_development() {
+            findings.push(warning(
+                "users",
+                message!(
+                    "check-development-mode",
+                    "The server runs in development mode, without authentication."
+                ),
+                message!(
+                    "advice-development-mode",
+                    "Restart the server without `--dev`, or the container with `NACOS_AUTH_ENABLE=true`."
+                ),
+            ));
+        } else if !has_administrator {
             findings.push(warning(
                 "users",
                 message!("check-no-administrator", "There is no administrator yet."),

@@ -98,7 +98,7 @@ impl Operations {
         let (members, of_links) = tokio::join!(self.describe_members(), Box::pin(self.link_problems(caller)));
         let mut problems = self.problems_of(&members);
         problems.extend(of_links);
-        if !caller.is_guest() && !self.access.has_administrator() {
+        if !caller.is_guest() && self.access.needs_setup() {
             problems.push(OpenProblem::new(OpenProblemKind::NoAdministrator, &self.own_name()));
         }
         problems

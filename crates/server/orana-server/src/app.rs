@@ -8,6 +8,7 @@
 //! ```
 
 mod certificates;
+mod development;
 mod first_administrator;
 mod frontends;
 mod http_port;
@@ -32,6 +33,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use self::certificates::load_identity;
+pub use self::development::has_accounts;
 use self::frontends::Frontends;
 use self::http_port::HttpPort;
 use self::member::{MemberRuntime, cluster_config, member_config};
@@ -76,6 +78,13 @@ pub enum ServerError {
         /// What is wrong with it.
         reason: String,
     },
+    /// Development mode would expose this data directory, which is protected by accounts.
+    #[error(
+        "development mode cannot open `{}` because it has users or tokens; start without `--dev`, or choose another \
+         directory with `--data`",
+        .0.display()
+    )]
+    AccountsInDevelopment(PathBuf),
     /// The member could not start.
     #[error(transparent)]
     Start(#[from] StartError),
@@ -128,6 +137,9 @@ async fn run_until_shutdown(
     let preloaded = preload::read_files(&config)?;
     let identity = load_identity(&config, &mut tasks, stopping.clone())?;
     let ports = BoundPorts::bind(&config, identity.as_ref(), &admission).await?;
+    if config.dev {
+        development::check_data_directory(&config.data)?;
+    }
     tasks.spawn(admission.clone().run(stopping.clone()));
     let cluster = cluster_config(&config, identity.as_ref()).await?;
     let (progress, starting) = watch::channel(StartProgress::default());
@@ -183,6 +195,9 @@ async fn run_until_shutdown(
         }
     }
     let addresses = accept_clients(ports.reserved, &http_ports, &frontends, &config, &stopping, &mut tasks)?;
+    if config.dev {
+        development::log_banner(&config.data, &http_ports);
+    }
     // A member that was removed serves no clients; the log and `srvr` give the reason.
     if member.removal().is_none() {
         on_ready(&format!("ready {addresses} in {}ms", started.elapsed().as_millis()));
@@ -235,10 +250,14 @@ fn accept_clients(
         addresses.push("http=off".to_owned());
     }
     for port in http_ports {
-        addresses.push(format!("{}={}", port.frontend.name(), port.address));
-        port.site
-            .routes
-            .get_or_init(|| frontends.routes(port.frontend, &port.site));
+        let is_additional = port.frontend == Frontend::Http && api_address != Some(port.address);
+        let name = if is_additional {
+            "nacos-console"
+        } else {
+            port.frontend.name()
+        };
+        addresses.push(format!("{name}={}", port.address));
+        port.site.routes.get_or_init(|| frontends.routes(port));
     }
     if let Some(port) = ports.dubbo {
         let bound = port.bound;

@@ -35,6 +35,8 @@ pub(crate) const DEFAULT_NACOS_CONTEXT_PATH: &str = "/nacos";
 /// The settings of one server. The `doc` text of each entry of [`KEYS`] is the reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerConfig {
+    /// Development mode: a single member without accounts or authentication.
+    pub dev: bool,
     /// Address for ZooKeeper clients; `None` if the front-end is off.
     pub zookeeper: Option<SocketAddr>,
     /// Address for applications that use a `dubbo://` registry; `None` if the front-end is off.
@@ -47,6 +49,10 @@ pub struct ServerConfig {
     pub nacos_grpc: GrpcAddress,
     /// The path of the Nacos HTTP API on the Nacos port: `/`, or a path without a trailing slash.
     pub nacos_context_path: String,
+    /// Whether the Nacos port also serves the console and the HTTP API. Development mode implies it.
+    pub console_on_nacos_port: bool,
+    /// An additional address for the console and the HTTP API, in place of the console port of Nacos 3.
+    pub nacos_console: Option<SocketAddr>,
     /// Address for Eureka clients; `None` if the front-end is off.
     pub eureka: Option<SocketAddr>,
     /// The settings above whose address is a default that another process may use. The server then starts
@@ -281,6 +287,21 @@ impl ServerConfig {
         self.max_session.to_duration(self.tick_time)
     }
 
+    /// The name of a setting that rules out development mode, because it configures a cluster or authentication.
+    pub fn setting_that_excludes_dev(&self) -> Option<&'static str> {
+        let settings = [
+            ("join", self.join.is_some()),
+            ("peers", !self.peers.is_empty()),
+            ("peer", self.peer.is_some()),
+            ("anonymous", self.anonymous.is_some()),
+            (
+                "first-administrator-password-file",
+                self.first_administrator_password_file.is_some(),
+            ),
+        ];
+        settings.into_iter().find_map(|(key, is_set)| is_set.then_some(key))
+    }
+
     /// The settings of the access control.
     pub(crate) fn access_policy(&self) -> AccessPolicy {
         AccessPolicy {
@@ -296,6 +317,7 @@ impl ServerConfig {
             return AnonymousPolicy {
                 on_loopback: named.clone(),
                 elsewhere: named.clone(),
+                is_development: false,
             };
         }
         // A required certificate authenticates a client, too.
@@ -305,6 +327,7 @@ impl ServerConfig {
         AnonymousPolicy {
             on_loopback: Frontend::ALL.into(),
             elsewhere: Frontend::ALL.into_iter().filter(is_open).collect(),
+            is_development: self.dev,
         }
     }
 
@@ -387,12 +410,15 @@ impl Default for ServerConfig {
     fn default() -> ServerConfig {
         let mass_expiry = orana_member::MassExpiryConfig::default();
         ServerConfig {
+            dev: false,
             zookeeper: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 2181))),
             dubbo: None,
             http: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7710))),
             nacos: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8848))),
             nacos_grpc: GrpcAddress::Derived,
             nacos_context_path: DEFAULT_NACOS_CONTEXT_PATH.to_owned(),
+            console_on_nacos_port: false,
+            nacos_console: None,
             eureka: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8761))),
             optional_ports: vec!["nacos", "eureka"],
             host_names: Vec::new(),
@@ -523,7 +549,14 @@ impl LoadedConfig {
         let (min, max) = (config.min_session_timeout(), config.max_session_timeout());
         let (request, outstanding) = (config.max_request_bytes, config.max_outstanding_bytes);
         let encrypted_port = config.client_ports().find(|(.., tls)| *tls != TlsMode::Off);
-        let problem = if config.monitor.is_some_and(|address| {
+        let problem = if config.dev
+            && let Some(key) = config.setting_that_excludes_dev()
+        {
+            format!(
+                "`dev` cannot be combined with `{key}`: development mode runs a single member without \
+                 authentication; remove one of the two settings"
+            )
+        } else if config.monitor.is_some_and(|address| {
             config
                 .anonymous_policy()
                 .role(Frontend::Dubbo, is_loopback(address))

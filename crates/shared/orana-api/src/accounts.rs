@@ -263,8 +263,11 @@ pub struct Session {
     pub role: Option<Role>,
     /// The places where the role applies; empty for all.
     pub patterns: Vec<String>,
-    /// Whether there is no administrator yet.
+    /// Whether the first administrator has yet to be created.
     pub needs_setup: bool,
+    /// Whether the server runs in development mode, without accounts or authentication.
+    #[serde(default)]
+    pub development_mode: bool,
     /// Why this member refuses writes.
     pub read_only: Option<String>,
     /// The extended ticket.

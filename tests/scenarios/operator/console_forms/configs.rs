@@ -59,6 +59,21 @@ fn write(api: &AdminClient, text: &str) -> Result<String> {
 }
 
 #[tier(basic)]
+fn in_development_mode_a_remote_browser_publishes_through_the_nacos_port() {
+    run_scenario("console-development", 0, |scenario| {
+        let cluster = FrontendCluster::start(scenario, 1, &[("dev", "true"), ("test-remote-clients", "true")])?;
+        let mut browser = Browser::new(cluster.ports[0].nacos);
+        browser
+            .open("/nacos")?
+            .shows(&["Development mode: no authentication"])?;
+        browser.review_text("size: 1", "")?;
+        browser.confirm_review(&[])?.shows(&["Version 1 is live"])?;
+        let listeners = [Listener::start(cluster.ports[0].nacos, "10.1.0.1", "east")?];
+        ensure_texts(&listeners, &["size: 1"])
+    });
+}
+
+#[tier(basic)]
 fn nothing_is_published_or_deleted_without_its_review() {
     run_scenario("console-config-review", 0, |scenario| {
         let cluster = FrontendCluster::start(scenario, 1, &[])?;

@@ -27,6 +27,7 @@ message-check-endless-tokens = { $count ->
   }
 message-check-direct-writer = This client has written rules or configurations through its own protocol (<code>{ $frontend }</code>), without review.
 message-check-releases = Versions in use: { $versions }.
+message-check-development-mode = The server runs in development mode, without authentication.
 message-check-no-administrator = There is no administrator yet.
 message-check-state-full = The state holds { $bytes } of { $limit } bytes. Beyond that, new data are refused.
 message-check-few-members = The loss of one machine stops all writes.
@@ -42,6 +43,7 @@ message-advice-anonymous-certificates = Set <code>anonymous = "none"</code>, so 
 message-advice-digest-md5 = Protect data directories and backups.
 message-advice-endless-tokens = Give new tokens a lifetime.
 message-advice-direct-writer = The page <a href="/changes">Changes</a> shows what it has written.
+message-advice-development-mode = Restart the server without <code>--dev</code>, or the container with <code>NACOS_AUTH_ENABLE=true</code>.
 message-advice-no-administrator = <a href="/setup">Create the administrator</a> with the setup secret.
 message-advice-state-full = Delete data, or raise the setting <code>max-state-bytes</code> and the memory.
 message-advice-few-members = Run three members.

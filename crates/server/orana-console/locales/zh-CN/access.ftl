@@ -21,6 +21,7 @@ message-check-digest-md5 = { $count } 个用户存有 DIGEST-MD5 密钥，其效
 message-check-endless-tokens = { $count } 个令牌永不过期。
 message-check-direct-writer = 此客户端通过其自身协议（<code>{ $frontend }</code>）写入过规则或配置，未经确认步骤。
 message-check-releases = 正在使用的版本：{ $versions }。
+message-check-development-mode = 服务端运行在开发模式，未开启鉴权。
 message-check-no-administrator = 尚未创建管理员。
 message-check-state-full = 数据已占用 { $bytes } 字节，上限为 { $limit } 字节。超出后将拒绝新数据。
 message-check-few-members = 一台机器故障就会使所有写入停止。
@@ -36,6 +37,7 @@ message-advice-anonymous-certificates = 请设置 <code>anonymous = "none"</code
 message-advice-digest-md5 = 请妥善保护数据目录和备份。
 message-advice-endless-tokens = 请为新令牌设置有效期。
 message-advice-direct-writer = 可在<a href="/changes">变更记录</a>页面查看它写入的内容。
+message-advice-development-mode = 去掉 <code>--dev</code> 后重启服务端，或为容器设置 <code>NACOS_AUTH_ENABLE=true</code>。
 message-advice-no-administrator = 请使用初始化密钥<a href="/setup">创建管理员</a>。
 message-advice-state-full = 请删除数据，或调高设置 <code>max-state-bytes</code> 并增加内存。
 message-advice-few-members = 请运行三个成员。

@@ -18,6 +18,9 @@ struct LoginTemplate<'a> {
 }
 
 pub(super) async fn show(request: &PageRequest) -> PageResult {
+    if request.session.development_mode {
+        return PageAnswer::redirect(request.value("next"));
+    }
     let problem = match act(request).await {
         Some(Ok(())) => return PageAnswer::redirect(request.value("next")),
         Some(Err(problem)) => Some(problem),

@@ -24,7 +24,7 @@ use crate::frontend::dubbo::DubboFrontend;
 use crate::frontend::eureka::{self, EurekaFrontend};
 use crate::frontend::nacos::{self, NacosFrontend};
 use crate::frontend::zookeeper::ZooKeeperFrontend;
-use crate::http::{ConsoleAddress, HttpSite, PathPrefix, SiteRoutes};
+use crate::http::{ConsoleAddress, PathPrefix, SiteRoutes};
 use crate::scheduled_backup::BackupScheduler;
 use crate::traffic::HttpTraffic;
 
@@ -135,9 +135,10 @@ impl Frontends {
     }
 
     /// The routes of the port of a front-end. That of the HTTP API has the paths of Nacos and Eureka, too.
-    pub(super) fn routes(&self, frontend: Frontend, site: &HttpSite) -> SiteRoutes {
-        let router = match frontend {
-            Frontend::Nacos => self.connected.nacos.routes(&self.operations),
+    pub(super) fn routes(&self, port: &HttpPort) -> SiteRoutes {
+        let site = &port.site;
+        let router = match port.frontend {
+            Frontend::Nacos if !port.has_console => self.connected.nacos.routes(&self.operations),
             Frontend::Eureka => self.eureka.routes(),
             _ => {
                 let for_status = self.connected.clone();
@@ -165,14 +166,14 @@ impl Frontends {
             access: self.access.clone(),
             router,
             traffic: self.connected.http_traffic.clone(),
-            console: self.console_address(frontend),
+            console: self.console_address(port),
             offers_tls: self.config.http_tls != TlsMode::Off,
         }
     }
 
-    fn console_address(&self, from: Frontend) -> ConsoleAddress {
+    fn console_address(&self, from: &HttpPort) -> ConsoleAddress {
         match self.console_port {
-            _ if from == Frontend::Http => ConsoleAddress::Here,
+            _ if from.has_console => ConsoleAddress::Here,
             Some(address) => ConsoleAddress::Port {
                 address,
                 has_tls: self.config.http_tls != TlsMode::Off,
@@ -271,11 +272,15 @@ fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> Operatio
         let (configured, tls) = config.port_of(frontend);
         let address = match frontend {
             Frontend::ZooKeeper | Frontend::Dubbo => configured?,
-            // The HTTP port has the paths of Nacos and Eureka, too. The more open address counts.
-            _ => [frontend, Frontend::Http]
-                .into_iter()
-                .filter_map(|serving| HttpPort::address_of(http_ports, serving))
-                .min_by_key(|address| is_loopback(*address))?,
+            // A port with the console serves all HTTP protocols. The most exposed address counts.
+            _ => {
+                let serving = http_ports
+                    .iter()
+                    .filter(|port| port.frontend == frontend || port.has_console);
+                serving
+                    .min_by_key(|port| (is_loopback(port.address), port.frontend != frontend))?
+                    .address
+            }
         };
         Some(ClientPort {
             frontend,

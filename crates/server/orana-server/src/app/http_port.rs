@@ -8,7 +8,7 @@ use orana_member::StartProgress;
 use orana_tls::TlsIdentity;
 use tokio::sync::watch;
 
-use crate::config::ServerConfig;
+use crate::config::{ServerConfig, TlsMode, is_loopback};
 use crate::frontend::{api, eureka, nacos};
 use crate::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard};
 
@@ -17,6 +17,9 @@ pub(super) struct HttpPort {
     /// The front-end whose setting names the address.
     pub(super) frontend: Frontend,
     pub(super) address: SocketAddr,
+    /// Whether the port serves the console and the HTTP API, along with the Nacos and Eureka paths.
+    pub(super) has_console: bool,
+    requires_tls: bool,
     pub(super) site: Arc<HttpSite>,
 }
 
@@ -29,8 +32,12 @@ impl HttpPort {
         starting: watch::Receiver<StartProgress>,
         stopping: watch::Receiver<bool>,
     ) -> HttpPort {
+        let has_console = match frontend {
+            Frontend::Nacos => config.dev || config.console_on_nacos_port,
+            other => other == Frontend::Http,
+        };
         let protocols = match frontend {
-            Frontend::Nacos => vec![&nacos::PROTOCOL],
+            Frontend::Nacos if !has_console => vec![&nacos::PROTOCOL],
             Frontend::Eureka => vec![&eureka::PROTOCOL],
             _ => vec![&nacos::PROTOCOL, &eureka::PROTOCOL, &api::PROTOCOL],
         };
@@ -38,9 +45,14 @@ impl HttpPort {
             Frontend::Http => PathPrefix(config.http_prefix.as_str().into()),
             _ => PathPrefix::default(),
         };
+        let anonymous = config.anonymous_policy();
+        let is_open = is_loopback(address)
+            || protocols
+                .iter()
+                .any(|protocol| anonymous.role(protocol.frontend, false).is_some());
         let site = Arc::new(HttpSite {
             protocols,
-            guard: RequestGuard::new(address, config.host_names.clone(), identity),
+            guard: RequestGuard::new(is_open, config.host_names.clone(), identity),
             prefix,
             grpc: OnceLock::new(),
             nacos_context_path: NacosContextPath::new(&config.nacos_context_path)
@@ -52,12 +64,74 @@ impl HttpPort {
         HttpPort {
             frontend,
             address,
+            has_console,
+            requires_tls: config.http_tls == TlsMode::Required,
             site,
         }
+    }
+
+    /// The URL that opens the console from the server's own host; `None` if this port does not serve it.
+    pub(super) fn console_url(&self) -> Option<String> {
+        let scheme = if self.requires_tls { "https" } else { "http" };
+        let authority = if self.address.ip().is_unspecified() {
+            format!("localhost:{}", self.address.port())
+        } else {
+            self.address.to_string()
+        };
+        let path = if self.frontend == Frontend::Nacos {
+            "/nacos"
+        } else {
+            "/"
+        };
+        self.has_console.then(|| format!("{scheme}://{authority}{path}"))
     }
 
     pub(super) fn address_of(ports: &[HttpPort], frontend: Frontend) -> Option<SocketAddr> {
         let port = ports.iter().find(|port| port.frontend == frontend)?;
         Some(port.address)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::{HeaderMap, HeaderValue, header};
+
+    use super::*;
+    use crate::config::ConfigSources;
+
+    #[test]
+    fn dns_rebinding_is_rejected_on_every_port_that_serves_anonymous_clients() {
+        let rebound = HeaderMap::from_iter([
+            (header::HOST, HeaderValue::from_static("evil.example.com")),
+            (header::USER_AGENT, HeaderValue::from_static("Mozilla/5.0")),
+        ]);
+        let all = [Frontend::Http, Frontend::Nacos, Frontend::Eureka];
+        let cases: [(&str, &str, &str, &[Frontend]); 7] = [
+            ("127.0.0.1:1", "anonymous", "loopback", &all),
+            ("[::1]:1", "anonymous", "loopback", &all),
+            ("[::ffff:127.0.0.1]:1", "anonymous", "loopback", &all),
+            ("0.0.0.0:1", "dev", "true", &all),
+            ("0.0.0.0:1", "anonymous", "nacos", &[Frontend::Http, Frontend::Nacos]),
+            ("10.0.0.5:1", "anonymous", "eureka", &[Frontend::Http, Frontend::Eureka]),
+            ("0.0.0.0:1", "anonymous", "loopback", &[]),
+        ];
+        for (address, key, value, protected) in cases {
+            let sources = ConfigSources {
+                flags: vec![(key.to_owned(), value.to_owned())],
+                ..ConfigSources::default()
+            };
+            let config = ServerConfig::load(&sources).unwrap().config;
+            for frontend in all {
+                let (_, starting) = watch::channel(StartProgress::default());
+                let (_, stopping) = watch::channel(false);
+                let port = HttpPort::new(frontend, address.parse().unwrap(), &config, None, starting, stopping);
+                let is_rejected = port.site.guard.check(&rebound).is_err();
+                assert_eq!(
+                    is_rejected,
+                    protected.contains(&frontend),
+                    "{frontend:?} at {address}, {key}={value}"
+                );
+            }
+        }
     }
 }

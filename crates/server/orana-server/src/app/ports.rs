@@ -71,10 +71,14 @@ impl BoundPorts {
         let (nacos, nacos_grpc) = for_http.bind_nacos().await?;
         let eureka = for_http.listen(PortKind::Eureka, config.eureka).await?;
         let api = for_http.listen(PortKind::Http, config.http).await?;
+        let console = for_http
+            .listen_as("nacos-console", PortKind::Http, config.nacos_console)
+            .await?;
         let http = [
             (Frontend::Http, api),
             (Frontend::Nacos, nacos),
             (Frontend::Eureka, eureka),
+            (Frontend::Http, console),
         ];
         Ok(BoundPorts {
             http: http
@@ -123,7 +127,16 @@ impl PortBinder<'_> {
 
     /// Listens for HTTP clients. Returns nothing if the address is a default that another process uses.
     async fn listen(&self, kind: PortKind, address: Option<SocketAddr>) -> Result<Option<ClientListener>, ServerError> {
-        let key = kind.setting();
+        self.listen_as(kind.setting(), kind, address).await
+    }
+
+    /// Like [`PortBinder::listen`], for the address in the setting `key`.
+    async fn listen_as(
+        &self,
+        key: &'static str,
+        kind: PortKind,
+        address: Option<SocketAddr>,
+    ) -> Result<Option<ClientListener>, ServerError> {
         let listen = |address| {
             let socket = bind_socket(address)?.listen(ACCEPT_BACKLOG)?;
             ClientListener::new(self.admission.clone(), kind, socket, self.tls.clone())

@@ -222,6 +222,11 @@ const MAX_DUBBO_SESSION_TIMEOUT: Duration = Duration::from_secs(3600);
 /// All settings, in the order in which they are printed.
 pub const KEYS: &[SettingKey] = &[
     SettingKey {
+        name: "dev",
+        doc: "Development mode: a single member without authentication, where every client can change everything",
+        field: SettingField::Flag(|c| &mut c.dev),
+    },
+    SettingKey {
         name: "zookeeper",
         doc: "Address for ZooKeeper clients",
         field: SettingField::Address(|c| &mut c.zookeeper),
@@ -255,6 +260,16 @@ pub const KEYS: &[SettingKey] = &[
         name: "eureka",
         doc: "Address for Eureka clients",
         field: SettingField::Address(|c| &mut c.eureka),
+    },
+    SettingKey {
+        name: "console-on-nacos-port",
+        doc: "Also serve the console and the HTTP API on the Nacos port, like Nacos 2; always on in development mode",
+        field: SettingField::Flag(|c| &mut c.console_on_nacos_port),
+    },
+    SettingKey {
+        name: "nacos-console",
+        doc: "Additional address for the console and the HTTP API, in place of the console port of Nacos 3 (8080)",
+        field: SettingField::Address(|c| &mut c.nacos_console),
     },
     SettingKey {
         name: "host-names",

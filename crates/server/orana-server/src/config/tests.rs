@@ -47,6 +47,30 @@ fn the_defaults_are_valid_and_match_the_documentation() {
 }
 
 #[test]
+fn development_mode_listens_on_loopback() {
+    let config = ServerConfig::load(&flag("dev", "true")).expect("valid").config;
+    assert_eq!(config.client_ports().count(), 4);
+    assert!(config.client_ports().all(|(_, address, _)| is_loopback(address)));
+}
+
+#[test]
+fn development_mode_excludes_clusters_and_authentication() {
+    for (key, value) in [
+        ("peer", "127.0.0.1:7711"),
+        ("peers", "a:7711,b:7711"),
+        ("join", "a:7711"),
+        ("anonymous", "none"),
+        ("first-administrator-password-file", "password"),
+    ] {
+        let message = refusal(&file(&format!("dev = true\n{key} = '{value}'")));
+        assert!(
+            message.contains(&format!("`dev` cannot be combined with `{key}`")),
+            "{message}"
+        );
+    }
+}
+
+#[test]
 fn by_default_exactly_the_read_only_words_are_enabled() {
     let words = ServerConfig::default().four_letter_words;
     for word in FOUR_LETTER_WORDS {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use axum::extract::Request;
 use axum::http::uri::Authority;
-use axum::http::{StatusCode, header};
+use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
 
 use super::{PathPrefix, is_read};
@@ -23,11 +23,24 @@ pub(crate) enum ConsoleAddress {
     Off,
 }
 
+/// Whether Nacos serves its console at this path. Nacos 3 has no prefix.
+pub(super) fn is_nacos_console(path: &str) -> bool {
+    matches!(path, "/nacos" | "/nacos/" | "/nacos/index.html" | "/index.html")
+}
+
 impl ConsoleAddress {
+    /// Turns a request for the Nacos console into one for the start page, if this port serves it. Scripts that wait for
+    /// Nacos expect status 200 there and do not follow redirects.
+    pub(super) fn serve_in_place(&self, request: &mut Request) {
+        if matches!(self, ConsoleAddress::Here) && is_read(request.method()) && is_nacos_console(request.uri().path()) {
+            *request.uri_mut() = Uri::from_static("/");
+        }
+    }
+
     /// `None` if the request is for no such address. `reached` is the address at which it has arrived.
     pub(super) fn answer_bookmark(&self, request: &Request, reached: SocketAddr) -> Option<Response> {
         let path = request.uri().path();
-        let is_of_nacos = matches!(path, "/nacos" | "/nacos/" | "/nacos/index.html");
+        let is_of_nacos = is_nacos_console(path);
         let is_root = matches!(path, "/" | "/lastn") && !matches!(self, ConsoleAddress::Here);
         if !is_read(request.method()) || !(is_of_nacos || is_root) {
             return None;

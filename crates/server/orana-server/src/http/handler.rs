@@ -17,6 +17,7 @@ use tower::ServiceExt;
 use super::counted_body::{RequestBody, ResponseBody};
 use super::login_redirect::encrypted_page;
 use super::probe::Probe;
+use super::request_guard::{forbid_embedding, is_of_browser};
 use super::stream::ReadProgress;
 use super::{ApiError, HttpConnection, HttpSite, access};
 use crate::admission::{AdmittedClient, ClientRoute, OpenedConnection};
@@ -44,6 +45,7 @@ impl ConnectionHandler {
             context_path.rewrite(&mut request);
         }
         let version = request.version();
+        let is_browser = is_of_browser(request.headers());
         self.site.prefix.remove_from(&mut request);
         let route = self.client.route_of(request.headers());
         let path = request.uri().path();
@@ -63,6 +65,9 @@ impl ConnectionHandler {
             routes.traffic.record(protocol.frontend, response.status());
         }
         self.site.prefix.add_to(response.headers_mut());
+        if is_browser {
+            forbid_embedding(response.headers_mut());
+        }
         if version == Version::HTTP_11 && self.client.is_near_deadline(Instant::now()) {
             let close = HeaderValue::from_static("close");
             response.headers_mut().insert(header::CONNECTION, close);
@@ -78,6 +83,12 @@ impl ConnectionHandler {
         }
         if let Some(probe) = probe {
             return probe.answer(self.site.reason_not_ready().as_deref());
+        }
+        // With authentication, a redirect keeps each health check from becoming a refusal in the audit log.
+        if let Some(routes) = self.site.routes.get()
+            && routes.access.is_development()
+        {
+            routes.console.serve_in_place(&mut request);
         }
         if let Some(routes) = self.site.routes.get()
             && let Some(response) = routes.console.answer_bookmark(&request, route.server)

@@ -6,25 +6,28 @@
 //! processes of the same machine with the user of the server, or root. This excludes proxies, which pass on
 //! requests of others.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::ConnectInfo;
 use axum::http::request::Parts;
 use axum::http::uri::{Authority, Uri};
-use axum::http::{HeaderMap, HeaderName, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use orana_access::{AccessDenied, Role};
 use orana_tls::{TlsIdentity, is_trusted_process};
 
+use super::bookmarks::is_nacos_console;
 use super::{ApiError, HttpConnection};
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
 
 /// Decides which requests are answered.
 #[derive(Clone)]
 pub(crate) struct RequestGuard {
-    /// The listening address.
-    address: IpAddr,
+    /// Whether the port serves clients without credentials, so that a web page needs none either. The listening address
+    /// is no protection: the port of a container is usually published on the developer's loopback address.
+    is_open: bool,
     /// The accepted names besides `localhost` and addresses.
     host_names: Arc<[String]>,
     /// The names in its certificate are accepted, too.
@@ -32,14 +35,10 @@ pub(crate) struct RequestGuard {
 }
 
 impl RequestGuard {
-    /// `address` is the listening address, `host_names` the setting.
-    pub(crate) fn new(
-        address: SocketAddr,
-        host_names: Vec<String>,
-        identity: Option<Arc<TlsIdentity>>,
-    ) -> RequestGuard {
+    /// `host_names` is the setting of that name.
+    pub(crate) fn new(is_open: bool, host_names: Vec<String>, identity: Option<Arc<TlsIdentity>>) -> RequestGuard {
         RequestGuard {
-            address: address.ip().to_canonical(),
+            is_open,
             host_names: host_names.into(),
             identity,
         }
@@ -59,10 +58,10 @@ impl RequestGuard {
     pub(super) fn check_request<B>(&self, request: &axum::http::Request<B>) -> Result<(), (StatusCode, String)> {
         let headers = request.headers();
         self.check(headers).or_else(|refusal| {
-            let is_link = request.method() == "GET"
-                && !headers.contains_key(header::ORIGIN)
-                && headers.get("sec-fetch-dest").is_some_and(|kind| kind == "document");
-            if is_link && refusal.0 == StatusCode::FORBIDDEN && orana_console::is_page(request.uri().path()) {
+            let is_link = request.method() == "GET" && !headers.contains_key(header::ORIGIN) && is_navigation(headers);
+            let path = request.uri().path();
+            let is_page = orana_console::is_page(path) || is_nacos_console(path);
+            if is_link && refusal.0 == StatusCode::FORBIDDEN && is_page {
                 Ok(())
             } else {
                 Err(refusal)
@@ -90,19 +89,31 @@ impl RequestGuard {
     }
 
     /// The check of every request.
-    pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
-        // An address that other machines can reach may have any name. But browsers send the origin with each
+    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
+        // A port that requires credentials may have any name. But browsers send the origin with each
         // request that changes something, and then the name may be that of a page.
-        if (self.address.is_loopback() && is_of_browser(headers)) || headers.contains_key(header::ORIGIN) {
+        if (self.is_open && is_of_browser(headers)) || headers.contains_key(header::ORIGIN) {
             self.check_host(headers)?;
         }
         let text = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()));
         let authority = |origin: &str| origin.parse::<Uri>().ok()?.into_parts().authority;
-        let same_site = text(header::ORIGIN).is_none_or(|origin| {
+        let is_foreign = |url: &str| {
             let host = text(header::HOST).and_then(|host| host.parse::<Authority>().ok());
-            host.is_some() && authority(&origin) == host
-        });
-        if !same_site || text(SEC_FETCH_SITE).is_some_and(|site| site == "cross-site") {
+            host.is_none() || authority(url) != host
+        };
+        let is_from_foreign_page = match text(SEC_FETCH_SITE).as_deref() {
+            Some("cross-site") => true,
+            // Another port or subdomain.
+            Some("same-site") => self.is_open,
+            Some(_) => false,
+            // Browsers send `Sec-Fetch-Site` only over TLS and to localhost. They leave characters in a query that
+            // `Uri` rejects.
+            None => {
+                self.is_open
+                    && text(header::REFERER).is_some_and(|page| is_foreign(page.split('?').next().unwrap_or_default()))
+            }
+        };
+        if is_from_foreign_page || text(header::ORIGIN).is_some_and(|origin| is_foreign(&origin)) {
             let refusal = "requests from pages of other sites are refused\n".to_owned();
             return Err((StatusCode::FORBIDDEN, refusal));
         }
@@ -143,10 +154,26 @@ impl RequestGuard {
     }
 }
 
+/// Whether the browser opens a page, as opposed to loading a resource for one.
+fn is_navigation(headers: &HeaderMap) -> bool {
+    match headers.get("sec-fetch-dest") {
+        Some(destination) => destination == "document",
+        None => headers
+            .get(header::ACCEPT)
+            .is_some_and(|types| types.as_bytes().starts_with(b"text/html")),
+    }
+}
+
+/// Tells the browser to withhold this response from other origins. A page that suppresses `Referer` can send a `GET`
+/// over plain HTTP that looks like the user's own, and could otherwise load a config as a script.
+pub(super) fn forbid_embedding(response: &mut HeaderMap) {
+    response.insert(RESOURCE_POLICY, HeaderValue::from_static("same-origin"));
+}
+
 /// Only a browser can be led to send the request of a stranger. Other clients may use any name of this machine,
 /// such as an alias in the hosts file. A page can change `User-Agent` in some browsers, but it cannot remove
 /// `Accept-Language`, nor add a header that begins with `Sec-`.
-fn is_of_browser(headers: &HeaderMap) -> bool {
+pub(super) fn is_of_browser(headers: &HeaderMap) -> bool {
     let agent = headers.get(header::USER_AGENT);
     // The `fetch` of Node.js sends a language and this header. Browsers send it only with `Sec-Fetch-Site`.
     let is_of_node = headers.contains_key("sec-fetch-mode");
@@ -158,13 +185,16 @@ fn is_of_browser(headers: &HeaderMap) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::net::{TcpListener, TcpStream};
+    use std::net::{SocketAddr, TcpListener, TcpStream};
 
     use super::*;
 
-    fn status(address: &str, names: &[&str], headers: &[(&'static str, &str)]) -> u16 {
+    const OPEN: bool = true;
+    const CLOSED: bool = false;
+
+    fn status(is_open: bool, names: &[&str], headers: &[(&'static str, &str)]) -> u16 {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
-        let guard = RequestGuard::new(address.parse().expect("an address"), names, None);
+        let guard = RequestGuard::new(is_open, names, None);
         let headers = headers
             .iter()
             .map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
@@ -174,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn on_loopback_browsers_are_answered_only_under_known_host_names() {
+    fn on_an_open_port_browsers_are_answered_only_under_known_host_names() {
         let browser = ("user-agent", "Mozilla/5.0");
         for host in [
             "localhost",
@@ -185,11 +215,7 @@ mod tests {
             "registry.example.com:7710",
         ] {
             let names = ["registry.example.com"];
-            assert_eq!(
-                status("127.0.0.1:7710", &names, &[("host", host), browser]),
-                200,
-                "{host}"
-            );
+            assert_eq!(status(OPEN, &names, &[("host", host), browser]), 200, "{host}");
         }
         for host in [
             "evil.example.com",
@@ -198,12 +224,10 @@ mod tests {
             "127.0.0.1.example.com",
             "a b",
         ] {
-            for address in ["127.0.0.1:7710", "[::1]:7710", "[::ffff:127.0.0.1]:7710"] {
-                assert_eq!(status(address, &[], &[("host", host), browser]), 421, "{host}");
-            }
-            assert_eq!(status("0.0.0.0:7710", &[], &[("host", host), browser]), 200, "{host}");
+            assert_eq!(status(OPEN, &[], &[("host", host), browser]), 421, "{host}");
+            assert_eq!(status(CLOSED, &[], &[("host", host), browser]), 200, "{host}");
         }
-        assert_eq!(status("127.0.0.1:7710", &[], &[]), 200);
+        assert_eq!(status(OPEN, &[], &[]), 200);
     }
 
     #[test]
@@ -218,14 +242,14 @@ mod tests {
         ];
         for (others, expected) in cases {
             let headers = [&[("host", "nacos-server:8848")], others].concat();
-            assert_eq!(status("127.0.0.1:8848", &[], &headers), expected, "{others:?}");
+            assert_eq!(status(OPEN, &[], &headers), expected, "{others:?}");
         }
     }
 
     #[test]
     fn requests_from_other_sites_are_refused_on_all_addresses() {
-        for address in ["127.0.0.1:7710", "0.0.0.0:7710"] {
-            let status = |header, value| status(address, &[], &[("host", "localhost:7710"), (header, value)]);
+        for is_open in [OPEN, CLOSED] {
+            let status = |header, value| status(is_open, &[], &[("host", "localhost:7710"), (header, value)]);
             assert_eq!(status("origin", "http://localhost:7710"), 200);
             for origin in [
                 "http://evil.example.com",
@@ -253,9 +277,9 @@ mod tests {
         ] {
             let origin = format!("http://{host}");
             let headers = [("host", host), ("origin", origin.as_str())];
-            assert_eq!(status("0.0.0.0:7710", &names, &headers), expected, "{host}");
+            assert_eq!(status(CLOSED, &names, &headers), expected, "{host}");
         }
-        assert_eq!(status("0.0.0.0:7710", &names, &[("host", "any.example.com")]), 200);
+        assert_eq!(status(CLOSED, &names, &[("host", "any.example.com")]), 200);
     }
 
     #[test]
@@ -265,7 +289,7 @@ mod tests {
         let client = own.local_addr().expect("an address");
         let server = own.peer_addr().expect("an address");
         let status = |client: SocketAddr, server: SocketAddr, host: &str| {
-            let guard = RequestGuard::new(server, Vec::new(), None);
+            let guard = RequestGuard::new(OPEN, Vec::new(), None);
             let headers = [(header::HOST, host.parse().expect("a value"))];
             let checked = guard.check_change(
                 HttpConnection {

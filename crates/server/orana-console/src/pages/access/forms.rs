@@ -4,7 +4,7 @@ use askama::Template;
 use orana_api::accounts::{AddToken, AddUser, ChangeUser, ListUsers, NewToken, RemoveToken, RemoveUser, Role, User};
 use orana_api::{MAX_PAGE_SIZE, Problem, ProblemCode, TextList, message};
 
-use super::{AccessTab, head, is_administrator};
+use super::{AccessTab, head, may_manage_accounts};
 use crate::html::Html;
 use crate::page::{Page, PageAnswer, PageResult, Review};
 use crate::request::{ApiResult, PageRequest};
@@ -41,7 +41,7 @@ struct SecretTemplate<'a> {
 
 /// The API refuses the change anyway. This spares the user a form that cannot succeed.
 fn check_role(request: &PageRequest) -> ApiResult<()> {
-    if is_administrator(request) {
+    if may_manage_accounts(request) {
         return Ok(());
     }
     let cause = message!("administrator-needed", "only an administrator changes users and tokens");

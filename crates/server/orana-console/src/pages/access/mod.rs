@@ -59,7 +59,7 @@ struct SelfCheckTemplate<'a> {
 
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match path {
-        [] if is_administrator(request) => users(request).await,
+        [] if may_manage_accounts(request) => users(request).await,
         [] if request.session.name.is_some() => password(request).await,
         [] | ["self-check"] => self_check(request).await,
         ["users"] => users(request).await,
@@ -74,8 +74,8 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     }
 }
 
-fn is_administrator(request: &PageRequest) -> bool {
-    request.session.role == Some(Role::Admin)
+fn may_manage_accounts(request: &PageRequest) -> bool {
+    request.session.role == Some(Role::Admin) && !request.session.development_mode
 }
 
 fn head(request: &PageRequest, tab: AccessTab) -> Html {
@@ -176,7 +176,7 @@ impl HeadTemplate<'_> {
     /// Those that the user may open.
     fn tabs(&self) -> Vec<AccessTab> {
         let mut tabs = Vec::new();
-        if is_administrator(self.request) {
+        if may_manage_accounts(self.request) {
             tabs.extend([AccessTab::Users, AccessTab::Tokens]);
         }
         if self.request.session.name.is_some() {

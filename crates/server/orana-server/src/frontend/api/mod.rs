@@ -206,7 +206,7 @@ mod tests {
         let (stop, stopping) = watch::channel(false);
         let site = Arc::new(HttpSite {
             protocols: vec![&PROTOCOL],
-            guard: RequestGuard::new(address, Vec::new(), None),
+            guard: RequestGuard::new(true, Vec::new(), None),
             prefix: PathPrefix::default(),
             nacos_context_path: None,
             grpc: OnceLock::new(),
