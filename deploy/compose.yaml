@@ -37,6 +37,7 @@ services:
       start_period: 30s
     restart: unless-stopped
     stop_grace_period: 30s
+    user: "65532:65532"
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

@@ -71,8 +71,9 @@ jobs:
             mkdir "$name"
             tar -xzf orana-*-linux-"${pair%:*}".tar.gz --strip-components=1 -C "$name"
             docker build --platform "linux/$name" -f "$name/deploy/Containerfile" -t "orana:$name" "$name"
-            docker run --detach --platform "linux/$name" --name "$name" "orana:$name"
+            docker run --detach --platform "linux/$name" --name "$name" --env MODE=standalone "orana:$name"
             timeout 120 sh -c "until docker exec $name orana status --check writable; do sleep 1; done"
+            docker exec "$name" curl -fsS http://localhost:8848/nacos/actuator/health
           done
       - uses: docker/login-action@v3
         if: github.ref_type == 'tag'

@@ -73,6 +73,7 @@ const REQUIREMENTS: &[Requirement] = &[
     peers("postgresql", Evidence::File("/usr/lib/postgresql")),
     peers("mdbook", Evidence::Tool),
     peers("lsof", Evidence::File("/usr/bin/lsof")),
+    peers("wget", Evidence::File("/usr/bin/wget")),
     peers("clickhouse-server", Evidence::File("/usr/sbin/clickhouse-server")),
     peers("etcd-server", Evidence::Command(&["etcd", "--version"])),
     peers(

@@ -27,7 +27,7 @@ mod providers;
 mod registries;
 mod restore;
 mod rule;
-mod server;
+pub(crate) mod server;
 mod services;
 mod shell;
 mod site_policy;

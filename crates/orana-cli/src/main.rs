@@ -20,6 +20,7 @@ mod command;
 mod command_line;
 mod confirmation;
 mod consumer;
+mod container;
 mod contexts;
 mod disabled_providers;
 mod failure;
@@ -56,7 +57,11 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    match command_line::parse().run() {
+    let outcome = match container::entry_point_arguments() {
+        Some(arguments) => container::run(&arguments),
+        None => command_line::parse().run(),
+    };
+    match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => failure.report(),
     }

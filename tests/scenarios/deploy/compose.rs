@@ -11,7 +11,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::{paths, tier};
 use serde_json::Value;
 
-use super::container::{Container, ContainerMount, PortTunnel, create_volume};
+use super::container::{Container, ContainerMount, PortTunnel, USER, create_volume, image_instruction};
 use super::page::{CommandStandIn, ManualPage, ReaderShell};
 use super::probes::{check_anonymous_is_refused, check_application_logs_in};
 use super::{TIMEOUT, list, run_isolated, text, texts};
@@ -30,6 +30,8 @@ impl ComposeEngine {
         let project: Value = serde_json::from_str(&self.shell.run("docker-compose config --format json")?)?;
         let service = &project["services"]["orana"];
         let mut container = Container::new(&self.directory, &[("orana", paths::orana_binary()?)])?;
+        // Without capabilities, the entry point could not switch to this user itself.
+        ensure!(service["user"] == format!("{USER}:{USER}"));
         for (name, value) in service["environment"].as_object().context("variables")? {
             container.variables.push((name.clone(), text(value)?.to_owned()));
         }
@@ -54,10 +56,10 @@ impl ComposeEngine {
     fn start(&mut self) -> Result<()> {
         self.stop()?;
         let (container, service) = self.create()?;
-        let arguments = [vec!["orana".to_owned()], texts(&service["command"])?].concat();
+        let arguments = [image_instruction("ENTRYPOINT")?, texts(&service["command"])?].concat();
         let process = container.start(&arguments, &LogFile::new(self.directory.join("orana.log")))?;
         let check = texts(&service["healthcheck"]["test"])?;
-        ensure!(check[0] == "CMD", "the image has no shell");
+        ensure!(check[0] == "CMD", "this container has no shell");
         eventually(TIMEOUT, || container.run(&check[1..]))?;
         let address = container.network.address;
         for port in list(&service["ports"]) {
@@ -91,11 +93,12 @@ impl CommandStandIn for ComposeEngine {
             ("stop", "") => self.stop()?,
             ("cp", paths) => return Ok(Some(format!("cp -r {}", paths.replace("orana:/data", "../data")))),
             ("run", rest) => {
-                // The name of the service is also that of the entry point.
-                let words = rest.strip_prefix("--rm ").context("the container would stay")?;
+                let words = rest.strip_prefix("--rm orana ").context("the container would stay")?;
                 let expanded = self.shell.run(&format!("printf '%s\\n' {words}"))?;
                 let (container, _) = self.create()?;
-                container.run(&Vec::from_iter(expanded.lines().map(str::to_owned)))?;
+                let mut arguments = image_instruction("ENTRYPOINT")?;
+                arguments.extend(expanded.lines().map(str::to_owned));
+                container.run(&arguments)?;
             }
             _ => bail!("unknown command"),
         }

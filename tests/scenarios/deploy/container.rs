@@ -12,9 +12,9 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::network;
 use orana_tests::process::{ChildProcess, LogFile};
 use orana_tests::scenario::eventually;
+use orana_tests::{network, paths};
 
 use super::TIMEOUT;
 
@@ -40,6 +40,9 @@ pub(super) struct Container {
     pub(super) network: ContainerNetwork,
     pub(super) variables: Vec<(String, String)>,
     pub(super) mounts: Vec<ContainerMount>,
+    /// Whether it runs as [`USER`] in a read-only root, as with our chart and compose file. Otherwise it has Docker's
+    /// defaults: the user root and a writable root directory.
+    pub(super) is_restricted: bool,
     /// An empty directory.
     root: PathBuf,
 }
@@ -87,6 +90,7 @@ impl Container {
             network: ContainerNetwork::connect()?,
             variables: Vec::new(),
             mounts: Vec::new(),
+            is_restricted: true,
             root,
         };
         container.mount_read_only(hosts, "/etc/hosts");
@@ -142,8 +146,11 @@ impl Container {
             let source = mount.source.display();
             script.push(format!("{create} {target}; mount --bind -o {mode} '{source}' {target}"));
         }
-        script.push(format!("mount -o remount,ro '{root}'"));
-        script.push(format!("exec chroot --userspec={USER}:{USER} '{root}' \"$@\""));
+        if self.is_restricted {
+            script.push(format!("mount -o remount,ro '{root}'"));
+        }
+        let user = if self.is_restricted { USER } else { 0 };
+        script.push(format!("exec chroot --userspec={user}:{user} '{root}' \"$@\""));
         let mut command = Command::new("nsenter");
         command
             .arg(format!("--net=/proc/{}/ns/net", self.network.namespace_process.id()))
@@ -155,6 +162,17 @@ impl Container {
             .stdin(Stdio::null());
         command
     }
+}
+
+/// The command in the instruction `ENTRYPOINT`, `CMD` or `HEALTHCHECK` of the image.
+pub(super) fn image_instruction(name: &str) -> Result<Vec<String>> {
+    let file = fs::read_to_string(paths::repository().join("deploy/Containerfile"))?;
+    let line = file
+        .lines()
+        .rfind(|line| line.starts_with(name))
+        .context("no such instruction")?;
+    let start = line.find('[').context("the instruction is not in exec form")?;
+    Ok(serde_json::from_str(&line[start..])?)
 }
 
 /// Creates a directory in which the group of the image can write, unless it exists.

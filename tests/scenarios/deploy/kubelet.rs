@@ -15,7 +15,7 @@ use orana_tests::process::{ChildProcess, LogFile};
 use serde_json::{Value, json};
 
 use super::api_server::{ApiServer, selects};
-use super::container::{Container, ContainerMount, PortTunnel, USER, create_volume};
+use super::container::{Container, ContainerMount, PortTunnel, USER, create_volume, image_instruction};
 use super::page::CommandStandIn;
 use super::{TIMEOUT, list, text, texts};
 
@@ -159,7 +159,7 @@ impl<'a> Kubelet<'a> {
     /// A container of the image of Orana, with its command line.
     fn create_orana(&self, name: &str, template: &Value) -> Result<(Container, Vec<String>)> {
         let container = self.create_container(RELEASE, name, template, &[("orana", paths::orana_binary()?)])?;
-        let mut arguments = vec!["orana".to_owned()];
+        let mut arguments = image_instruction("ENTRYPOINT")?;
         for mut argument in texts(&template["spec"]["containers"][0]["args"])? {
             for (name, value) in &container.variables {
                 argument = argument.replace(&format!("$({name})"), value);

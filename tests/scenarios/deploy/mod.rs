@@ -9,6 +9,7 @@ mod compose;
 mod container;
 mod drain_hook;
 mod kubelet;
+mod nacos_image;
 mod page;
 mod probes;
 

@@ -139,8 +139,11 @@ impl DataDirectory {
         if let Some(announced) = server.local_data()? {
             return Ok(announced);
         }
-        let is_of_service = !Path::new(DEFAULT_DATA).exists() && Path::new(SERVICE_DATA).exists();
-        Ok(PathBuf::from(if is_of_service { SERVICE_DATA } else { DEFAULT_DATA }))
+        let mut candidates = [DEFAULT_DATA, SERVICE_DATA]
+            .into_iter()
+            .chain(crate::container::DATA_DIRECTORIES);
+        let existing = candidates.find(|directory| Path::new(directory).exists());
+        Ok(PathBuf::from(existing.unwrap_or(DEFAULT_DATA)))
     }
 
     fn with_secret(

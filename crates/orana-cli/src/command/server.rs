@@ -28,6 +28,11 @@ pub(crate) struct ServerCommand {
 
 impl ServerCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
+        self.run_with(&self.sources()?, &[])
+    }
+
+    /// Collects the settings from the configuration file, the environment and the flags.
+    pub(crate) fn sources(&self) -> Result<ConfigSources, CommandError> {
         let file = read_file(self.file.as_deref())?;
         let variables = env::vars_os()
             .map(|(name, value)| {
@@ -37,17 +42,21 @@ impl ServerCommand {
                 )
             })
             .collect();
-        let sources = ConfigSources {
+        Ok(ConfigSources {
             file,
             variables,
-            flags: self.settings,
-        };
-        let loaded = ServerConfig::load(&sources).map_err(|error| CommandError::new(FailureKind::Usage, error))?;
+            flags: self.settings.clone(),
+        })
+    }
+
+    /// Runs the server with the settings in `sources`. `warnings` are logged as soon as logging has started.
+    pub(crate) fn run_with(&self, sources: &ConfigSources, warnings: &[String]) -> Result<(), CommandError> {
+        let loaded = ServerConfig::load(sources).map_err(|error| CommandError::new(FailureKind::Usage, error))?;
         if self.print_config {
             return print::text(&loaded.to_string());
         }
         logging::start(loaded.config.log_level, loaded.config.log_format);
-        for warning in loaded.warnings() {
+        for warning in loaded.warnings().chain(warnings.iter().cloned()) {
             tracing::warn!("{warning}");
         }
         let config = loaded.config;

@@ -29,18 +29,6 @@ fn settings(arguments: &[&str]) -> Vec<(String, String)> {
     out.lines().filter_map(value).collect()
 }
 
-fn find<'a>(settings: &'a [(String, String)], key: &str) -> &'a str {
-    let found = settings.iter().find(|(name, _)| name == key);
-    &found.unwrap_or_else(|| panic!("no `{key}` in {settings:?}")).1
-}
-
-fn port(settings: &[(String, String)], key: &str) -> u64 {
-    let port = find(settings, key)
-        .rsplit_once(':')
-        .and_then(|(_, port)| port.parse().ok());
-    port.unwrap_or_else(|| panic!("`{key}` has no port"))
-}
-
 /// The server only warns of an unknown variable, so a renamed setting would silently lose its value.
 #[test]
 fn each_variable_of_the_compose_file_is_a_setting() {
@@ -66,21 +54,7 @@ fn the_commands_of_the_container_work() {
         let arguments: Vec<String> = serde_json::from_str(&line[line.find('[').expect("a list")..]).expect("a list");
         arguments
     };
-    let command = instruction("CMD ");
-    let command: Vec<&str> = command.iter().map(String::as_str).collect();
-    let settings = settings(&command);
-    let exposed = file
-        .lines()
-        .find_map(|line| line.strip_prefix("EXPOSE "))
-        .expect("ports");
-    for key in ["zookeeper", "http"] {
-        assert!(
-            exposed.split(' ').any(|one| one == port(&settings, key).to_string()),
-            "{exposed}"
-        );
-    }
-    assert!(file.contains(&format!("VOLUME {}\n", find(&settings, "data"))));
-
+    // The unit tests of the entry point check the ports and the data directories.
     let program = &instruction("ENTRYPOINT")[0];
     let check = instruction("HEALTHCHECK");
     assert_eq!(

@@ -1,4 +1,4 @@
-{{- /* The image has no shell, so a backup cannot be restored from within the pod of a member. */ -}}
+{{- /* Restores a backup in a pod of its own, because the members are stopped during a restore. */ -}}
 {{- with .Values.restore }}
 {{- if .file }}
 {{- $name := include "orana.name" $ }}

@@ -1,0 +1,128 @@
+//! Interprets the settings of a container that was configured for `nacos/nacos-server`. The README of
+//! `nacos-group/nacos-docker` lists its variables.
+
+use std::collections::BTreeMap;
+
+/// Where compose files mount the properties of Nacos.
+pub(super) const PROPERTIES_FILES: [&str; 2] = [
+    "/home/nacos/conf/application.properties",
+    "/home/nacos/init.d/custom.properties",
+];
+pub(super) const APPLICATION_PORT: &str = "NACOS_APPLICATION_PORT";
+pub(super) const CONSOLE_PORT: &str = "NACOS_CONSOLE_PORT";
+
+const AUTH_PROPERTY: &str = "nacos.core.auth.enabled";
+/// The variable of the Nacos image, and the two spellings that Spring Boot binds to the property.
+const AUTH_VARIABLES: [&str; 3] = ["NACOS_AUTH_ENABLE", "NACOS_CORE_AUTH_ENABLED", AUTH_PROPERTY];
+const DATABASE_PREFIXES: [&str; 4] = ["MYSQL_", "SPRING_DATASOURCE_", "SPRING_SQL_", "DB_"];
+const OTHER_PREFIXES: [&str; 10] = [
+    "NACOS_",
+    "nacos.",
+    "JVM_",
+    "JAVA_OPT",
+    "PREFER_HOST_MODE",
+    "FUNCTION_MODE",
+    "EMBEDDED_STORAGE",
+    "TOMCAT_",
+    "SERVER_SERVLET_",
+    "TIME_ZONE",
+];
+const IMPORT_HINT: &str = "Orana does not use a database. To import the configs of a Nacos MySQL dump, run `orana config \
+    import FILE.sql`, or mount the dump and set ORANA_LOAD_CONFIGS=FILE.sql (`--load-configs FILE.sql`)";
+
+/// The variables and mounted properties of the container.
+pub(super) struct NacosEnvironment {
+    /// Without empty variables, which the Nacos image treats as unset.
+    variables: BTreeMap<String, String>,
+    /// The content of the [`PROPERTIES_FILES`].
+    properties: String,
+}
+
+impl NacosEnvironment {
+    pub(super) fn new(variables: &[(String, String)], properties: String) -> NacosEnvironment {
+        let set = variables.iter().filter(|(_, value)| !value.is_empty());
+        NacosEnvironment {
+            variables: set.cloned().collect(),
+            properties,
+        }
+    }
+
+    fn get(&self, name: &str) -> Option<&str> {
+        self.variables.get(name).map(|value| value.trim())
+    }
+
+    pub(super) fn is_standalone(&self) -> bool {
+        self.get("MODE") == Some("standalone")
+    }
+
+    /// Nacos runs as a cluster unless it is told otherwise.
+    pub(super) fn is_cluster(&self) -> bool {
+        self.get("MODE") == Some("cluster") || (!self.is_standalone() && self.get("NACOS_SERVERS").is_some())
+    }
+
+    /// Whether any variable, JVM option or property enables authentication. A value that is not clearly false counts as
+    /// true, so that a typo cannot open the server.
+    pub(super) fn enables_auth(&self) -> bool {
+        let options = self.variables.iter().filter(|(name, _)| name.starts_with("JAVA_"));
+        let options = options.flat_map(|(_, options)| options.split([' ', '\n', '"', '\'']));
+        let assignments = options
+            .map(|option| option.trim_start_matches(['-', 'D']))
+            .chain(self.properties.lines());
+        let from_properties = assignments.filter_map(|assignment| self.auth_property(assignment));
+        let from_variables = AUTH_VARIABLES.into_iter().filter_map(|name| self.get(name));
+        from_variables.chain(from_properties).any(|value| !is_false(value))
+    }
+
+    /// The value, if `assignment` sets [`AUTH_PROPERTY`]. Resolves a placeholder of the form `${VARIABLE:default}`.
+    fn auth_property<'a>(&'a self, assignment: &'a str) -> Option<&'a str> {
+        let rest = assignment.trim().strip_prefix(AUTH_PROPERTY)?;
+        let value = rest.trim_start_matches(['=', ':', ' ']);
+        let placeholder = value
+            .strip_prefix("${")
+            .and_then(|rest| rest.strip_suffix('}')?.split_once(':'));
+        Some(match placeholder {
+            Some((variable, default)) => self.get(variable).unwrap_or(default),
+            None => value,
+        })
+    }
+
+    /// `None` unless the variable is a port number. Kubernetes sets these names to URLs if a Service matches them.
+    pub(super) fn port(&self, name: &str) -> Option<u16> {
+        self.get(name)?.parse().ok()
+    }
+
+    /// Log lines about what has no effect. They contain no values, which may be passwords.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if let Some(names) = self.ignored_variables(&OTHER_PREFIXES) {
+            warnings.push(format!("ignoring Nacos variables that do not apply to Orana: {names}"));
+        }
+        if let Some(names) = self.ignored_variables(&DATABASE_PREFIXES) {
+            warnings.push(format!("ignoring {names}: {IMPORT_HINT}"));
+        }
+        if !self.properties.trim().is_empty() {
+            warnings.push(format!(
+                "ignoring the mounted Nacos properties, except for `{AUTH_PROPERTY}`: {IMPORT_HINT}"
+            ));
+        }
+        warnings
+    }
+
+    /// The names with one of the `prefixes`, separated by commas; `None` if there are none.
+    fn ignored_variables(&self, prefixes: &[&str]) -> Option<String> {
+        let mut names = Vec::new();
+        for name in self.variables.keys().map(String::as_str) {
+            let is_port = [APPLICATION_PORT, CONSOLE_PORT].contains(&name) && self.port(name).is_some();
+            let is_used = is_port || AUTH_VARIABLES.contains(&name);
+            if !is_used && prefixes.iter().any(|prefix| name.starts_with(prefix)) {
+                names.push(name);
+            }
+        }
+        (!names.is_empty()).then(|| names.join(", "))
+    }
+}
+
+fn is_false(value: &str) -> bool {
+    let word = value.trim_matches(['"', '\'']).to_ascii_lowercase();
+    matches!(word.as_str(), "false" | "no" | "off" | "0")
+}
