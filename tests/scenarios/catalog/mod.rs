@@ -4,4 +4,5 @@ mod agreement;
 mod configs;
 mod instances;
 mod namespaces;
+mod project_imports;
 mod transfers;

@@ -39,7 +39,7 @@ enum ConfigAction {
     /// Give a text to some clients first, and then to all or to none
     #[command(subcommand)]
     Gray(Box<gray::GrayAction>),
-    /// Write the configurations of a ZIP file or a directory as one change
+    /// Write the configurations of a Nacos MySQL dump, a ZIP file or a directory as one change
     Import(transfer::ImportArgs),
     /// Save configurations in a ZIP file, or in a directory for Git
     Export(export::ExportArgs),
@@ -101,7 +101,7 @@ impl ConfigCommand {
         };
         match self.action.unwrap_or(ConfigAction::List(ListArgs::default())) {
             ConfigAction::List(arguments) => arguments.run(client, namespace),
-            ConfigAction::Import(arguments) => arguments.run(client, or_public(namespace)).map(drop),
+            ConfigAction::Import(arguments) => arguments.run(client, namespace).map(drop),
             ConfigAction::Export(arguments) => arguments.run(client, or_public(namespace)),
             ConfigAction::Clone(arguments) => arguments.run(client, or_public(namespace)),
             ConfigAction::Text(action) => action.run(&scope(namespace)),

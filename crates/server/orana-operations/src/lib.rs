@@ -39,6 +39,7 @@ mod tree;
 
 pub use audit::AuditStreamPage;
 pub use error::{OperationError, OperationResult, shorten};
+pub use governance::ConfigPreload;
 pub use members::describe_member_role;
 pub use metric_history::{FrontendReport, FrontendTraffic};
 pub use monitor::serve_monitor;

@@ -1,14 +1,16 @@
-//! Reads configurations from a directory with the layout of Nacos' ZIP file, for `load-configs` and for imports.
+//! Reads configurations from disk, for `load-configs` and for imports.
 //!
 //! Directories whose names begin with a dot are skipped: `.git`, and the `..data` of a Kubernetes volume. Such a volume
 //! consists of links, so links are followed, but only within the directory: a link in a repository must not publish
 //! the secrets of the machine that imports it.
 
+use std::collections::HashMap;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use orana_api::transfers::MAX_IMPORT_FILE_BYTES;
 use orana_wire::nacos::archive::{ArchiveError, ArchiveFile, MAX_ENTRIES, MAX_UNPACKED_BYTES};
 
 /// A file or a directory with its name.
@@ -71,6 +73,62 @@ pub fn read_config_directory(directory: &Path) -> io::Result<Vec<ArchiveFile>> {
 
 /// Like [`read_config_directory`], for a directory whose links may lead anywhere within `root`.
 pub(crate) fn read_namespace_directory(directory: &Path, root: &Path) -> io::Result<Vec<ArchiveFile>> {
+    read_entries(directory, list_two_levels(directory, root)?)
+}
+
+/// Reads files that are named after their data IDs, and returns them as `group/KEY`. Projects often keep one folder per
+/// service, so the files of direct subdirectories count too. Hidden files and READMEs are skipped.
+///
+/// # Errors
+/// As [`read_config_directory`]. Also if two files have the same name, or the directory is an export.
+pub fn read_flat_directory(directory: &Path, group: &str) -> io::Result<Vec<ArchiveFile>> {
+    let mut entries = Vec::new();
+    let mut seen = HashMap::new();
+    for NamedEntry { name, path } in list_two_levels(directory, directory)? {
+        if path.is_dir() {
+            // The import reports it as left out.
+            entries.push(NamedEntry { name, path });
+            continue;
+        }
+        let key = name.rsplit('/').next().unwrap_or_default();
+        if matches!(key, ".metadata.yml" | ".meta.yml") {
+            return Err(at(
+                directory,
+                "this is an export, which names its own groups; import it without `--group`",
+            ));
+        }
+        if key.starts_with('.') || key.to_ascii_uppercase().split('.').next() == Some("README") {
+            continue;
+        }
+        if let Some(other) = seen.insert(key.to_owned(), name.clone()) {
+            return Err(at(
+                &path,
+                format_args!("`{other}` has the same data ID; import one folder at a time"),
+            ));
+        }
+        let name = format!("{group}/{key}");
+        entries.push(NamedEntry { name, path });
+    }
+    read_entries(directory, entries)
+}
+
+/// Reads a ZIP file or a SQL dump.
+///
+/// # Errors
+/// If the file cannot be read or exceeds [`MAX_IMPORT_FILE_BYTES`]. The error names the path.
+pub fn read_import_file(path: &Path) -> io::Result<Vec<u8>> {
+    let mut data = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(MAX_IMPORT_FILE_BYTES as u64 + 1).read_to_end(&mut data));
+    if read.map_err(|error| at(path, error))? > MAX_IMPORT_FILE_BYTES {
+        let limit = MAX_IMPORT_FILE_BYTES >> 20;
+        let advice = "a SQL dump needs only the tables `config_info`, `tenant_info` and `config_tags_relation`";
+        return Err(at(path, format_args!("the file exceeds {limit} MiB; {advice}")));
+    }
+    Ok(data)
+}
+
+/// The files of a directory and the entries of its subdirectories, named by their relative paths.
+fn list_two_levels(directory: &Path, root: &Path) -> io::Result<Vec<NamedEntry>> {
     let mut entries = Vec::new();
     for outer in list_entries(directory, root)? {
         if !outer.path.is_dir() {
@@ -83,6 +141,10 @@ pub(crate) fn read_namespace_directory(directory: &Path, root: &Path) -> io::Res
             entries.push(NamedEntry { name, path });
         }
     }
+    Ok(entries)
+}
+
+fn read_entries(directory: &Path, entries: Vec<NamedEntry>) -> io::Result<Vec<ArchiveFile>> {
     if entries.len() > MAX_ENTRIES {
         return Err(at(directory, ArchiveError::TooLarge));
     }

@@ -12,6 +12,8 @@ use crate::configs::ConfigName;
 
 /// The largest body of an import, in bytes. JSON and Base64 make texts larger.
 pub const MAX_IMPORT_BYTES: usize = 24 << 20;
+/// The largest ZIP file or SQL dump, in bytes.
+pub const MAX_IMPORT_FILE_BYTES: usize = 16 << 20;
 
 /// A file of an import or an export.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -39,14 +41,18 @@ pub enum ConflictPolicy {
 }
 display_as_name!(ConflictPolicy);
 
-/// Writes the configurations of a ZIP file or a directory as one change.
+/// Writes the configurations of a ZIP file, a SQL dump or a directory as one change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ImportConfigs {
     /// The namespace that gets them.
     pub namespace: String,
-    /// A ZIP file of Nacos in its new or old form, in Base64. Send either this or `files`.
+    /// Imports every namespace of a SQL dump, and creates the missing ones; `namespace` must then be `public`. Otherwise
+    /// only `namespace` is written: it gets its own configs from the dump, or those of the dump's only namespace.
+    #[serde(default)]
+    pub all_namespaces: bool,
+    /// A ZIP file exported by Nacos, or a MySQL dump of its database, in Base64. Send either this or `files`.
     pub archive: Option<String>,
     /// The files of a directory.
     #[serde(default)]
@@ -105,6 +111,8 @@ pub struct TransferPlan {
     pub change: ChangeResult,
     /// The new configurations, then the changed ones, then the others.
     pub configs: Vec<PlannedConfig>,
+    /// The IDs of the namespaces that the import of a SQL dump creates. An undo does not delete them.
+    pub new_namespaces: Vec<String>,
     /// What is not transferred, whatever the policy is.
     pub left_out: Vec<LeftOutFile>,
 }
@@ -172,6 +180,8 @@ pub enum LeftOutReason {
     Protected,
     /// Dubbo applications write it by themselves.
     Generated,
+    /// A SQL dump has it with different content under the empty tenant and under `public`. The latter is imported.
+    Superseded,
 }
 display_as_name!(LeftOutReason);
 

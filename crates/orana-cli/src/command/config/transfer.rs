@@ -1,6 +1,5 @@
 //! `orana config import` and `clone`. Each shows its plan, and then writes it as one change.
 
-use std::fs;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
@@ -12,22 +11,26 @@ use orana_api::transfers::{
     CloneConfigs, ConflictPolicy, ExportConfigs, ImportConfigs, LeftOutFile, LeftOutReason, PlannedConfig,
     TransferPlan, TransferStatus,
 };
-use orana_server::read_config_directory;
+use orana_server::{read_config_directory, read_flat_directory, read_import_file};
 use orana_wire::nacos::archive;
 
 use super::other_site::{check_complete, in_group};
 use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::namespace_id;
+use crate::namespace_args::{PUBLIC, namespace_id};
 use crate::operator_args::OperatorArgs;
 use crate::table_cell::row;
 use crate::{print, progress};
 
 #[derive(Args)]
 pub(crate) struct ImportArgs {
-    /// A ZIP file of Nacos or Orana, or a directory with files GROUP/KEY
-    #[arg(value_name = "FILE.zip|DIR")]
+    /// A MySQL dump of Nacos (all its namespaces, unless -n selects one), a ZIP file of Nacos or Orana, or a directory
+    /// with files GROUP/KEY
+    #[arg(value_name = "FILE.sql|FILE.zip|DIR")]
     source: PathBuf,
+    /// Import a flat directory into this group. Each file name becomes a data ID
+    #[arg(long, short = 'g')]
+    group: Option<String>,
     #[command(flatten)]
     plan: PlanArgs,
 }
@@ -136,20 +139,47 @@ impl ImportArgs {
             reason: None,
             confirmation,
         };
-        ImportArgs { source, plan }
+        ImportArgs {
+            source,
+            group: None,
+            plan,
+        }
     }
 
-    /// Returns the files that are left out.
-    pub(crate) fn run(self, client: &OperatorArgs, namespace: String) -> Result<Vec<LeftOutFile>, CommandError> {
+    /// The file to upload. A directory is sent as a ZIP file.
+    fn read_source(&self) -> Result<Vec<u8>, CommandError> {
         let source = &self.source;
-        let bytes = if source.is_dir() {
-            let _reading = progress::count("reading the files", None);
-            archive::zip(&read_config_directory(source).map_err(failure)?).map_err(failure)?
-        } else {
-            fs::read(source).map_err(|error| file_error(source, error))?
+        let usage = |message| Err(CommandError::new(FailureKind::Usage, message));
+        if !source.is_dir() {
+            let file = read_import_file(source).map_err(failure)?;
+            return match self.group {
+                Some(_) => usage("`--group` is for a directory; a SQL dump or ZIP file names its own groups"),
+                None => Ok(file),
+            };
+        }
+        let _reading = progress::count("reading the files", None);
+        let files = match &self.group {
+            Some(group) => read_flat_directory(source, group),
+            None => read_config_directory(source),
         };
+        let files = files.map_err(failure)?;
+        if !files.is_empty() && !files.iter().any(|file| file.path.contains('/')) {
+            return usage("the directory has no folders for groups; name a group, such as `--group DEFAULT_GROUP`");
+        }
+        archive::zip(&files).map_err(failure)
+    }
+
+    /// Without a `namespace`, a SQL dump keeps its namespaces, and other sources go to `public`. Returns the files that
+    /// are left out.
+    pub(crate) fn run(
+        self,
+        client: &OperatorArgs,
+        namespace: Option<String>,
+    ) -> Result<Vec<LeftOutFile>, CommandError> {
+        let bytes = self.read_source()?;
         let import = ImportConfigs {
-            namespace,
+            all_namespaces: namespace.is_none(),
+            namespace: namespace.unwrap_or_else(|| PUBLIC.to_owned()),
             archive: Some(BASE64_STANDARD.encode(bytes)),
             policy: self.plan.policy.into(),
             reason: self.plan.reason.clone(),
@@ -249,7 +279,7 @@ impl PlanArgs {
         if self.policy == PolicyArg::Abort && conflicts > 0 && !self.dry_run {
             return Err(abort_error(conflicts));
         }
-        if self.dry_run || count == 0 {
+        if self.dry_run || (count == 0 && plan.new_namespaces.is_empty()) {
             client.report(&plan, "nothing was written")?;
             return Ok(plan.left_out);
         }
@@ -267,6 +297,7 @@ impl PlanArgs {
         };
         let written = done.change.writes.len();
         match &done.change.id {
+            Some(_) if written == 0 => client.report(&done, "created the namespaces; no config was written")?,
             Some(id) => {
                 let context = client.as_ref().context().map(|name| format!(" --context {name}"));
                 let undo = format!("orana undo {id}{}", context.unwrap_or_default());
@@ -282,6 +313,7 @@ impl PlanArgs {
             let status = config.status.to_string();
             let action = action_of(config.status, config.written, self.policy).to_owned();
             row([
+                &config.name.namespace,
                 &config.name.group,
                 &config.name.key,
                 &status,
@@ -290,13 +322,13 @@ impl PlanArgs {
             ])
         });
         let rows: Vec<_> = rows.collect();
-        print::table(&["GROUP", "KEY", "STATUS", "ACTION", "LISTENERS"], &rows)?;
+        print::table(&["NAMESPACE", "GROUP", "KEY", "STATUS", "ACTION", "LISTENERS"], &rows)?;
         for config in &plan.configs {
             print_warnings(config);
             if self.diff && !config.diff.is_empty() {
                 print::diff(&format!(
-                    "--- {}/{}\n{}",
-                    config.name.group, config.name.key, config.diff
+                    "--- {}/{}/{}\n{}",
+                    config.name.namespace, config.name.group, config.name.key, config.diff
                 ))?;
             }
         }
@@ -304,6 +336,9 @@ impl PlanArgs {
             print::note(format_args!("warning: {finding}"));
         }
         print_left_out(&plan.left_out);
+        if !plan.new_namespaces.is_empty() {
+            print::text(&format!("new namespaces: {}", plan.new_namespaces.join(", ")))?;
+        }
         print::text(&format!(
             "{} new, {} changed, {} the same",
             plan.count(TransferStatus::New),
@@ -352,6 +387,7 @@ pub(super) fn print_left_out(files: &[LeftOutFile]) {
             LeftOutReason::Encrypted => "it is encrypted, and a file has no place for its key",
             LeftOutReason::Protected => "a ZooKeeper access list protects it",
             LeftOutReason::Generated => "Dubbo applications write it by themselves",
+            LeftOutReason::Superseded => "its row with an empty tenant differs from its row in `public`, which is used",
         };
         print::note(format_args!("warning: `{path}` is left out: {reason}"));
     }

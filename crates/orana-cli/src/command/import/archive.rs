@@ -66,7 +66,7 @@ pub(super) fn run(import: ImportCommand) -> Result<(), CommandError> {
         import.dry_run,
         arguments.confirmation,
     );
-    let mut left_out = transfer.run(&client, namespace)?;
+    let mut left_out = transfer.run(&client, Some(namespace))?;
     // Dubbo applications write those again when they start.
     left_out.retain(|file| file.reason != LeftOutReason::Generated);
     if left_out.is_empty() {

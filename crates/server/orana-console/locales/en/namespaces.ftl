@@ -14,7 +14,11 @@ message-transfer-missing = There is no configuration { $key } in the group { $gr
 message-transfer-nothing-selected = { $scope } has no configurations.
 message-transfer-outdated = { $key } was changed after the preview. Look at the preview again.
 message-transfer-duplicate = Several configurations would get the name { $key } in the group { $group }.
-message-archive-unreadable = This is no ZIP file that can be read ({ $reason }).
+message-archive-unreadable = This is neither a readable ZIP file nor a SQL dump with the table config_info ({ $reason }).
+message-dump-malformed = Line { $line } of the SQL dump: { $reason }.
+message-dump-empty = The SQL dump has no configs to import. It needs INSERT INTO config_info statements in MySQL syntax.
+message-dump-too-large = A SQL dump is limited to 16 MiB, 1,000 namespaces, 5,000 configs and 10 MiB of content. Split it with mysqldump --where.
+message-dump-other-namespaces = The SQL dump has no configs in { $namespace }. Switch to public to import the whole dump, or to one of { $namespaces }.
 message-archive-metadata = The file .metadata.yml is wrong ({ $reason }).
 message-archive-empty = No configuration was found. Each must be a text file GROUP/KEY, without a folder around the groups.
 
@@ -57,9 +61,11 @@ transfer-left-out-missing = { $path } is named in the metadata, but there is no 
 transfer-left-out-encrypted = { $path } is encrypted, and a file has no place for its key.
 transfer-left-out-protected = A ZooKeeper access list protects { $path }.
 transfer-left-out-generated = Dubbo applications write { $path } by themselves.
+transfer-left-out-superseded = The row of { $path } with an empty tenant differs from its row in public, which is used.
+import-dump-title = Import into the namespaces of the SQL dump
 import-title = Import into { $namespace }
-import-hint = Choose a ZIP file that Nacos or Orana has exported. You see a preview before anything changes.
-import-file = ZIP file
+import-hint = Choose a ZIP file that Nacos or Orana has exported, or a MySQL dump of Nacos. You see a preview before anything changes.
+import-file = ZIP file or SQL dump
 import-directory = The command line also imports a directory:
 export-title = Export from { $namespace }
 export-hint = Orana and Nacos can import the ZIP file. It has passwords in plain text, and no tags, history or gray releases.
@@ -83,6 +89,7 @@ plan-summary = { $count ->
     [one] 1 configuration from { $source }: { $new } new, { $changed } changed, { $same } the same.
    *[other] { $count } configurations from { $source }: { $new } new, { $changed } changed, { $same } the same.
   }
+plan-new-namespaces = These namespaces will be created: { $namespaces }.
 plan-valid = No syntax error was found.
 plan-invalid = { $count ->
     [one] 1 has a syntax error, which would be copied too.

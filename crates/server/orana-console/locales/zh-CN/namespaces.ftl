@@ -14,7 +14,11 @@ message-transfer-missing = 分组 { $group } 中没有配置 { $key }。
 message-transfer-nothing-selected = { $scope } 中没有配置。
 message-transfer-outdated = { $key } 在预览之后被修改过。请重新查看预览。
 message-transfer-duplicate = 多个配置将在分组 { $group } 中使用同一名称 { $key }。
-message-archive-unreadable = 无法读取该 ZIP 文件（{ $reason }）。
+message-archive-unreadable = 该文件既不是可读取的 ZIP 文件，也不是包含 config_info 表的 SQL 文件（{ $reason }）。
+message-dump-malformed = SQL 文件第 { $line } 行有误：{ $reason }。
+message-dump-empty = SQL 文件中没有可导入的配置。文件须包含 MySQL 语法的 INSERT INTO config_info 语句。
+message-dump-too-large = SQL 文件不能超过 16 MiB，最多包含 1,000 个命名空间、5,000 个配置和 10 MiB 配置内容。请用 mysqldump --where 分批导出。
+message-dump-other-namespaces = SQL 文件中没有 { $namespace } 的配置。请切换到 public 以导入整个文件，或切换到以下命名空间之一：{ $namespaces }。
 message-archive-metadata = 文件 .metadata.yml 有误（{ $reason }）。
 message-archive-empty = 未找到配置。每个配置须为文本文件 GROUP/KEY，分组之外不能再套文件夹。
 
@@ -51,9 +55,11 @@ transfer-left-out-missing = 元数据中列出了 { $path }，但没有该文件
 transfer-left-out-encrypted = { $path } 已加密，文件中无法保存其密钥。
 transfer-left-out-protected = { $path } 受 ZooKeeper 访问控制列表保护。
 transfer-left-out-generated = { $path } 由 Dubbo 应用自行写入。
+transfer-left-out-superseded = { $path } 在空 tenant 和 public 下的内容不同，以 public 为准。
+import-dump-title = 导入到 SQL 文件中的命名空间
 import-title = 导入到 { $namespace }
-import-hint = 请选择由 Nacos 或 Orana 导出的 ZIP 文件。写入之前会先显示预览。
-import-file = ZIP 文件
+import-hint = 请选择由 Nacos 或 Orana 导出的 ZIP 文件，或 Nacos 的 MySQL 导出文件。写入之前会先显示预览。
+import-file = ZIP 文件或 SQL 文件
 import-directory = 命令行还可以导入目录：
 export-title = 从 { $namespace } 导出
 export-hint = 该 ZIP 文件可导入 Orana 和 Nacos。其中的密码为明文，不含标签、历史版本和灰度发布。
@@ -68,6 +74,7 @@ clone-keep-group = 保持原分组
 ## The plan of an import or a clone
 
 plan-summary = 来自 { $source } 的 { $count } 个配置：{ $new } 个新增，{ $changed } 个有变更，{ $same } 个相同。
+plan-new-namespaces = 将创建以下命名空间：{ $namespaces }。
 plan-valid = 未发现语法错误。
 plan-invalid = 其中 { $count } 个有语法错误，会被原样写入。
 plan-error-line = 第 { $line } 行有错误

@@ -41,4 +41,5 @@ pub(crate) use changed_lines::ChangedLines;
 pub(crate) use clause_origins::ServiceClauses;
 pub(crate) use routed_service::{silent_consumers, subscriber_name};
 pub(crate) use rule_book::{RuleBook, RuleRevisions, governs, rule_subject_of};
+pub use transfer::ConfigPreload;
 pub(crate) use versions::describe_config_id;

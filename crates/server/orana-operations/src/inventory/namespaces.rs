@@ -44,7 +44,7 @@ pub(crate) fn check_namespace_id(id: &str) -> OperationResult<()> {
 }
 
 /// A name must tell its namespace from the others, because commands accept names and ids alike.
-fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -> OperationResult<()> {
+pub(crate) fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -> OperationResult<()> {
     for (field, text, limit) in [
         ("name", &label.name, NamespaceLabel::MAX_NAME_CHARS),
         ("description", &label.description, NamespaceLabel::MAX_DESCRIPTION_CHARS),

@@ -1,37 +1,43 @@
 //! Gives a new server the configurations in `load-configs`.
 
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use orana_api::ProblemCode;
-use orana_operations::Operations;
-use orana_wire::nacos::archive::ArchiveFile;
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_catalog::DEFAULT_GROUP;
+use orana_operations::{ConfigPreload, OperationResult, Operations};
 
 use super::ServerError;
 use crate::config::ServerConfig;
-use crate::config_directory::{list_entries, read_namespace_directory};
+use crate::config_directory::{list_entries, read_flat_directory, read_import_file, read_namespace_directory};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The files of one namespace.
-pub(super) struct NamespaceFiles {
-    namespace: String,
-    files: Vec<ArchiveFile>,
+/// Reads and parses everything that the setting names, so that a malformed file stops the start before any write.
+pub(super) fn read_files(config: &ServerConfig) -> Result<Vec<ConfigPreload>, ServerError> {
+    match &config.load_configs {
+        Some(source) => read_source(source).map_err(|error| ServerError::LoadConfigs(error.to_string())),
+        None => Ok(Vec::new()),
+    }
 }
 
-/// Reads the directory of the setting, if there is one.
-pub(super) fn read_files(config: &ServerConfig) -> Result<Vec<NamespaceFiles>, ServerError> {
-    let Some(directory) = &config.load_configs else {
-        return Ok(Vec::new());
-    };
-    let failed = |error: std::io::Error| ServerError::LoadConfigs(error.to_string());
-    let mut namespaces = Vec::new();
-    for entry in list_entries(directory, directory).map_err(failed)? {
+fn read_source(source: &Path) -> io::Result<Vec<ConfigPreload>> {
+    if !source.is_dir() {
+        let parsed = ConfigPreload::from_file(&read_import_file(source)?);
+        return Ok(vec![report(source, parsed)?]);
+    }
+    let entries = list_entries(source, source)?;
+    if !entries.iter().any(|entry| entry.path.is_dir()) {
+        return read_flat(source).map(Vec::from_iter);
+    }
+    let mut preloads = Vec::new();
+    for entry in entries {
         if entry.path.is_dir() {
-            namespaces.push(NamespaceFiles {
-                namespace: entry.name,
-                files: read_namespace_directory(&entry.path, directory).map_err(failed)?,
-            });
+            let files = read_namespace_directory(&entry.path, source)?;
+            preloads.push(report(&entry.path, ConfigPreload::from_directory(&entry.name, files))?);
         } else {
             tracing::warn!(
                 file = entry.name,
@@ -39,33 +45,55 @@ pub(super) fn read_files(config: &ServerConfig) -> Result<Vec<NamespaceFiles>, S
             );
         }
     }
-    Ok(namespaces)
+    Ok(preloads)
+}
+
+/// A flat directory goes where a client with default settings looks. `None` if it is empty, like a new volume.
+fn read_flat(directory: &Path) -> io::Result<Option<ConfigPreload>> {
+    let files = read_flat_directory(directory, DEFAULT_GROUP)?;
+    if files.is_empty() {
+        return Ok(None);
+    }
+    if files
+        .iter()
+        .any(|file| file.path.ends_with(".sql") || file.path.ends_with(".zip"))
+    {
+        return Err(io::Error::other(format!(
+            "`{}` contains a SQL or ZIP file; name that file instead of its directory",
+            directory.display()
+        )));
+    }
+    report(directory, ConfigPreload::from_directory(DEFAULT_NAMESPACE, files)).map(Some)
+}
+
+/// Adds the path to an error, or logs what is left out.
+fn report(source: &Path, parsed: OperationResult<ConfigPreload>) -> io::Result<ConfigPreload> {
+    let source = source.display();
+    let preload = parsed.map_err(|error| io::Error::other(format!("`{source}`: {error}")))?;
+    for file in preload.left_out() {
+        tracing::warn!(%source, file = file.path, reason = %file.reason, "`load-configs` skips a file");
+    }
+    Ok(preload)
 }
 
 /// Waits for a majority. The members of a cluster can do this at the same time, and the first one writes.
-pub(super) async fn load(operations: Arc<Operations>, namespaces: Vec<NamespaceFiles>) -> Result<(), ServerError> {
-    for NamespaceFiles { namespace, files } in namespaces {
-        let left_out = loop {
-            match operations.preload_configs(&namespace, files.clone()).await {
-                Ok(left_out) => break left_out,
-                Err(error) if matches!(error.code(), ProblemCode::Unavailable | ProblemCode::PreconditionFailed) => {
-                    tracing::debug!(%error, namespace, "`load-configs` tries again");
-                }
-                Err(error) => return Err(ServerError::LoadConfigs(format!("`{namespace}`: {error}"))),
+pub(super) async fn load(operations: Arc<Operations>, preloads: Vec<ConfigPreload>) -> Result<(), ServerError> {
+    for preload in preloads {
+        while let Err(error) = operations.preload_configs(&preload).await {
+            if !matches!(error.code(), ProblemCode::Unavailable | ProblemCode::PreconditionFailed) {
+                return Err(ServerError::LoadConfigs(error.to_string()));
             }
+            tracing::debug!(%error, "`load-configs` tries again");
             tokio::time::sleep(RETRY_INTERVAL).await;
-        };
-        for file in left_out {
-            tracing::warn!(namespace, file = file.path, reason = %file.reason, "`load-configs` skips a file");
         }
     }
     Ok(())
 }
 
 /// For a member of a cluster, which must serve its clients also while it has no majority.
-pub(super) async fn load_in_background(operations: Arc<Operations>, namespaces: Vec<NamespaceFiles>) {
+pub(super) async fn load_in_background(operations: Arc<Operations>, preloads: Vec<ConfigPreload>) {
     tokio::select! {
-        loaded = load(operations.clone(), namespaces) => {
+        loaded = load(operations.clone(), preloads) => {
             if let Err(error) = loaded {
                 tracing::error!(%error, "the server runs without these configurations");
             }

@@ -53,6 +53,7 @@ pub(super) enum SettingField {
     PeerAddress(Field<Option<String>>),
     OptionalDirectory(Field<Option<PathBuf>>),
     OptionalFile(Field<Option<PathBuf>>),
+    OptionalPath(Field<Option<PathBuf>>),
     Recipients(Field<Vec<String>>),
     TlsMode(Field<TlsMode>),
     ClientAuthentication(Field<ClientAuthentication>),
@@ -92,6 +93,7 @@ impl SettingKey {
             SettingField::PathPrefix(_) | SettingField::ContextPath(_) => "PATH",
             SettingField::Directory(_) | SettingField::OptionalDirectory(_) => "DIR",
             SettingField::OptionalFile(_) => "FILE",
+            SettingField::OptionalPath(_) => "PATH",
             SettingField::Recipients(_) => "KEY,…",
             SettingField::TlsMode(_) => "off|optional|required",
             SettingField::ClientAuthentication(_) => "off|required",
@@ -147,7 +149,9 @@ impl SettingKey {
             SettingField::PeerAddresses(field) => *field(config) = parse_peer_addresses(text)?,
             SettingField::PeerAddress(field) => *field(config) = parse_peer_addresses(text)?.into_iter().next(),
             SettingField::Recipients(field) => *field(config) = parse_recipients(text)?,
-            SettingField::OptionalDirectory(field) | SettingField::OptionalFile(field) => {
+            SettingField::OptionalDirectory(field)
+            | SettingField::OptionalFile(field)
+            | SettingField::OptionalPath(field) => {
                 *field(config) = Some(text).filter(|text| !text.is_empty()).map(PathBuf::from);
             }
             SettingField::TlsMode(field) => *field(config) = parse_word(text, TLS_MODES)?,
@@ -195,7 +199,9 @@ impl SettingKey {
             SettingField::PeerAddress(field) | SettingField::HttpUrl(field) | SettingField::SiteName(field) => {
                 field(config).clone().unwrap_or_default()
             }
-            SettingField::OptionalDirectory(field) | SettingField::OptionalFile(field) => field(config)
+            SettingField::OptionalDirectory(field)
+            | SettingField::OptionalFile(field)
+            | SettingField::OptionalPath(field) => field(config)
                 .as_ref()
                 .map_or_else(String::new, |directory| directory.display().to_string()),
             SettingField::TlsMode(field) => format_word(field(config), TLS_MODES),
@@ -408,9 +414,9 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "load-configs",
-        doc: "Directory with files NAMESPACE/GROUP/KEY. A start creates the configurations that the server has never \
-         had, and overwrites nothing",
-        field: SettingField::OptionalDirectory(|c| &mut c.load_configs),
+        doc: "A Nacos MySQL dump or ZIP file, a flat directory, or a directory with files NAMESPACE/GROUP/KEY. A \
+         start creates the configurations that the server has never had, and overwrites nothing",
+        field: SettingField::OptionalPath(|c| &mut c.load_configs),
     },
     SettingKey {
         name: "prometheus",

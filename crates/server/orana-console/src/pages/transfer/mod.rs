@@ -9,6 +9,7 @@ mod plan;
 
 use askama::Template;
 use orana_api::Problem;
+use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, TransferPlan};
 
 use self::plan::PlanReview;
@@ -117,6 +118,7 @@ async fn import(request: &PageRequest) -> PageResult {
     // These calls are not shown as commands, because they have the whole file.
     let mut import = ImportConfigs {
         namespace: request.namespace.clone(),
+        all_namespaces: request.namespace == DEFAULT_NAMESPACE,
         archive: Some(archive.to_owned()),
         reason: request.text("reason"),
         ..ImportConfigs::default()
@@ -126,7 +128,11 @@ async fn import(request: &PageRequest) -> PageResult {
         import.policy = decision.policy;
         import.planned_at = Some(decision.planned_at);
         match request.call_quietly(&import).await {
-            Ok(done) => return show_result(&request.namespace, &done),
+            Ok(done) => {
+                // A SQL dump may have nothing for the current namespace.
+                let first = done.configs.first().map(|config| &config.name.namespace);
+                return show_result(first.unwrap_or(&request.namespace), &done);
+            }
             Err(refusal) => problem = Some(refusal),
         }
     }
@@ -140,8 +146,16 @@ async fn import(request: &PageRequest) -> PageResult {
         Ok(plan) => plan,
         Err(refusal) => return ask_for_file(Some(refusal)),
     };
+    let stays_here = plan
+        .configs
+        .iter()
+        .all(|config| config.name.namespace == request.namespace);
     let review = PlanReview {
-        title,
+        title: if stays_here {
+            title
+        } else {
+            request.say("import-dump-title").html()
+        },
         source: Html::text(request.value("archive-name")),
         passed_on: request.posted_fields(&["archive", "archive-name"]),
         problem,

@@ -105,6 +105,14 @@ impl PlanTemplate<'_> {
         Html::join([counts, validity], " ")
     }
 
+    /// Names the namespace of a config unless it is the current one.
+    fn other_namespace(&self, config: &PlannedConfig) -> Html {
+        if config.name.namespace == self.request.namespace {
+            return Html::default();
+        }
+        self.request.namespace_badge(&config.name.namespace)
+    }
+
     fn badge(&self, config: &PlannedConfig) -> &'static str {
         match config.status {
             TransferStatus::New => "badge ok",
@@ -174,7 +182,7 @@ impl PlanTemplate<'_> {
         let request = self.request;
         if policy == ConflictPolicy::Abort {
             request.say("plan-aborts").count(self.count(TransferStatus::Changed))
-        } else if written.is_empty() {
+        } else if written.is_empty() && self.plan.new_namespaces.is_empty() {
             request.say("plan-changes-nothing")
         } else if written.iter().any(|config| config.listeners.is_none()) {
             request.say("plan-clients-at-least").count(clients)
@@ -193,6 +201,7 @@ impl PlanTemplate<'_> {
         };
         let request = self.request;
         match (new, overwritten) {
+            (0, 0) if !self.plan.new_namespaces.is_empty() => request.say("namespaces-create"),
             (0, 0) => request.say("close"),
             (_, 0) => request.say("plan-button-create").count(new),
             (0, _) => request.say("plan-button-overwrite").count(overwritten),
@@ -212,7 +221,8 @@ impl PlanReview {
             review: &self,
             policies: &POLICIES,
         };
-        let can_write = request.is_operator() && plan.count(TransferStatus::Same) < plan.configs.len();
+        let has_changes = plan.count(TransferStatus::Same) < plan.configs.len() || !plan.new_namespaces.is_empty();
+        let can_write = request.is_operator() && has_changes;
         let verdict = template.variants(|policy| template.verdict(policy));
         let review = Review {
             title: self.title.clone(),

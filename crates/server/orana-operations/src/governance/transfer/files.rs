@@ -3,13 +3,14 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use orana_api::message;
-use orana_api::transfers::{ExportConfigs, ExportedConfigs, LeftOutFile, LeftOutReason, TransferFile};
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_api::transfers::{ExportConfigs, ExportedConfigs, ImportConfigs, LeftOutFile, LeftOutReason, TransferFile};
 use orana_catalog::ConfigId;
 use orana_wire::nacos::archive::{self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, FileDefect};
 
 use super::plan::{IncomingConfig, IncomingContent, TransferInput};
 use super::selection::{Selection, left_out};
-use super::too_large;
+use super::{dump, too_large};
 use crate::{OperationError, OperationResult, shorten};
 
 /// The metadata of the new and of the old form.
@@ -23,7 +24,7 @@ impl From<ArchiveError> for OperationError {
             ArchiveError::TooLarge => return too_large(),
             ArchiveError::Unreadable(reason) => message!(
                 "archive-unreadable",
-                "this is no ZIP file that can be read: {reason}",
+                "this is neither a readable ZIP file nor a SQL dump with the table `config_info`: {reason}",
                 reason = reason
             ),
             ArchiveError::Metadata(reason) => message!(
@@ -36,14 +37,21 @@ impl From<ArchiveError> for OperationError {
     }
 }
 
-/// The files of an import.
-pub(super) fn unpack(zipped: Option<String>, files: Vec<TransferFile>) -> OperationResult<Vec<ArchiveFile>> {
-    match zipped {
+/// What an import request brings. Blocks.
+pub(super) fn request_to_input(request: ImportConfigs) -> OperationResult<TransferInput> {
+    let ImportConfigs { namespace, files, .. } = request;
+    if request.all_namespaces && namespace != DEFAULT_NAMESPACE {
+        return Err(OperationError::field(
+            "namespace",
+            "must be `public` with `all_namespaces`",
+        ));
+    }
+    match request.archive {
         Some(_) if !files.is_empty() => Err(OperationError::field("archive", "send either `archive` or `files`")),
         Some(encoded) => {
             let bytes = BASE64_STANDARD.decode(encoded);
             let bytes = bytes.map_err(|_| OperationError::field("archive", "expected Base64 without line breaks"))?;
-            Ok(archive::unzip(&bytes)?)
+            file_to_input(&bytes, (!request.all_namespaces).then_some(namespace.as_str()))
         }
         None if files.len() > archive::MAX_ENTRIES => Err(too_large()),
         None => {
@@ -51,9 +59,17 @@ pub(super) fn unpack(zipped: Option<String>, files: Vec<TransferFile>) -> Operat
                 path: file.path,
                 data: file.text.into_bytes(),
             });
-            Ok(files.collect())
+            to_input(&namespace, files.collect())
         }
     }
+}
+
+/// Reads a ZIP file or a SQL dump. Without a `target`, a dump keeps its namespaces, and a ZIP file goes to `public`.
+pub(super) fn file_to_input(file: &[u8], target: Option<&str>) -> OperationResult<TransferInput> {
+    if dump::is_dump(file) {
+        return dump::to_input(file, target);
+    }
+    to_input(target.unwrap_or(DEFAULT_NAMESPACE), archive::unzip(file)?)
 }
 
 /// The folder with its `/`, if it holds the metadata and all other files. Without metadata, it could be a group.

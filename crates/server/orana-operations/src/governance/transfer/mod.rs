@@ -2,10 +2,12 @@
 //!
 //! ```text
 //!  ZIP, files ─▶ files.rs ──┬─▶ IncomingConfig ─▶ plan.rs: new, changed, same ─▶ one PlannedChange, so one undo
+//!  SQL dump ─▶ dump/ ───────┤
 //!  namespace ─▶ selection.rs ┘
 //! ```
 
 mod comparison;
+mod dump;
 mod files;
 mod plan;
 mod preload;
@@ -25,6 +27,7 @@ use orana_wire::nacos::archive::MAX_CONFIGS;
 use tokio::sync::Semaphore;
 
 use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy, plan_transfer};
+pub use self::preload::ConfigPreload;
 use self::selection::{Selection, parse_name};
 use super::planned_change::{ChangeOptions, PlannedChange};
 use crate::{OperationError, OperationResult, Operations};
@@ -38,7 +41,8 @@ static RUNNING_TRANSFERS: Semaphore = Semaphore::const_new(2);
 /// The entry in the audit log, and how to write.
 struct TransferRequest {
     action: &'static str,
-    subject: String,
+    /// `None` for the namespace of the first config, which for a dump is only known after parsing.
+    subject: Option<String>,
     terms: TransferPolicy,
     options: ChangeOptions,
 }
@@ -96,11 +100,12 @@ fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> 
     Ok(TransferInput {
         configs,
         left_out: selection.left_out,
+        ..TransferInput::default()
     })
 }
 
 impl Operations {
-    /// Writes the configurations of a ZIP file or a directory.
+    /// Writes the configurations of a ZIP file, a SQL dump or a directory.
     pub async fn import_configs(
         self: &Arc<Self>,
         caller: &Caller,
@@ -108,16 +113,14 @@ impl Operations {
     ) -> OperationResult<TransferPlan> {
         let order = TransferRequest {
             action: "import",
-            subject: request.namespace.clone(),
+            subject: (!request.all_namespaces).then(|| request.namespace.clone()),
             terms: TransferPolicy {
                 policy: request.policy,
                 planned_at: request.planned_at,
             },
-            options: ChangeOptions::new(request.dry_run, None, request.reason),
+            options: ChangeOptions::new(request.dry_run, None, request.reason.clone()),
         };
-        let load = move |_: &Snapshot, _: &Caller| {
-            files::to_input(&request.namespace, files::unpack(request.archive, request.files)?)
-        };
+        let load = move |_: &Snapshot, _: &Caller| files::request_to_input(request);
         self.transfer(caller, order, load).await
     }
 
@@ -131,7 +134,7 @@ impl Operations {
             .await?;
         let order = TransferRequest {
             action: "clone",
-            subject: format!("{} → {}", request.namespace, request.to),
+            subject: Some(format!("{} → {}", request.namespace, request.to)),
             terms: TransferPolicy {
                 policy: request.policy,
                 planned_at: request.planned_at,
@@ -191,7 +194,12 @@ impl Operations {
                 count = conflicts
             )));
         }
-        let mut change = PlannedChange::new(order.action, &order.subject, plan.writes);
+        let first_namespace = plan.rows.first().map(|row| row.name.namespace.clone());
+        let subject = order.subject.or(first_namespace).unwrap_or_default();
+        let mut change = PlannedChange::new(order.action, &subject, plan.writes);
+        for (id, label) in &plan.new_namespaces {
+            change.records.push(label.to_creation(id));
+        }
         // These texts are in use elsewhere. The rows report their errors.
         change.allows_invalid_rules = true;
         let change = Box::pin(self.publish(snapshot, caller, change, &order.options)).await?;
@@ -210,6 +218,7 @@ impl Operations {
         Ok(TransferPlan {
             change,
             configs: plan.rows,
+            new_namespaces: plan.new_namespaces.into_keys().collect(),
             left_out: plan.left_out,
         })
     }

@@ -1,15 +1,18 @@
 //! Decides which of the arriving configurations are new, changed or the same, and which of them are written.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use orana_access::{Caller, Role};
 use orana_api::transfers::{ConflictPolicy, LeftOutFile, LeftOutReason, PlannedConfig, TransferStatus};
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_rights};
+use orana_catalog::{
+    Access, Config, ConfigId, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, Snapshot, Version, check_rights,
+};
 use orana_state::Zxid;
 use orana_wire::nacos::archive::ArchivedConfig;
 
+use super::dump::DumpAttributes;
 use super::selection::left_out;
 use super::too_large;
 use crate::governance::configs::next_version;
@@ -26,6 +29,8 @@ const DIFF_TIME: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(super) struct TransferInput {
     pub(super) configs: Vec<IncomingConfig>,
+    /// Namespaces to create unless they exist, by ID.
+    pub(super) namespaces: BTreeMap<String, NamespaceLabel>,
     pub(super) left_out: Vec<LeftOutFile>,
 }
 
@@ -35,9 +40,15 @@ pub(super) struct IncomingConfig {
     pub(super) content: IncomingContent,
 }
 
+#[derive(Clone)]
 pub(super) enum IncomingContent {
     /// The attributes about which it says nothing stay.
     File(ArchivedConfig),
+    /// Like a file, with the further attributes that a SQL dump has.
+    DumpRow {
+        file: ArchivedConfig,
+        attributes: DumpAttributes,
+    },
     /// With all attributes of the original, and the command that has written that.
     Copy { version: Version, changed: Zxid },
 }
@@ -53,6 +64,7 @@ pub(super) struct PlannedTransfer {
     /// Sorted by status.
     pub(super) rows: Vec<PlannedConfig>,
     pub(super) writes: Vec<PlannedWrite>,
+    pub(super) new_namespaces: BTreeMap<String, NamespaceLabel>,
     pub(super) left_out: Vec<LeftOutFile>,
 }
 
@@ -82,6 +94,11 @@ impl IncomingContent {
                 if present.is_none_or(|present| present.text != version.text) {
                     version.attributes.encrypted_data_key.clear();
                 }
+                version
+            }
+            IncomingContent::DumpRow { file, attributes } => {
+                let mut version = IncomingContent::File(file).into_version(present);
+                attributes.apply_to(&mut version.attributes);
                 version
             }
         };
@@ -131,7 +148,7 @@ fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
 fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Option<i64>) -> OperationResult<()> {
     let changed = match incoming.content {
         IncomingContent::Copy { changed, .. } => changed.0.max(present.changed.0),
-        IncomingContent::File(_) => present.changed.0,
+        IncomingContent::File(_) | IncomingContent::DumpRow { .. } => present.changed.0,
     };
     if planned_at.is_none_or(|revision| changed <= revision) {
         return Ok(());
@@ -142,6 +159,20 @@ fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Opti
         key = incoming.id.shown_key()
     );
     Err(OperationError::new(ProblemCode::PreconditionFailed, cause))
+}
+
+/// Those of `wanted` that do not exist yet. Creating a namespace takes permission on all namespaces.
+fn new_namespaces(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    mut wanted: BTreeMap<String, NamespaceLabel>,
+) -> OperationResult<BTreeMap<String, NamespaceLabel>> {
+    // A namespace outside the caller's scope counts as missing, so that the response does not reveal whether it exists.
+    wanted.retain(|id, _| !caller.may_use_namespace(id) || !Namespace::is_permanent(&snapshot.state, id));
+    if !wanted.is_empty() {
+        caller.check_path("*", "/")?;
+    }
+    Ok(wanted)
 }
 
 /// The caller must be allowed to write every configuration, also one that stays. Blocks.
@@ -206,6 +237,7 @@ pub(super) fn plan_transfer(
     let mut decided = PlannedTransfer {
         rows: Vec::new(),
         writes: Vec::new(),
+        new_namespaces: new_namespaces(snapshot, caller, input.namespaces)?,
         left_out: input.left_out,
     };
     for (mut row, write) in planned {

@@ -1,58 +1,98 @@
-//! Fills a namespace from files when the server starts.
+//! Creates configs and namespaces from files when the server starts.
 
+use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::LeftOutFile;
 use orana_catalog::{Author, Config, ConfigPlan, Namespace, NamespaceLabel, latest_change};
 use orana_state::State;
 use orana_wire::nacos::archive::ArchiveFile;
 
-use super::files::to_input;
-use super::plan::IncomingConfig;
+use super::files::{file_to_input, to_input};
+use super::plan::TransferInput;
 use crate::governance::planned_change::{PlannedChange, PlannedWrite};
 use crate::governance::validation::check_encoding;
 use crate::inventory::check_namespace_id;
 use crate::operations::audit_note;
 use crate::{OperationResult, Operations};
 
+/// Parsed configs that are written as one change. Parsing is a separate step, so that the server can reject a malformed
+/// file before it writes anything.
+pub struct ConfigPreload(TransferInput);
+
+impl ConfigPreload {
+    /// Parses the files `GROUP/KEY` of one namespace.
+    ///
+    /// # Errors
+    /// If the namespace ID or the metadata is invalid, or there are no configs or too many.
+    pub fn from_directory(namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<ConfigPreload> {
+        check_namespace_id(namespace)?;
+        let mut input = to_input(namespace, files)?;
+        let label = NamespaceLabel {
+            name: namespace.to_owned(),
+            description: String::new(),
+        };
+        input.namespaces.insert(namespace.to_owned(), label);
+        Ok(ConfigPreload(input))
+    }
+
+    /// Parses a MySQL dump of Nacos with all its namespaces, or a ZIP file for `public`.
+    ///
+    /// # Errors
+    /// If the file is malformed, has no configs, or exceeds the limits of one import.
+    pub fn from_file(file: &[u8]) -> OperationResult<ConfigPreload> {
+        file_to_input(file, None).map(ConfigPreload)
+    }
+
+    /// The files or rows that will not be loaded.
+    pub fn left_out(&self) -> &[LeftOutFile] {
+        &self.0.left_out
+    }
+}
+
 /// Creates the configurations that the server has never had. One with a history was deleted on purpose.
-fn plan_preload(state: &State, namespace: &str, configs: Vec<IncomingConfig>) -> OperationResult<ConfigPlan> {
+fn plan_preload(state: &State, subject: &str, input: &TransferInput) -> OperationResult<ConfigPlan> {
     let mut writes = Vec::new();
-    for incoming in configs {
+    for incoming in &input.configs {
         let present = Config::read(state, &incoming.id)?;
         if !present.exists() && latest_change(state, &incoming.id)?.is_none() {
-            let version = incoming.content.into_version(None);
+            let version = incoming.content.clone().into_version(None);
             if let Some(warning) = check_encoding(&incoming.id, None, Some(&version)) {
-                tracing::warn!(namespace, "{warning}");
+                tracing::warn!(namespace = &*incoming.id.namespace, "{warning}");
             }
             writes.push(PlannedWrite::new(&present, Some(version)));
         }
     }
     let mut plan = ConfigPlan::default();
-    PlannedChange::new("import", namespace, writes).add_to(&mut plan, state, &[], Author::Server)?;
-    if !plan.is_empty() && !Namespace::is_permanent(state, namespace) {
-        let label = NamespaceLabel {
-            name: namespace.to_owned(),
-            description: String::new(),
-        };
-        plan.change.records.push(label.to_creation(namespace));
+    PlannedChange::new("import", subject, writes).add_to(&mut plan, state, &[], Author::Server)?;
+    // A restart with the same files must not bring back a deleted namespace.
+    if !plan.is_empty() {
+        let missing = input
+            .namespaces
+            .iter()
+            .filter(|(id, _)| !Namespace::is_permanent(state, id));
+        plan.change
+            .records
+            .extend(missing.map(|(id, label)| label.to_creation(id)));
     }
     Ok(plan)
 }
 
 impl Operations {
-    /// Creates a namespace and those of its configurations that are new, as one change of the server itself. Returns
-    /// the files that are no configurations.
+    /// Creates the configs that are new and their namespaces, as one change of the server itself.
     ///
     /// # Errors
-    /// If the files are wrong, this member cannot write, or another member has just done the same.
-    pub async fn preload_configs(&self, namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<Vec<LeftOutFile>> {
-        check_namespace_id(namespace)?;
-        let input = to_input(namespace, files)?;
+    /// If this member cannot write, or another member has just done the same.
+    pub async fn preload_configs(&self, preload: &ConfigPreload) -> OperationResult<()> {
+        let input = &preload.0;
+        let subject = input
+            .configs
+            .first()
+            .map_or(DEFAULT_NAMESPACE, |config| &*config.id.namespace);
         self.member.catch_up().await?;
-        let plan = plan_preload(&self.member.clone_state(), namespace, input.configs)?;
+        let plan = plan_preload(&self.member.clone_state(), subject, input)?;
         if !plan.is_empty() {
-            let note = audit_note("import", namespace, Some("load-configs"));
+            let note = audit_note("import", subject, Some("load-configs"));
             self.catalog.commit(Author::Server, note, plan).await?;
         }
-        Ok(input.left_out)
+        Ok(())
     }
 }

@@ -1,0 +1,241 @@
+//! Turns a MySQL dump of a Nacos database into the input of a transfer.
+//!
+//! ```text
+//!  bytes ─▶ script.rs: statements ─▶ statement.rs: rows ─▶ tables.rs: NacosTables ─▶ TransferInput
+//! ```
+
+mod script;
+mod statement;
+mod tables;
+#[cfg(test)]
+mod tests;
+mod update;
+
+use std::collections::BTreeSet;
+
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_api::transfers::{LeftOutFile, LeftOutReason, MAX_IMPORT_FILE_BYTES};
+use orana_api::{ProblemCode, message};
+use orana_catalog::{ConfigAttributes, ConfigId, MAX_CONFIG_BYTES};
+use orana_wire::nacos::archive::{ArchivedConfig, MAX_CONFIGS};
+
+use self::tables::{ConfigRow, NacosTables, RowKey};
+use super::plan::{IncomingConfig, IncomingContent, TransferInput};
+use crate::inventory::{check_label, check_namespace_id};
+use crate::{OperationError, OperationResult, shorten};
+
+const MAX_NAMESPACES: usize = 1_000;
+
+/// Why a dump cannot be imported.
+#[derive(Debug)]
+struct DumpError {
+    /// Counted from 1.
+    line: usize,
+    reason: String,
+}
+
+/// The attributes that a dump has and a ZIP file does not. `None` keeps the current value.
+#[derive(Clone)]
+pub(super) struct DumpAttributes {
+    tags: Option<String>,
+    usage: Option<String>,
+    effect: Option<String>,
+    schema: Option<String>,
+    encrypted_data_key: Option<String>,
+}
+
+impl DumpError {
+    fn new(line: usize, reason: impl ToString) -> DumpError {
+        DumpError {
+            line,
+            reason: reason.to_string(),
+        }
+    }
+
+    /// For SQL that may be valid, but that only a database can run.
+    fn unsupported(line: usize, reason: &str) -> DumpError {
+        DumpError::new(line, format!("{reason}; run the file in MySQL and dump the result"))
+    }
+}
+
+impl From<DumpError> for OperationError {
+    fn from(error: DumpError) -> OperationError {
+        let reason = message!(
+            "dump-malformed",
+            "line {line} of the SQL dump: {reason}",
+            line = error.line,
+            reason = error.reason
+        );
+        OperationError::invalid("archive", reason)
+    }
+}
+
+impl DumpAttributes {
+    pub(super) fn apply_to(self, attributes: &mut ConfigAttributes) {
+        for (attribute, dumped) in [
+            (&mut attributes.tags, self.tags),
+            (&mut attributes.usage, self.usage),
+            (&mut attributes.effect, self.effect),
+            (&mut attributes.schema, self.schema),
+            (&mut attributes.encrypted_data_key, self.encrypted_data_key),
+        ] {
+            if let Some(dumped) = dumped {
+                *attribute = dumped;
+            }
+        }
+    }
+}
+
+/// Whether an uploaded file is meant as a dump rather than as a ZIP file.
+pub(super) fn is_dump(file: &[u8]) -> bool {
+    const TABLE: &[u8] = b"config_info";
+    let mentions_table = || file.windows(TABLE.len()).any(|word| word.eq_ignore_ascii_case(TABLE));
+    !file.starts_with(b"PK") && (is_utf16(file) || mentions_table())
+}
+
+/// `mysqldump > FILE` writes UTF-16 in Windows PowerShell.
+fn is_utf16(file: &[u8]) -> bool {
+    matches!(file, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
+}
+
+/// The configs and namespaces of a dump. With a `target`, nothing outside that namespace is written. Blocks.
+pub(super) fn to_input(dump: &[u8], target: Option<&str>) -> OperationResult<TransferInput> {
+    if dump.len() > MAX_IMPORT_FILE_BYTES {
+        return Err(too_large());
+    }
+    if is_utf16(dump) {
+        return Err(DumpError::new(1, "the file is UTF-16; save it as UTF-8").into());
+    }
+    let mut tables = NacosTables::parse(dump)?;
+    let mut input = TransferInput::default();
+    match target {
+        Some(target) => select_namespace(&mut tables, target)?,
+        None => add_namespaces(&tables, &mut input)?,
+    }
+    input.left_out = remove_superseded(&mut tables);
+
+    let content_bytes: usize = tables.configs.values().map(|row| row.content.len()).sum();
+    if tables.configs.len() > MAX_CONFIGS || content_bytes > MAX_CONFIG_BYTES || input.namespaces.len() > MAX_NAMESPACES
+    {
+        return Err(too_large());
+    }
+    for (key, row) in tables.configs {
+        let id = ConfigId::new(target.unwrap_or(namespace_of(&key)), &key.group, &key.data_id);
+        let id = id.map_err(|error| DumpError::new(row.line, error))?;
+        let tags = tables.tags.get(&key).map(|tags| tags.join(","));
+        match to_content(&key, row, tags) {
+            Ok(content) => input.configs.push(IncomingConfig { id, content }),
+            Err(reason) => input.left_out.push(left_out(&key, reason)),
+        }
+    }
+    if input.configs.is_empty() {
+        let reason = message!(
+            "dump-empty",
+            "the SQL dump has no configs to import; it needs `INSERT INTO config_info` statements in MySQL syntax"
+        );
+        return Err(OperationError::invalid("archive", reason));
+    }
+    Ok(input)
+}
+
+fn too_large() -> OperationError {
+    let cause = message!(
+        "dump-too-large",
+        "a SQL dump is limited to 16 MiB, 1,000 namespaces, 5,000 configs and 10 MiB of content; split it with \
+         `mysqldump --where`"
+    );
+    OperationError::new(ProblemCode::PayloadTooLarge, cause)
+}
+
+fn namespace_of(key: &RowKey) -> &str {
+    if key.tenant.is_empty() {
+        DEFAULT_NAMESPACE
+    } else {
+        &key.tenant
+    }
+}
+
+fn left_out(key: &RowKey, reason: LeftOutReason) -> LeftOutFile {
+    let path = shorten(&format!("{}/{}/{}", namespace_of(key), key.group, key.data_id));
+    LeftOutFile { path, reason }
+}
+
+/// Keeps the configs that go to `target`: its own, or all of them if the dump has configs in only one namespace.
+fn select_namespace(tables: &mut NacosTables, target: &str) -> OperationResult<()> {
+    let namespaces: BTreeSet<&str> = tables.configs.keys().map(namespace_of).collect();
+    if namespaces.contains(target) {
+        tables.configs.retain(|key, _| namespace_of(key) == target);
+    } else if namespaces.len() > 1 {
+        let reason = message!(
+            "dump-other-namespaces",
+            "the SQL dump has no configs in `{namespace}`; import the whole dump, or one of {namespaces}",
+            namespace = shorten(&target),
+            namespaces = shorten(&Vec::from_iter(namespaces).join(", "))
+        );
+        return Err(OperationError::invalid("namespace", reason));
+    }
+    Ok(())
+}
+
+/// Adds the namespaces of `tenant_info`, and unnamed ones for configs whose tenant is not listed there.
+fn add_namespaces(tables: &NacosTables, input: &mut TransferInput) -> Result<(), DumpError> {
+    for (id, row) in tables.tenants.iter().filter(|(id, _)| !id.is_empty()) {
+        // As in Nacos, names do not have to be unique.
+        let checked = check_namespace_id(id).and_then(|()| check_label(id, &row.label, &[]));
+        checked.map_err(|error| DumpError::new(row.line, error))?;
+        input.namespaces.insert(id.clone(), row.label.clone());
+    }
+    for (key, row) in &tables.configs {
+        let id = namespace_of(key);
+        check_namespace_id(id).map_err(|error| DumpError::new(row.line, error))?;
+        input.namespaces.entry(id.to_owned()).or_default();
+    }
+    Ok(())
+}
+
+/// A database that was upgraded to Nacos 3 can have a config under both the empty tenant and `public`. Removes the
+/// former, and reports it if its content differs.
+fn remove_superseded(tables: &mut NacosTables) -> Vec<LeftOutFile> {
+    let old_keys: Vec<RowKey> = tables
+        .configs
+        .keys()
+        .filter(|key| key.tenant.is_empty())
+        .cloned()
+        .collect();
+    let mut differing = Vec::new();
+    for old_key in old_keys {
+        let new_key = RowKey {
+            tenant: DEFAULT_NAMESPACE.to_owned(),
+            ..old_key.clone()
+        };
+        if let (Some(old), Some(new)) = (tables.configs.get(&old_key), tables.configs.get(&new_key)) {
+            if old.content != new.content {
+                differing.push(left_out(&old_key, LeftOutReason::Superseded));
+            }
+            tables.configs.remove(&old_key);
+        }
+    }
+    differing
+}
+
+fn to_content(key: &RowKey, row: ConfigRow, tags: Option<String>) -> Result<IncomingContent, LeftOutReason> {
+    if row.content.trim_ascii().is_empty() {
+        return Err(LeftOutReason::Empty);
+    }
+    let file = ArchivedConfig {
+        group: key.group.clone(),
+        key: key.data_id.clone(),
+        text: row.content,
+        format: row.format,
+        application: row.application,
+        description: row.description,
+    };
+    let attributes = DumpAttributes {
+        tags,
+        usage: row.usage,
+        effect: row.effect,
+        schema: row.schema,
+        encrypted_data_key: row.encrypted_data_key,
+    };
+    Ok(IncomingContent::DumpRow { file, attributes })
+}

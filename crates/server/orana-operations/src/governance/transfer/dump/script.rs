@@ -1,0 +1,176 @@
+//! Splits a SQL script into statements, as the `mysql` client does before the server parses them.
+//!
+//! String literals are set aside as bytes. `sqlparser` therefore never sees them, which matters because it accepts only
+//! UTF-8, decodes `\a` and `\f` differently from MySQL, and needs about 90 bytes of memory per token.
+
+use super::DumpError;
+
+/// Caps the outline of a statement, and with it the number of tokens. An `INSERT` of 5,000 configs needs about 700 KB.
+const MAX_OUTLINE_BYTES: usize = 1 << 20;
+
+/// One statement without its semicolon.
+#[derive(Default)]
+pub(super) struct ScriptStatement<'a> {
+    /// The line of the file on which `outline` starts, counted from 1.
+    pub(super) line: usize,
+    /// The SQL without comments, with its line breaks, and with `'N'` or `X'N'` in place of the Nth literal.
+    pub(super) outline: Vec<u8>,
+    /// Each literal as written: a string with its quotes, or the digits after `0x`.
+    pub(super) literals: Vec<&'a [u8]>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum FragmentKind {
+    Blank,
+    String,
+    HexNumber,
+    Semicolon,
+    Code,
+}
+
+/// Reads the statements of a script one at a time.
+pub(super) struct ScriptReader<'a> {
+    rest: &'a [u8],
+    line: usize,
+}
+
+impl<'a> ScriptStatement<'a> {
+    /// Whether the outline was cut off at its limit.
+    pub(super) fn is_truncated(&self) -> bool {
+        self.outline.len() > MAX_OUTLINE_BYTES
+    }
+
+    /// Keywords, names and numbers, without backticks.
+    pub(super) fn words(&self) -> impl Iterator<Item = &[u8]> {
+        let words = self.outline.split(|byte| !is_word_byte(*byte));
+        words.filter(|word| !word.is_empty())
+    }
+
+    fn push(&mut self, kind: FragmentKind, fragment: &'a [u8]) {
+        let index = self.literals.len();
+        match kind {
+            FragmentKind::Code | FragmentKind::Semicolon => return self.outline.extend(fragment),
+            FragmentKind::Blank => self.outline.push(b' '),
+            FragmentKind::String => {
+                self.outline.extend(format!("'{index}'").bytes());
+                self.literals.push(fragment);
+            }
+            FragmentKind::HexNumber => {
+                self.outline.extend(format!("X'{index}'").bytes());
+                self.literals.push(fragment.strip_prefix(b"0x").unwrap_or(fragment));
+            }
+        }
+        self.outline.extend(fragment.iter().filter(|byte| **byte == b'\n'));
+    }
+}
+
+impl<'a> ScriptReader<'a> {
+    pub(super) fn new(script: &'a [u8]) -> ScriptReader<'a> {
+        ScriptReader {
+            rest: script.strip_prefix("\u{feff}".as_bytes()).unwrap_or(script),
+            line: 1,
+        }
+    }
+
+    /// `None` at the end of the script. Fails for a quote or comment that is never closed.
+    pub(super) fn next_statement(&mut self) -> Result<Option<ScriptStatement<'a>>, DumpError> {
+        let mut statement = None;
+        while !self.rest.is_empty() {
+            let line = self.line;
+            let unclosed = || {
+                DumpError::new(
+                    line,
+                    "a quote or comment is never closed; check that the file is complete",
+                )
+            };
+            let (kind, length) = first_fragment(self.rest).ok_or_else(unclosed)?;
+            let (fragment, rest) = self.rest.split_at(length);
+            self.rest = rest;
+            self.line += fragment.iter().filter(|byte| **byte == b'\n').count();
+            match kind {
+                FragmentKind::Blank | FragmentKind::Semicolon if statement.is_none() => continue,
+                FragmentKind::Semicolon => break,
+                _ => {}
+            }
+            let statement = statement.get_or_insert_with(|| ScriptStatement {
+                line,
+                ..ScriptStatement::default()
+            });
+            if !statement.is_truncated() {
+                statement.push(kind, fragment);
+            }
+        }
+        Ok(statement)
+    }
+}
+
+fn is_word_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || byte == b'_' || !byte.is_ascii()
+}
+
+/// The kind and length of what `script` starts with; `None` if that is never closed.
+fn first_fragment(script: &[u8]) -> Option<(FragmentKind, usize)> {
+    let run_of = |belongs: fn(u8) -> bool| script.iter().take_while(|byte| belongs(**byte)).count();
+    Some(match script {
+        [b';', ..] => (FragmentKind::Semicolon, 1),
+        [b'#', ..] | [b'-', b'-', ..] => (FragmentKind::Blank, run_of(|byte| byte != b'\n')),
+        // This includes `/*!40101 … */`, which dump tools use for session settings but not for rows.
+        [b'/', b'*', comment @ ..] => {
+            let length = comment.windows(2).position(|pair| pair == b"*/")?;
+            (FragmentKind::Blank, length + "/**/".len())
+        }
+        [quote @ (b'\'' | b'"'), ..] => (FragmentKind::String, quoted_length(script, *quote)?),
+        [b'`', ..] => (FragmentKind::Code, quoted_length(script, b'`')?),
+        [b'0', b'x', ..] => (FragmentKind::HexNumber, run_of(is_word_byte)),
+        [first, ..] if first.is_ascii_whitespace() => (FragmentKind::Blank, run_of(|byte| byte.is_ascii_whitespace())),
+        _ => (FragmentKind::Code, run_of(is_word_byte).max(1)),
+    })
+}
+
+/// The length up to and including the closing quote.
+fn quoted_length(script: &[u8], quote: u8) -> Option<usize> {
+    let mut position = 1;
+    loop {
+        match *script.get(position)? {
+            b'\\' if quote != b'`' => position += 2,
+            byte if byte != quote => position += 1,
+            _ if script.get(position + 1) == Some(&quote) => position += 2,
+            _ => return Some(position + 1),
+        }
+    }
+}
+
+/// The value of a quoted literal, following "String Literals" in the MySQL manual.
+pub(super) fn decode_string(literal: &[u8]) -> Option<Vec<u8>> {
+    let [quote, inner @ .., _] = literal else { return None };
+    let mut value = Vec::with_capacity(inner.len());
+    let mut bytes = inner.iter().copied();
+    while let Some(byte) = bytes.next() {
+        if byte != b'\\' && byte != *quote {
+            value.push(byte);
+            continue;
+        }
+        match bytes.next()? {
+            b'0' => value.push(0),
+            b'b' => value.push(0x08),
+            b'n' => value.push(b'\n'),
+            b'r' => value.push(b'\r'),
+            b't' => value.push(b'\t'),
+            b'Z' => value.push(0x1a),
+            wildcard @ (b'%' | b'_') => value.extend([b'\\', wildcard]),
+            other => value.push(other),
+        }
+    }
+    Some(value)
+}
+
+/// The value of a hex literal; `None` unless it consists of pairs of hex digits.
+pub(super) fn decode_hex(literal: &[u8]) -> Option<Vec<u8>> {
+    let digits = match literal {
+        [b'\'', digits @ .., b'\''] => digits,
+        digits => digits,
+    };
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let decode_pair = |pair: &[u8]| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok();
+    digits.chunks(2).map(decode_pair).collect()
+}
