@@ -16,6 +16,11 @@ const GATEWAY: JavaProgram = JavaProgram {
     main: "org.orana.interop.GatewayApplication",
     with_sources_of: &[],
 };
+const GATEWAY_2026: JavaProgram = JavaProgram {
+    project: "gateway2026",
+    with_sources_of: &["gateway"],
+    ..GATEWAY
+};
 const SETTINGS: [&str; 6] = [
     "spring.cloud.gateway.server.webflux.routes[0].id=store",
     "spring.cloud.gateway.server.webflux.routes[0].uri=lb://shop",
@@ -29,24 +34,59 @@ const REQUESTS: usize = 16;
 
 #[tier(peers)]
 fn a_gateway_on_zookeeper_calls_the_instances_of_all_protocols() {
-    route_through_a_gateway("gateway-zookeeper", DiscoveryClient::Zookeeper, Protocol::Nacos);
+    route_through_a_gateway(
+        "gateway-zookeeper",
+        &GATEWAY,
+        DiscoveryClient::Zookeeper,
+        Protocol::Nacos,
+    );
 }
 
 #[tier(peers)]
 fn a_gateway_on_nacos_calls_the_instances_of_all_protocols() {
-    route_through_a_gateway("gateway-nacos", DiscoveryClient::Nacos, Protocol::Eureka);
+    route_through_a_gateway("gateway-nacos", &GATEWAY, DiscoveryClient::Nacos, Protocol::Eureka);
 }
 
 #[tier(peers)]
 fn a_gateway_on_eureka_calls_the_instances_of_all_protocols() {
-    route_through_a_gateway("gateway-eureka", DiscoveryClient::Eureka, Protocol::Zookeeper);
+    route_through_a_gateway("gateway-eureka", &GATEWAY, DiscoveryClient::Eureka, Protocol::Zookeeper);
 }
 
-fn route_through_a_gateway(name: &str, client: DiscoveryClient, other_protocol: Protocol) {
+#[tier(peers)]
+fn a_gateway_of_spring_cloud_2026_works_on_zookeeper() {
+    route_through_a_gateway(
+        "gateway2026-zookeeper",
+        &GATEWAY_2026,
+        DiscoveryClient::Zookeeper,
+        Protocol::Nacos,
+    );
+}
+
+#[tier(peers)]
+fn a_gateway_of_spring_cloud_2026_works_on_nacos() {
+    route_through_a_gateway(
+        "gateway2026-nacos",
+        &GATEWAY_2026,
+        DiscoveryClient::Nacos,
+        Protocol::Eureka,
+    );
+}
+
+#[tier(peers)]
+fn a_gateway_of_spring_cloud_2026_works_on_eureka() {
+    route_through_a_gateway(
+        "gateway2026-eureka",
+        &GATEWAY_2026,
+        DiscoveryClient::Eureka,
+        Protocol::Zookeeper,
+    );
+}
+
+fn route_through_a_gateway(name: &str, program: &JavaProgram, client: DiscoveryClient, other_protocol: Protocol) {
     run_scenario(name, 1, |scenario| {
         let (_server, residents) = Residents::with_server(scenario)?;
         let discovery = client.settings(residents.clients.ports);
-        let gateway = SpringApplication::start(scenario, &GATEWAY, &discovery, &SETTINGS)?;
+        let gateway = SpringApplication::start(scenario, program, &discovery, &SETTINGS)?;
         wait_until_answered_by(&gateway, "/store/basket", &residents.shop)?;
         wait_until_answered_by(&gateway, "/shop/basket", &residents.shop)?;
 
