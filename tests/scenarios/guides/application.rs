@@ -17,6 +17,7 @@ const fn project(project: &'static str, with_sources_of: &'static [&'static str]
 }
 
 pub(super) const ALIBABA: JavaProgram = project("guides/alibaba", &["guides/launcher"]);
+pub(super) const GATEWAY: JavaProgram = project("guides/gateway", &["guides/launcher", "gateway"]);
 pub(super) const NETFLIX: JavaProgram = project("guides/netflix", &["guides/launcher"]);
 pub(super) const DUBBO: JavaProgram = project("guides/dubbo", &["guides/launcher"]);
 pub(super) const DUBBO_27: JavaProgram = project("guides/dubbo27", &["guides/launcher", "guides/dubbo"]);

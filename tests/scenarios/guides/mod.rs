@@ -2,6 +2,7 @@
 //! come from the pages. Only addresses and paths are replaced.
 
 mod alibaba;
+mod alibaba_project;
 mod application;
 mod demo;
 mod dubbo;

@@ -46,7 +46,12 @@ fn replace_ports(shell: &mut PageShell, host: &str, ports: FrontendPorts) {
 impl<'s> GuideReader<'s> {
     /// With `orana server` on the reader's machine.
     pub(super) fn with_server(scenario: &'s TestScenario) -> Result<GuideReader<'s>> {
-        let servers = FrontendCluster::start(scenario, 1, &[])?;
+        GuideReader::with_settings(scenario, &[])
+    }
+
+    /// Like [`GuideReader::with_server`], with further settings of the server.
+    pub(super) fn with_settings(scenario: &'s TestScenario, settings: &[(&str, &str)]) -> Result<GuideReader<'s>> {
+        let servers = FrontendCluster::start(scenario, 1, settings)?;
         let mut shell = PageShell::new(&scenario.dir().join("reader"))?;
         replace_ports(&mut shell, "127.0.0.1", servers.ports[0]);
         shell.set_variable("ORANA_SERVER", servers.addresses(|ports| ports.http));
