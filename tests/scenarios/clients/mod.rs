@@ -17,6 +17,8 @@ mod nacos_grpc;
 mod nacos_maintainer;
 mod nacos_sdks;
 mod nacos_watches;
+mod newest_dubbo;
+mod newest_nacos;
 mod rust_client;
 mod simple_registry;
 mod tls_clients;

@@ -1,0 +1,36 @@
+//! The newest release of Dubbo Java. The other scenarios run 3.3.6.
+
+use orana_tests::dubbo::DubboApplication;
+use orana_tests::frontends::FrontendCluster;
+use orana_tests::{JavaProgram, run_scenario, tier};
+
+const DUBBO_337: JavaProgram = JavaProgram {
+    project: "dubbo337",
+    main: "org.orana.interop.DubboApplication",
+    with_sources_of: &["dubbo33"],
+};
+
+#[tier(peers)]
+fn a_consumer_calls_providers_that_register_through_zookeeper_and_nacos() {
+    for mode in ["interface", "instance"] {
+        run_scenario(&format!("dubbo337-{mode}"), 3, |scenario| {
+            let cluster = FrontendCluster::start(scenario, 1, &[])?;
+            let zookeeper = format!("zookeeper://{}", cluster.addresses(|ports| ports.zookeeper));
+            let nacos = format!("nacos://{}", cluster.addresses(|ports| ports.nacos));
+            // Each protocol serves the consumer in one of the modes.
+            let registries = if mode == "interface" {
+                [zookeeper, nacos]
+            } else {
+                [nacos, zookeeper]
+            };
+            let [own, other] = registries.map(|registry| {
+                DubboApplication::from_program(scenario, &DUBBO_337, registry).argument(format!("mode={mode}"))
+            });
+
+            let first = own.start_provider("first")?.ready()?;
+            let mut consumer = own.start_consumer("consumer")?.ready()?;
+            let second = other.start_provider("second")?.ready()?;
+            consumer.wait_answered_by(&[first.port, second.port]).map(drop)
+        });
+    }
+}
