@@ -36,7 +36,7 @@ const QUESTIONS: &[&str] = &[
     "orana providers",
     "orana services",
     "orana status",
-    "orana tree",
+    "orana znode",
 ];
 
 /// The terminal of the reader. `orana` is the binary under test, and `HOME` is the directory of the shell.

@@ -133,7 +133,7 @@ commands! {
         /// List the sessions, connections and pollers, or show what one of them registers and follows
         Clients(clients::ClientsCommand),
         /// Show the children, the data or the owner of a node, on the server or in another ZooKeeper
-        Tree(tree::TreeCommand),
+        Znode(tree::TreeCommand),
     }
     "Run a cluster" {
         /// Write certificates and settings for each machine of a secure cluster
@@ -143,7 +143,8 @@ commands! {
         /// List the members of a cluster, or change them
         Cluster(cluster::ClusterCommand),
         /// List the other sites that this one follows, or change the links to them
-        Sites(sites::SitesCommand),
+        #[command(alias = "sites")]
+        Site(sites::SitesCommand),
         /// Save the state of a running server in a file
         Backup(backup::BackupCommand),
         /// Create a data directory from a backup
@@ -153,9 +154,11 @@ commands! {
     }
     "Security" {
         /// List and change the users of a server
-        Users(accounts::UsersCommand),
+        #[command(alias = "users")]
+        User(accounts::UsersCommand),
         /// List, create and revoke the tokens of a server
-        Tokens(accounts::TokensCommand),
+        #[command(alias = "tokens")]
+        Token(accounts::TokensCommand),
         /// Create certificates for TLS: for the members of a cluster, and for clients
         Certificates(certificates::CertificatesCommand),
         /// Show open ports, defaults in use, and clients that bypass the API; fails if strangers can write rules

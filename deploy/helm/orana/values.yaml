@@ -9,7 +9,7 @@ imagePullSecrets: []
 # 1, 3 or 5. Three survive the loss of one, five the loss of two.
 members: 3
 # An upgrade to fewer members is refused, because the others would lose their majority. Set this after
-# `orana cluster remove` has removed the members with the highest numbers.
+# `orana cluster remove-member` has removed the members with the highest numbers.
 membersWereRemoved: false
 
 # Settings of the server, by the names in `orana server --help`. The chart sets the addresses and the directories.

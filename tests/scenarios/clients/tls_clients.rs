@@ -167,7 +167,7 @@ fn clients_with_and_without_tls_share_a_port_while_certificates_are_renewed() {
         ensure!(encrypted.request("get /from-plain", "DATA", WAIT_TIMEOUT)? == "one");
         encrypted.request("put /from-encrypted two", "DONE", WAIT_TIMEOUT)?;
         let (first_ca, second_ca) = (first.client("ca.pem"), second.client("ca.pem"));
-        let (code, text) = orana(&["tree", "get", "/from-encrypted", "--registry", &server.address()])?;
+        let (code, text) = orana(&["znode", "get", "/from-encrypted", "--registry", &server.address()])?;
         ensure!((code, &*text) == (Some(0), "two\n"), "{text}");
         ensure!(curl("http", &server, &[])? == ready());
         ensure!(curl("https", &server, &["--cacert", &first_ca])? == ready());
@@ -226,7 +226,7 @@ fn required_certificates_keep_out_all_other_clients() {
         let identity = ["--ca", &ca, "--certificate", &certificate, "--key", &key];
         let (code, text) = orana(
             &[
-                &["tree", "get", "/known", "--registry", &server.address()],
+                &["znode", "get", "/known", "--registry", &server.address()],
                 &identity[..],
             ]
             .concat(),

@@ -46,7 +46,7 @@ fn the_page_about_kubernetes_works() -> Result<()> {
         check_application_logs_in(shell, address)?;
         // ZooKeeper clients learn the names of the members, and the certificate is valid for these.
         let member = "orana-0.orana-members.orana.svc";
-        shell.wait_for(&format!("orana tree get /zookeeper/config | grep {member}:2181"))?;
+        shell.wait_for(&format!("orana znode get /zookeeper/config | grep {member}:2181"))?;
         shell.run(&format!(
             "curl -fsS --cacert ca.pem --resolve {member}:7710:{address} https://{member}:7710/health/live"
         ))?;
@@ -118,7 +118,7 @@ clientAddresses: false";
         shell.run(
             "ORANA_PASSWORD=my-own-password orana login https://localhost:7710 --ca own/orana/ca.pem --user admin",
         )?;
-        shell.run("orana users add shop --role client")?;
+        shell.run("orana user create shop --role client")?;
 
         shell.run(&format!("{UPGRADE} --set members=3"))?;
         kubelet.roll_out()?;

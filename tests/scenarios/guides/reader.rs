@@ -89,10 +89,7 @@ impl<'s> GuideReader<'s> {
                 "--server a:7710 --ca ca.pem --data '{}'",
                 data.context("no secret")?.display()
             );
-            run_line(
-                &mut shell,
-                &format!("echo {PASSWORD} | orana users setup ada {options}"),
-            )
+            run_line(&mut shell, &format!("echo {PASSWORD} | orana user setup ada {options}"))
         })?;
         let login = format!("ORANA_PASSWORD={PASSWORD} orana login a:7710 --ca ca.pem --user ada");
         run_line(&mut shell, &login)?;

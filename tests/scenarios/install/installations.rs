@@ -93,7 +93,7 @@ fn the_files_of_init_work_within_the_limits_of_the_unit() {
         machine.run("systemctl enable --now orana")?;
         machine.wait_for("orana status --check ready")?;
         machine.run(
-            "echo correct-horse-battery | orana users setup admin
+            "echo correct-horse-battery | orana user setup admin
              echo correct-horse-battery | orana login --user admin",
         )?;
         machine.wait_for("orana self-check")?;

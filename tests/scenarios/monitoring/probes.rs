@@ -152,7 +152,7 @@ fn probes_pass_without_a_majority_and_only_liveness_passes_after_a_removal() {
     run_scenario("probes-cluster", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
         let first = AdminClient::new(cluster.ports[0].http);
-        let remove = format!("cluster remove 127.0.0.1:{}", cluster.members.peer_ports()[2]);
+        let remove = format!("cluster remove-member 127.0.0.1:{}", cluster.members.peer_ports()[2]);
         eventually(TIMEOUT, || first.command(&remove))?;
 
         let removed = AdminClient::new(cluster.ports[2].http);

@@ -24,11 +24,11 @@ fn check_nodes(scenario: &TestScenario) -> Result<()> {
     tree.put("/shop/a", "first")?;
     let ask = |command: &str, path: &str, more: &[&str]| {
         let registry = format!("zookeeper://{}", server.address());
-        orana(&[&["tree", command, path, "--registry", &registry], more].concat())
+        orana(&[&["znode", command, path, "--registry", &registry], more].concat())
     };
 
-    ensure!(ask("ls", "/shop", &[])? == (Some(0), "a\nb\n".into()));
-    ensure!(ask("ls", "/shop/a", &[])? == (Some(0), String::new()));
+    ensure!(ask("list", "/shop", &[])? == (Some(0), "a\nb\n".into()));
+    ensure!(ask("list", "/shop/a", &[])? == (Some(0), String::new()));
     ensure!(ask("get", "/shop/a", &[])? == (Some(0), "first\n".into()));
 
     let (_, out) = ask("stat", "/shop", &["--json"])?;
@@ -38,7 +38,7 @@ fn check_nodes(scenario: &TestScenario) -> Result<()> {
     let node: Value = serde_json::from_str(&out)?;
     ensure!(node["data"] == "first" && node["stat"]["dataLength"] == 5, "{out}");
 
-    for command in ["ls", "get", "stat"] {
+    for command in ["list", "get", "stat"] {
         ensure!(ask(command, "/absent", &[])? == (Some(3), String::new()), "{command}");
     }
     Ok(())

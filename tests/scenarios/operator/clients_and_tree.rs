@@ -168,7 +168,7 @@ fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
             .context("an id")?;
         ensure!(api.command(&format!("clients {id}"))?.contains("/lock"));
         ensure!(
-            api.command("tree stat /lock")?.contains(id),
+            api.command("znode stat /lock")?.contains(id),
             "the owner is a client of another member"
         );
         let (_, page) = http::request(cluster.ports[0].http, "GET", &format!("/clients/{id}"), "", "")?;
@@ -251,8 +251,8 @@ fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
         })?;
         ensure!(last_page.page.total == 120 && last_page.nodes[0].name == "100");
         let api = AdminClient::new(ports.http);
-        ensure!(api.command("tree /jobs")?.lines().count() == 120);
-        ensure!(api.command("tree get /binary --json")?.contains("/wA="));
+        ensure!(api.command("znode list /jobs")?.lines().count() == 120);
+        ensure!(api.command("znode get /binary --json")?.contains("/wA="));
         api.expect(403, "GET /v1/tree/node?path=/vault", "")?;
         api.expect(404, "GET /v1/tree/node?path=/absent", "")?;
         api.expect(422, "GET /v1/tree/children?path=audit", "")?;

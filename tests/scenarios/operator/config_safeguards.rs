@@ -64,7 +64,7 @@ fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
         api.expect(404, &format!("GET /v1/{CONFIG}"), "")?;
 
         release()?;
-        ensure_outcome(&api, "config get G/pay.properties", 3, "`--gray` shows its text")
+        ensure_outcome(&api, "config get G/pay.properties", 3, "`--canary` shows its text")
     });
 }
 

@@ -380,12 +380,12 @@ fn sessions_resist_forgery_and_guessing() {
             json!({"secret": "used", "name": "eve", "password": PASSWORD}),
         )?;
         root.expect(409, "DELETE /v1/users/root", "")?;
-        ensure!(anonymous.command("users list").is_err());
+        ensure!(anonymous.command("user list").is_err());
         let session = anonymous.expect(200, "POST /v1/session", login(PASSWORD))?;
         let ticket = session["ticket"].as_str().context("a ticket")?;
         ensure!(
             anonymous
-                .command(&format!("users list --token {ticket}"))?
+                .command(&format!("user list --token {ticket}"))?
                 .contains("root")
         );
         let browser = anonymous.with(&format!("Cookie: orana-session={ticket}"));

@@ -162,7 +162,7 @@ fn a_drain_waits_for_the_consumers_of_the_sites_that_have_shown_the_instance() {
         ensure!(status.followers[0].site == "north" && status.followers[0].without_provider.is_empty());
 
         ensure!(east.command("sites")?.contains("north"));
-        north.command("sites remove east")?;
+        north.command("site delete east")?;
         eventually(SITE_TIMEOUT, || {
             ensure!(followers(&east)? == ["west"]);
             Ok(())
@@ -213,9 +213,9 @@ fn a_silent_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
         link.relay.cut();
         east.command("drain 10.1.0.3:80")?;
         wait_for_drain(&east, "10.1.0.3:80", is_silent)?;
-        east.command("sites forget west")?;
+        east.command("site forget west")?;
         wait_for_drain(&east, "10.1.0.3:80", |status| status.safe)?;
-        ensure_refused(&east, "sites forget west", "no site `west` follows")
+        ensure_refused(&east, "site forget west", "no site `west` follows")
     });
 }
 

@@ -120,9 +120,9 @@ fn three_sites_offer_only_their_own_instances() {
             table.contains("this site is `east`") && table.contains("following"),
             "{table}"
         );
-        east.command("sites remove north")?;
+        east.command("site delete north")?;
         ensure!(east.ports().nacos_list("bank")?.is_empty());
-        ensure_refused(&east, "sites remove north", "does not follow")?;
+        ensure_refused(&east, "site delete north", "does not follow")?;
         let audit = json!({"entries": [{"action": "remove site", "subject": "north"}]});
         ensure_fields(&east.admin().get("audit?q=remove")?, audit)
     });
@@ -451,7 +451,7 @@ fn the_follower_keeps_a_key_that_reads_only_the_offer_and_ends_with_its_token() 
         let shown = format!("{log} {} {}", east.admin().get("sites")?, east.admin().get("audit")?);
         ensure!(!shown.contains(&token) && !shown.contains(&key), "{shown}");
 
-        west.command("tokens remove strong")?;
+        west.command("token delete strong")?;
         let refused = east.wait_for_link("west", |link| link.state == LinkState::Refused)?;
         ensure!(refused.error.is_some_and(|error| error.contains("refuses the token")));
         wait_for_ports(&east, "shop", &[1])?;

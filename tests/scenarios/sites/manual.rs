@@ -51,7 +51,7 @@ fn start_server(machines: &PageMachines, site: &str) -> Result<()> {
         &format!("orana init --members {site}"),
         &format!("cp -r orana-cluster/{site}/* /etc/orana && chown -R orana: /etc/orana/certificates"),
         "systemctl enable --now orana",
-        "orana users setup admin",
+        "orana user setup admin",
         "orana login --user admin",
     ] {
         machines.run(site, step)?;

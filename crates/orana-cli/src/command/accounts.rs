@@ -50,7 +50,7 @@ enum UserAction {
         directory: DataDirectory,
     },
     /// Create a user
-    Add {
+    Create {
         #[command(flatten)]
         account: AccountArgs,
         /// Allow SASL DIGEST-MD5 for ZooKeeper clients. The server then stores a hash as good as the password
@@ -61,7 +61,7 @@ enum UserAction {
         by_certificate: bool,
     },
     /// Change the role, the patterns or the password of a user
-    Change {
+    Update {
         #[command(flatten)]
         account: AccountArgs,
         /// Ask for a new password
@@ -72,9 +72,9 @@ enum UserAction {
         by_certificate: Option<bool>,
     },
     /// Change your own password
-    Password,
+    ChangePassword,
     /// Remove a user
-    Remove {
+    Delete {
         /// The name of the user
         name: String,
     },
@@ -101,7 +101,7 @@ struct AccountArgs {
     /// Limit the rights to service:NAME, group:NAME, namespace:NAME or path:/PATH, with * and ?; read: before
     /// a pattern allows only reading there
     #[arg(long, value_delimiter = ',')]
-    pattern: Option<Vec<String>>,
+    scope: Option<Vec<String>>,
 }
 
 #[derive(Args)]
@@ -117,7 +117,7 @@ enum TokenAction {
     /// List the tokens (the default)
     List,
     /// Create a token, and print it once
-    Add {
+    Create {
         #[command(flatten)]
         account: AccountArgs,
         /// Let it expire after this time, such as 90d
@@ -125,7 +125,7 @@ enum TokenAction {
         duration: Option<TimeSpan>,
     },
     /// Revoke a token
-    Remove {
+    Delete {
         /// The name of the token
         name: String,
     },
@@ -154,7 +154,7 @@ impl DataDirectory {
         let secret = SetupSecret::of_directory(&self.find(server)?);
         action(&secret).map_err(|error| {
             let advice = "run this on the machine of a member, as root, and name another data directory with `--data`; \
-                          `orana users reset` replaces a used secret";
+                          `orana user reset` replaces a used secret";
             CommandError::new(
                 FailureKind::Failed,
                 format_args!("cannot use `{}`: {error}; {advice}", secret.path.display()),
@@ -171,7 +171,7 @@ impl UsersCommand {
             UserAction::Reset(directory) => {
                 print::text(&directory.with_secret(client.as_ref(), |secret| secret.draw(true))?)?;
                 print::note(
-                    "`orana users setup NAME` now sets the password of an administrator, once and within an hour",
+                    "`orana user setup NAME` now sets the password of an administrator, once and within an hour",
                 );
                 Ok(())
             }
@@ -195,7 +195,7 @@ impl UsersCommand {
                 ));
                 Ok(())
             }
-            UserAction::Password => {
+            UserAction::ChangePassword => {
                 // The client asks for the password of its login first.
                 client.api()?;
                 let current = std::env::var("ORANA_PASSWORD").or_else(|_| password::ask("Present password"))?;
@@ -203,7 +203,7 @@ impl UsersCommand {
                 let login = client.send(&ChangePassword { current, password })?;
                 client.report(&login.user, &describe("changed the password of", &login.user))
             }
-            UserAction::Add {
+            UserAction::Create {
                 account,
                 digest_md5,
                 by_certificate,
@@ -218,13 +218,13 @@ impl UsersCommand {
                     by_certificate: Some(by_certificate),
                     name: account.name,
                     role: account.role,
-                    patterns: account.pattern.map(TextList),
+                    patterns: account.scope.map(TextList),
                     digest_md5: Some(digest_md5),
                     reason: None,
                 })?;
                 client.report(&user, &describe("created", &user))
             }
-            UserAction::Change {
+            UserAction::Update {
                 account,
                 password,
                 by_certificate,
@@ -233,13 +233,13 @@ impl UsersCommand {
                     password: password.then(|| new_password(&account.name)).transpose()?,
                     name: account.name,
                     role: account.role,
-                    patterns: account.pattern.map(TextList),
+                    patterns: account.scope.map(TextList),
                     by_certificate,
                     ..ChangeUser::default()
                 })?;
                 client.report(&user, &describe("changed", &user))
             }
-            UserAction::Remove { name } => {
+            UserAction::Delete { name } => {
                 let user = client.send(&RemoveUser { name, reason: None })?;
                 client.report(&user, &describe("removed", &user))
             }
@@ -252,17 +252,17 @@ impl TokensCommand {
         let client = &self.client;
         match self.action.unwrap_or(TokenAction::List) {
             TokenAction::List => list_tokens(client),
-            TokenAction::Add { account, duration } => {
+            TokenAction::Create { account, duration } => {
                 let created = client.send(&AddToken {
                     name: account.name,
                     role: account.role,
-                    patterns: account.pattern.map(TextList),
+                    patterns: account.scope.map(TextList),
                     duration,
                     reason: None,
                 })?;
                 client.report(&created, &created.token)
             }
-            TokenAction::Remove { name } => {
+            TokenAction::Delete { name } => {
                 let token = client.send(&RemoveToken { name, reason: None })?;
                 client.report(&token, &format!("revoked {}", token.name))
             }

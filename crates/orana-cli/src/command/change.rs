@@ -25,7 +25,7 @@ Examples:
   orana rule set share 10 --application shop --where revision=1.5
   orana rule set route region=east --when application=web --service org.example.Greeter --dry-run
 
-Rules are for Dubbo. `orana instance set` changes the weight of other instances.")]
+Rules are for Dubbo. `orana instance update` changes the weight of other instances.")]
 pub(super) struct IntentCommand {
     /// The setting
     #[arg(value_parser = one_of::<IntentKind>(INTENTS))]

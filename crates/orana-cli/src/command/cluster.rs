@@ -36,30 +36,30 @@ pub(crate) struct ClusterCommand {
 #[derive(Subcommand)]
 enum ClusterChange {
     /// Add a member. If no member has the address yet, print the command line that starts it
-    Add {
+    AddMember {
         /// Address under which the other members will reach the new one
         #[arg(value_name = "HOST:PORT", value_parser = parse_address)]
         address: String,
     },
     /// Remove a member, which may be lost
-    Remove {
+    RemoveMember {
         /// The member to remove
         member: String,
     },
     /// Remove a member and give its vote to another one, in one step
-    Replace {
+    ReplaceMember {
         /// The member to remove
         old: String,
         /// The member that takes its place. It was started with `--join` before
         new: String,
     },
     /// Make another member the leader
-    Transfer {
+    TransferLeader {
         /// The next leader
         member: String,
     },
     /// Give a member a vote. New members get theirs without this command, once they have received the log
-    Promote {
+    PromoteMember {
         /// The member
         member: String,
     },
@@ -80,8 +80,8 @@ impl ClusterCommand {
         let cluster = self.server.send(&GetCluster {})?;
         match &self.change {
             None | Some(ClusterChange::Recover(_) | ClusterChange::Skip(_)) => self.print_members(&cluster),
-            Some(ClusterChange::Add { address }) => self.add(address),
-            Some(ClusterChange::Remove { member }) => {
+            Some(ClusterChange::AddMember { address }) => self.add(address),
+            Some(ClusterChange::RemoveMember { member }) => {
                 let member = find(&cluster, member)?;
                 let result = format!("{} was removed; stop its process if it still runs", describe(member));
                 self.apply(
@@ -91,7 +91,7 @@ impl ClusterCommand {
                     &result,
                 )
             }
-            Some(ClusterChange::Replace { old, new }) => {
+            Some(ClusterChange::ReplaceMember { old, new }) => {
                 let old = find(&cluster, old)?;
                 let new = find(&cluster, new)?;
                 let request = ReplaceMember {
@@ -104,14 +104,14 @@ impl ClusterCommand {
                     &format!("{} has replaced {}; {advice}", describe(new), describe(old)),
                 )
             }
-            Some(ClusterChange::Transfer { member }) => {
+            Some(ClusterChange::TransferLeader { member }) => {
                 let member = find(&cluster, member)?;
                 let request = TransferLeadership {
                     member: member.id.clone(),
                 };
                 self.apply(&request, &format!("{} leads", describe(member)))
             }
-            Some(ClusterChange::Promote { member }) => {
+            Some(ClusterChange::PromoteMember { member }) => {
                 let member = find(&cluster, member)?;
                 let request = PromoteMember {
                     member: member.id.clone(),

@@ -38,7 +38,7 @@ enum ConfigAction {
     Text(Box<TextAction>),
     /// Give a text to some clients first, and then to all or to none
     #[command(subcommand)]
-    Gray(Box<gray::GrayAction>),
+    Canary(Box<gray::GrayAction>),
     /// Write the configurations of a Nacos MySQL dump, a ZIP file or a directory as one change
     Import(transfer::ImportArgs),
     /// Save configurations in a ZIP file, or in a directory for Git
@@ -105,7 +105,7 @@ impl ConfigCommand {
             ConfigAction::Export(arguments) => arguments.run(client, or_public(namespace)),
             ConfigAction::Clone(arguments) => arguments.run(client, or_public(namespace)),
             ConfigAction::Text(action) => action.run(&scope(namespace)),
-            ConfigAction::Gray(action) => action.run(&scope(namespace)),
+            ConfigAction::Canary(action) => action.run(&scope(namespace)),
         }
     }
 }

@@ -32,7 +32,7 @@ enum ContextAction {
     /// Send the next commands to the server on this machine again
     Unset,
     /// Forget a context, and end its session
-    Remove {
+    Delete {
         /// The context
         name: String,
     },
@@ -61,7 +61,7 @@ impl ContextCommand {
                 saved.current = None;
                 "commands now use the server on this machine".to_owned()
             }
-            ContextAction::Remove { name } => {
+            ContextAction::Delete { name } => {
                 if let Err(error) = end_session(saved.named(&name)?) {
                     print::note(format_args!("warning: the session was not ended: {}", error.message()));
                 }

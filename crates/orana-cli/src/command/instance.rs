@@ -48,7 +48,7 @@ enum InstanceAction {
     /// Remove an instance
     Deregister(InstanceName),
     /// Change the weight or the metadata of an instance of any protocol, or switch it off or on
-    Set(Box<set::SetArgs>),
+    Update(Box<set::SetArgs>),
     /// List the instances of a service
     List(ListArgs),
     /// Print changes of the instances of a service until interrupted
@@ -120,7 +120,7 @@ impl InstanceCommand {
             InstanceAction::Deregister(name) => {
                 server.wait(async { Ok(deregister(&api, &name.service, &name.id).await?) })
             }
-            InstanceAction::Set(arguments) => arguments.run(server),
+            InstanceAction::Update(arguments) => arguments.run(server),
             InstanceAction::List(arguments) => match arguments.service.parse::<ServiceName>() {
                 // The API for applications knows only the plain services of `public`.
                 Ok(name) if name.is_qualified() => {

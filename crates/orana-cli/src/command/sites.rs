@@ -38,7 +38,7 @@ enum SitesAction {
         .help_heading(None::<&str>)))]
     Add(Box<AddArgs>),
     /// Stop following a site, and remove its instances from all lists
-    Remove {
+    Delete {
         /// The name of the other site
         name: String,
         /// Reason for the audit log
@@ -95,7 +95,7 @@ impl SitesCommand {
         match self.action {
             None => list(client),
             Some(SitesAction::Add(arguments)) => add(*arguments),
-            Some(SitesAction::Remove { name, reason }) => {
+            Some(SitesAction::Delete { name, reason }) => {
                 let link = client.send(&RemoveSite { name, reason })?;
                 let summary = format!("this site no longer follows `{}`; its copies are removed", link.name);
                 client.report(&link, &summary)

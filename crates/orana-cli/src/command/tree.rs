@@ -1,4 +1,4 @@
-//! `orana tree`: the children, the data and the metadata of a node, on the server or in another ZooKeeper.
+//! `orana znode`: the children, the data and the metadata of a node, on the server or in another ZooKeeper.
 
 mod source;
 mod stat;
@@ -21,10 +21,10 @@ use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::table_cell::row;
 
-/// The arguments of `orana tree`.
+/// The arguments of `orana znode`.
 #[derive(Args)]
 pub(crate) struct TreeCommand {
-    /// The same as `ls PATH` [default: /]
+    /// The same as `list PATH` [default: /]
     path: Option<String>,
     #[command(subcommand)]
     action: Option<TreeAction>,
@@ -38,7 +38,7 @@ pub(crate) struct TreeCommand {
 #[derive(Subcommand)]
 enum TreeAction {
     /// List the names of the children of a node (the default)
-    Ls {
+    List {
         /// Path of the node, for example /dubbo
         #[arg(default_value = "/")]
         path: String,
@@ -93,15 +93,15 @@ impl TreeCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let action = match (self.path, self.action) {
             (Some(path), Some(_)) => {
-                let message = format!("the path `{path}` belongs behind `ls`, `get` or `stat`");
+                let message = format!("the path `{path}` belongs behind `list`, `get` or `stat`");
                 return Err(CommandError::new(FailureKind::Usage, message));
             }
             (None, Some(action)) => action,
-            (path, None) => TreeAction::Ls {
+            (path, None) => TreeAction::List {
                 path: path.unwrap_or_else(|| "/".to_owned()),
             },
         };
-        let (TreeAction::Ls { path } | TreeAction::Get { path } | TreeAction::Stat { path }) = &action;
+        let (TreeAction::List { path } | TreeAction::Get { path } | TreeAction::Stat { path }) = &action;
         if !path.starts_with('/') {
             let message = format!("invalid path `{path}`: it must start with `/`");
             return Err(CommandError::new(FailureKind::Usage, message));
@@ -109,7 +109,7 @@ impl TreeCommand {
         let source = TreeSource::choose(self.registry, &self.client)?;
         let is_json = self.client.is_json();
         match &action {
-            TreeAction::Ls { .. } => list(&source, path, is_json),
+            TreeAction::List { .. } => list(&source, path, is_json),
             TreeAction::Get { .. } => get(&source, path, is_json),
             TreeAction::Stat { .. } => describe(&source, path, is_json),
         }

@@ -151,7 +151,7 @@ fn members_are_listed_transferred_removed_and_added() {
     // Leadership, by address and by id, through any member.
     for (next, address) in addresses.iter().enumerate() {
         let asked = &servers[(next + 1) % 3];
-        let (code, out, error) = cluster(asked, &["transfer", address]);
+        let (code, out, error) = cluster(asked, &["transfer-leader", address]);
         assert_eq!(code, 0, "{error}");
         assert!(out.ends_with(&format!("at {address} leads\n")), "{out}");
         let id = member_at(&document(asked), address)["id"].clone();
@@ -160,40 +160,40 @@ fn members_are_listed_transferred_removed_and_added() {
         }
         let id = id.as_str().expect("text");
         assert_eq!(
-            cluster(asked, &["transfer", &id[..id.len() - 1]]).0,
+            cluster(asked, &["transfer-leader", &id[..id.len() - 1]]).0,
             0,
             "it leads already"
         );
     }
 
-    let (code, _, error) = cluster(&servers[0], &["remove", "nothing"]);
+    let (code, _, error) = cluster(&servers[0], &["remove-member", "nothing"]);
     assert_eq!(code, 3);
     assert!(error.contains("`orana cluster` lists the members"), "{error}");
 
     // The third server leads and is lost. Without it, no other member may be removed, from the first moment.
     drop(servers.pop());
     let lost = &addresses[2];
-    let (code, _, error) = cluster(&servers[0], &["remove", &addresses[1]]);
+    let (code, _, error) = cluster(&servers[0], &["remove-member", &addresses[1]]);
     assert_eq!(code, 1, "{error}");
     wait_for(&servers[0], "led by another member", |document| {
         document["leader"].is_string() && member_at(document, lost)["reachable"] == false
     });
-    let (code, _, error) = cluster(&servers[0], &["remove", &addresses[1]]);
+    let (code, _, error) = cluster(&servers[0], &["remove-member", &addresses[1]]);
     assert_eq!(code, 1);
     assert!(error.contains("only 1 of 2 voters would be reachable"), "{error}");
-    let (code, _, error) = cluster(&servers[0], &["add", lost]);
+    let (code, _, error) = cluster(&servers[0], &["add-member", lost]);
     assert!(code == 1 && error.contains("is not reachable"), "{error}");
-    let (code, _, error) = cluster(&servers[0], &["transfer", lost]);
+    let (code, _, error) = cluster(&servers[0], &["transfer-leader", lost]);
     assert_eq!(code, 1);
     assert!(error.contains("cannot lead"), "{error}");
-    let (code, out, error) = cluster(&servers[1], &["remove", lost, "--json"]);
+    let (code, out, error) = cluster(&servers[1], &["remove-member", lost, "--json"]);
     assert_eq!(code, 0, "{error}");
     let after: Value = serde_json::from_str(&out).expect("a document");
     assert_eq!(members(&after).len(), 2);
 
     // The printed command line starts a further member.
     let fourth = &free_address();
-    let (code, text, error) = cluster(&servers[0], &["add", fourth]);
+    let (code, text, error) = cluster(&servers[0], &["add-member", fourth]);
     assert_eq!(code, 0, "{error}");
     let line = text.lines().last().expect("a command line").trim();
     let options: Vec<&str> = line
@@ -202,13 +202,13 @@ fn members_are_listed_transferred_removed_and_added() {
         .split(' ')
         .collect();
     let added = Server::start("cluster-added", &[&options[..], &["--http", "127.0.0.1:0"]].concat());
-    let (code, text, error) = cluster(&servers[1], &["add", fourth]);
+    let (code, text, error) = cluster(&servers[1], &["add-member", fourth]);
     assert!(
         code == 0 && text.contains(&format!("at {fourth} has a vote")),
         "{text}{error}"
     );
     assert_eq!(member_at(&document(&servers[1]), fourth)["role"], "follower");
-    assert_eq!(cluster(&servers[1], &["add", "no-port"]).0, 2);
+    assert_eq!(cluster(&servers[1], &["add-member", "no-port"]).0, 2);
     let joined = wait_for(&added, "a voter, and all are reachable", |document| {
         let mut members = members(document).iter();
         document["leader"].is_string()
@@ -218,7 +218,7 @@ fn members_are_listed_transferred_removed_and_added() {
 
     // The leader can be removed as well.
     let leader = joined["leader"].clone();
-    let (code, _, error) = cluster(&added, &["remove", leader.as_str().expect("text")]);
+    let (code, _, error) = cluster(&added, &["remove-member", leader.as_str().expect("text")]);
     assert_eq!(code, 0, "{error}");
     let after = wait_for(&added, "led by another member", |document| {
         document["leader"].is_string() && document["leader"] != leader
@@ -240,12 +240,12 @@ fn a_lost_member_is_replaced_in_one_step() {
         members(document).iter().any(is_new)
     });
     // A voter keeps its vote.
-    let (code, out, error) = cluster(&servers[0], &["promote", new]);
+    let (code, out, error) = cluster(&servers[0], &["promote-member", new]);
     assert!(code == 0 && out.contains("has a vote"), "{out}{error}");
 
-    let (code, _, error) = cluster(&servers[0], &["replace", new, lost]);
+    let (code, _, error) = cluster(&servers[0], &["replace-member", new, lost]);
     assert!(code == 1 && error.contains("name the old member first"), "{error}");
-    let (code, out, error) = cluster(&servers[0], &["replace", lost, new]);
+    let (code, out, error) = cluster(&servers[0], &["replace-member", lost, new]);
     assert!(code == 0 && out.contains("has replaced"), "{out}{error}");
     let after = wait_for(&added, "three members", |document| members(document).len() == 3);
     assert!(
@@ -260,10 +260,10 @@ fn a_server_alone_lists_itself_and_refuses_pages_of_other_sites() {
     let document = document(&server);
     assert_eq!((members(&document).len(), &document["cluster"]), (1, &Value::Null));
     let id = members(&document)[0]["id"].as_str().expect("text");
-    let (code, _, error) = cluster(&server, &["remove", id]);
+    let (code, _, error) = cluster(&server, &["remove-member", id]);
     assert_eq!(code, 1);
     assert!(error.contains("is the only voter"), "{error}");
-    assert_eq!(cluster(&server, &["add", "127.0.0.1:7711"]).0, 1);
+    assert_eq!(cluster(&server, &["add-member", "127.0.0.1:7711"]).0, 1);
 
     let post = |body: &str, headers: &str| {
         let address = server.address("http");

@@ -60,7 +60,7 @@ fn the_commands_use_tls_and_client_certificates() {
         let (code, _, error) = orana(&[&["status", "--server", address], &identity[..]].concat());
         assert_eq!(code, 0, "{error}");
     }
-    let (code, text, error) = orana(&[&["tree", "ls", "/", "--registry", zookeeper], &identity[..]].concat());
+    let (code, text, error) = orana(&[&["znode", "list", "/", "--registry", zookeeper], &identity[..]].concat());
     assert_eq!((code, &*text), (0, "zookeeper\n"), "{error}");
     let files = format!("ssl-ca={ca}&ssl-certificate={certificate}&ssl-key={key}");
     for server in [format!("zookeeper://{zookeeper}"), format!("orana://{http}")] {
@@ -99,9 +99,9 @@ fn the_commands_use_tls_and_client_certificates() {
     assert!(code != 0 && error.contains("this port requires TLS"), "{error}");
     let (code, _, error) = orana(&["status", "--server", http, "--ca", &ca]);
     assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
-    let (code, _, error) = orana(&["tree", "ls", "/", "--registry", zookeeper, "--ca", &ca]);
+    let (code, _, error) = orana(&["znode", "list", "/", "--registry", zookeeper, "--ca", &ca]);
     assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
-    assert_eq!(orana(&["tree", "ls", "/", "--registry", zookeeper]).0, 0);
+    assert_eq!(orana(&["znode", "list", "/", "--registry", zookeeper]).0, 0);
     let registry = format!("zookeeper://{zookeeper}?ssl-enabled=true&ssl-ca={ca}");
     let (code, _, error) = orana(&["providers", "com.shop.Cart", "--registry", &registry]);
     assert!(code != 0 && error.contains("CertificateRequired"), "{error}");

@@ -69,7 +69,7 @@ fn a_login_is_saved_for_its_server_alone() {
         .split('"')
         .find(|text| text.starts_with("session."))
         .expect("a ticket");
-    assert_eq!(run("context remove test").0, 0);
+    assert_eq!(run("context delete test").0, 0);
     assert_eq!(run(&format!("{by_address} --token {ticket}")).0, 5);
 }
 
@@ -137,7 +137,7 @@ fn only_terminals_get_colours() {
 #[test]
 fn help_completions_and_manual_pages_have_the_commands() {
     let help = orana(&["--help"]).1;
-    assert!(help.contains("\nSecurity:\n  users "), "{help}");
+    assert!(help.contains("\nSecurity:\n  user "), "{help}");
     let manual = crate::operations_page::read("docs/guides/command-line.md");
     let commands = help.lines().take_while(|line| !line.starts_with("Exit codes"));
     for command in commands.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()) {

@@ -1,4 +1,4 @@
-//! `orana config gray`, with the three listeners of the demo.
+//! `orana config canary`, with the three listeners of the demo.
 
 use tempfile::NamedTempFile;
 
@@ -31,9 +31,9 @@ fn a_gray_release_reaches_its_clients_and_then_all_or_none() {
     let demo = Demo::start();
     let (new, other, broken) = (file_with("pool: 2\n"), file_with("pool: 3\n"), file_with("pool: [\n"));
     let start = |file: &NamedTempFile, options: &str| {
-        format!("config gray start {KEY} --file {} {options}", file.path().display())
+        format!("config canary start {KEY} --file {} {options}", file.path().display())
     };
-    let [show, promote, stop] = ["show", "promote", "stop"].map(|action| format!("config gray {action} {KEY}"));
+    let [show, promote, stop] = ["get", "promote", "stop"].map(|action| format!("config canary {action} {KEY}"));
     let get = format!("config get {KEY}");
     let first = demo.text(&get);
 

@@ -34,7 +34,7 @@ fn a_second_run_adds_a_member_and_changes_nothing_else() {
     assert!(code == 2 && !out.exists(), "{error}");
     let (code, printed, error) = init(&["--members", "a,10.0.0.2,c", "--anonymous", "zookeeper"]);
     assert_eq!(code, 0, "{error}");
-    assert!(printed.contains("orana users setup admin"), "{printed}");
+    assert!(printed.contains("orana user setup admin"), "{printed}");
     assert!(printed.contains("leave out `systemctl`"), "{printed}");
     for key in ["a/certificates/key.pem", "authority/ca-key.pem"] {
         assert_eq!(mode(key), 0o600, "{key}");
@@ -68,9 +68,7 @@ fn only_the_machine_of_the_member_can_create_the_administrator_and_needs_no_opti
     fs::write(&typed, PASSWORD).expect("written");
     let set_up = |options: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_orana"));
-        command
-            .args(["users", "setup", "admin", "--server", http])
-            .args(options);
+        command.args(["user", "setup", "admin", "--server", http]).args(options);
         let input = Stdio::from(fs::File::open(&typed).expect("the password"));
         command.env_clear().stdin(input).output().expect("the command runs")
     };
@@ -96,7 +94,7 @@ fn the_set_up_waits_for_a_server_that_starts_and_then_finds_its_certificates() {
     fs::write(&typed, PASSWORD).expect("written");
     let http = free_address();
     let mut set_up = Command::new(env!("CARGO_BIN_EXE_orana"))
-        .args(["users", "setup", "admin", "--server", &http])
+        .args(["user", "setup", "admin", "--server", &http])
         .env_clear()
         .stdin(fs::File::open(&typed).expect("the password"))
         .stdout(Stdio::null())

@@ -1,4 +1,4 @@
-//! `orana instance set`, with the Nacos instances of the demo.
+//! `orana instance update`, with the Nacos instances of the demo.
 
 use crate::demo::{Demo, column};
 
@@ -7,7 +7,7 @@ fn a_setting_reaches_one_instance_in_one_namespace() {
     let demo = Demo::start();
     let providers = demo.json("providers mall-search -n staging");
     let address = column(&providers, "address")[0];
-    let set = format!("instance set mall-search {address}");
+    let set = format!("instance update mall-search {address}");
 
     assert_eq!(demo.run(&format!("{set} -n staging")).0, 2, "nothing to set");
     assert_eq!(demo.run(&format!("{set} --weight 0.5")).0, 3, "not in `public`");
@@ -18,7 +18,7 @@ fn a_setting_reaches_one_instance_in_one_namespace() {
     demo.text(&format!("{set} -n staging --enabled false"));
     assert!(demo.text("services -n staging").contains("degraded (2 of 3)"));
     demo.text(&format!(
-        "instance set mall-search@DEFAULT_GROUP@staging {address} --enabled true"
+        "instance update mall-search@DEFAULT_GROUP@staging {address} --enabled true"
     ));
     assert!(!demo.text("services -n staging").contains("degraded"));
 }

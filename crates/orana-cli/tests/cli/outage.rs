@@ -35,7 +35,7 @@ fn the_commands_show_what_is_provisional() {
         ("clients", ""),
         ("audit", ""),
         ("config list", ""),
-        ("tree ls /", ""),
+        ("znode list /", ""),
     ];
     for (command, text) in expected {
         let (code, output) = run(survivor, command);

@@ -29,10 +29,10 @@ fn ls_prints_sorted_children() {
         ])))
     };
     assert_eq!(
-        orana(&["tree", "ls", "/x", "--registry", &script()]),
+        orana(&["znode", "list", "/x", "--registry", &script()]),
         (0, "a\nb\né\n".into(), String::new())
     );
-    let (code, out, _) = orana(&["tree", "ls", "/x", "--json", "--registry", &script()]);
+    let (code, out, _) = orana(&["znode", "list", "/x", "--json", "--registry", &script()]);
     assert_eq!(
         (code, json(&out)),
         (0, json!({"path": "/x", "children": ["a", "b", "é"]}))
@@ -43,7 +43,7 @@ fn ls_prints_sorted_children() {
 fn ls_prints_nothing_for_a_node_without_children() {
     let empty = zookeeper(ScriptedReply::Reply(ServerReply::Children(vec![])));
     assert_eq!(
-        orana(&["tree", "ls", "/x", "--registry", &empty]),
+        orana(&["znode", "list", "/x", "--registry", &empty]),
         (0, String::new(), String::new())
     );
 }
@@ -52,17 +52,17 @@ fn ls_prints_nothing_for_a_node_without_children() {
 fn get_prints_text_unchanged_and_adds_a_missing_line_end() {
     let script = |data: &'static [u8]| zookeeper(ScriptedReply::Reply(ServerReply::Data(Some(data), STAT)));
     assert_eq!(
-        orana(&["tree", "get", "/x", "--registry", &script(b"a: 1")]).1,
+        orana(&["znode", "get", "/x", "--registry", &script(b"a: 1")]).1,
         "a: 1\n"
     );
     assert_eq!(
-        orana(&["tree", "get", "/x", "--registry", &script(b"a: 1\n")]).1,
+        orana(&["znode", "get", "/x", "--registry", &script(b"a: 1\n")]).1,
         "a: 1\n"
     );
-    let (_, out, _) = orana(&["tree", "get", "/x", "--json", "--registry", &script(b"a: 1")]);
+    let (_, out, _) = orana(&["znode", "get", "/x", "--json", "--registry", &script(b"a: 1")]);
     assert_eq!(json(&out)["data"], "a: 1");
     assert_eq!(json(&out)["stat"]["version"], 3);
-    let (_, out, _) = orana(&["tree", "get", "/x", "--json", "--registry", &script(b"\xff\0")]);
+    let (_, out, _) = orana(&["znode", "get", "/x", "--json", "--registry", &script(b"\xff\0")]);
     assert_eq!((&json(&out)["base64"], json(&out).get("data")), (&"/wA=".into(), None));
 }
 
@@ -70,7 +70,7 @@ fn get_prints_text_unchanged_and_adds_a_missing_line_end() {
 fn missing_data_differs_from_empty_data_in_json() {
     let get = |data| {
         let address = zookeeper(ScriptedReply::Reply(ServerReply::Data(data, STAT)));
-        json(&orana(&["tree", "get", "/x", "--json", "--registry", &address]).1)
+        json(&orana(&["znode", "get", "/x", "--json", "--registry", &address]).1)
     };
     assert_eq!(get(None).get("data"), None);
     assert_eq!(get(Some(b""))["data"], "");
@@ -79,7 +79,7 @@ fn missing_data_differs_from_empty_data_in_json() {
 #[test]
 fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
     let script = || zookeeper(ScriptedReply::Reply(ServerReply::Stat(STAT)));
-    let (code, out, _) = orana(&["tree", "stat", "/x", "--registry", &script()]);
+    let (code, out, _) = orana(&["znode", "stat", "/x", "--registry", &script()]);
     assert_eq!(code, 0);
     for line in [
         "created           2025-11-30 23:59:59.999 UTC",
@@ -88,7 +88,7 @@ fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
     ] {
         assert!(out.lines().any(|printed| printed == line), "{out}");
     }
-    let (_, out, _) = orana(&["tree", "stat", "/x", "--json", "--registry", &script()]);
+    let (_, out, _) = orana(&["znode", "stat", "/x", "--json", "--registry", &script()]);
     assert_eq!(json(&out)["stat"]["czxid"], "0x10000000000001");
     assert_eq!(json(&out)["stat"]["numChildren"], 2);
 }
@@ -96,7 +96,7 @@ fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
 #[test]
 fn each_kind_of_error_has_its_exit_code() {
     let code = |answer| {
-        let (code, out, error) = orana(&["tree", "get", "/x", "--registry", &zookeeper(answer)]);
+        let (code, out, error) = orana(&["znode", "get", "/x", "--registry", &zookeeper(answer)]);
         assert!(out.is_empty() && error.starts_with("error: "), "{out}{error}");
         code
     };
@@ -107,9 +107,9 @@ fn each_kind_of_error_has_its_exit_code() {
     assert_eq!(code(ScriptedReply::Close), 4);
     assert_eq!(code(ScriptedReply::Bytes(b"HTTP/1.1 400 Bad Request\r\n")), 1);
     assert_eq!(code(ScriptedReply::Refuse), 4);
-    assert_eq!(orana(&["tree", "get", "/x", "--registry", "127.0.0.1:1"]).0, 4);
-    assert_eq!(orana(&["tree", "get", "x"]).0, 2);
-    assert_eq!(orana(&["tree", "get"]).0, 2);
+    assert_eq!(orana(&["znode", "get", "/x", "--registry", "127.0.0.1:1"]).0, 4);
+    assert_eq!(orana(&["znode", "get", "x"]).0, 2);
+    assert_eq!(orana(&["znode", "get"]).0, 2);
     assert_eq!(orana(&["nonsense"]).0, 2);
 }
 

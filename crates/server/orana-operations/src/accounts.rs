@@ -24,7 +24,7 @@ use crate::{OperationError, OperationResult, Operations};
 const PASSWORD_BYTES: RangeInclusive<usize> = 8..=1024;
 const MAX_NAME_BYTES: usize = 64;
 const SETUP_NOTICE: &str = "From now on, drains, changes of rules and configurations through the API, imports, backups and \
-    changes of members need a user or a token, also on the machine of the server: `orana tokens add NAME --role \
+    changes of members need a user or a token, also on the machine of the server: `orana token create NAME --role \
     operator` (`admin` for backups and members) makes one for ORANA_TOKEN. Probes, `/metrics`, applications and `orana \
     users reset` work as before.";
 
@@ -235,7 +235,7 @@ impl Operations {
         self.check_accounts_enabled()?;
         let refuse = |denial| OperationError::from(caller.refuse("set up", "", denial));
         let wrong_secret = || {
-            let reason = "the setup secret is wrong, used or too old; `orana users reset` on the machine of the server \
+            let reason = "the setup secret is wrong, used or too old; `orana user reset` on the machine of the server \
                           makes a new one";
             refuse(AccessDenied::Forbidden(reason.into()))
         };
@@ -342,9 +342,9 @@ impl Operations {
             Ok(_) => tracing::info!(
                 %file,
                 "there is no administrator yet; create one with the secret in this file, in the console or with \
-                 `orana users setup`"
+                 `orana user setup`"
             ),
-            Err(error) => tracing::warn!(%error, %file, "cannot write the setup secret; `orana users reset` makes one"),
+            Err(error) => tracing::warn!(%error, %file, "cannot write the setup secret; `orana user reset` makes one"),
         }
     }
 

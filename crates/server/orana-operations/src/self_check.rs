@@ -404,7 +404,7 @@ impl Operations {
             findings.push(warning(
                 "users",
                 message!("check-no-administrator", "There is no administrator yet."),
-                message!("advice-no-administrator", "Run `orana users setup NAME`."),
+                message!("advice-no-administrator", "Run `orana user setup NAME`."),
             ));
         }
         let usage = self.member.state_usage();

@@ -197,7 +197,7 @@ endpoint!(RemoveToken => Token, DELETE "/v1/tokens/{name}", Query, path(name));
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetUp {
-    /// From the file `setup-secret` in the data directory, or from `orana users reset`.
+    /// From the file `setup-secret` in the data directory, or from `orana user reset`.
     pub secret: String,
     /// A new or an existing user.
     pub name: String,

@@ -19,7 +19,7 @@
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orana.name" .) }}
 {{- $members := dig "spec" "replicas" 0 $running | int }}
 {{- if and (lt (int .Values.members) $members) (not .Values.membersWereRemoved) }}
-{{- fail (printf "the cluster has %d members; first remove the last ones with `orana cluster remove`, then set `membersWereRemoved=true`" $members) }}
+{{- fail (printf "the cluster has %d members; first remove the last ones with `orana cluster remove-member`, then set `membersWereRemoved=true`" $members) }}
 {{- end }}
 
 {{- if and .Values.restore.file (ge (int .Values.restore.member) (int .Values.members)) }}

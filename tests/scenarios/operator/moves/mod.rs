@@ -52,7 +52,7 @@ impl MoveServer {
         let file = file.display().to_string();
         let administrator = [("first-administrator-password-file", file.as_str())];
         let orana = MoveServer::start(scenario, &[&administrator[..], settings].concat())?;
-        orana_tests::scenario::eventually(CHANGE_TIMEOUT, || orana.run("users list --user admin")?.expect(0, &[]))?;
+        orana_tests::scenario::eventually(CHANGE_TIMEOUT, || orana.run("user list --user admin")?.expect(0, &[]))?;
         Ok(orana)
     }
 

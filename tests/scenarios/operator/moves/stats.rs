@@ -190,7 +190,7 @@ fn only_an_administrator_imports_a_tree_and_a_closed_port_takes_the_same_account
             source.create(path, NodeMode::Persistent)?;
         }
         let orana = MoveServer::start_with_administrator(scenario, &[("anonymous", "none")])?;
-        let created = orana.run("tokens add mover --role operator --user admin")?.text;
+        let created = orana.run("token create mover --role operator --user admin")?.text;
         let token = created.lines().next().unwrap_or_default();
         let import = format!("import --from zookeeper://{}", old.address());
 

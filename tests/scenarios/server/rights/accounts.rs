@@ -99,7 +99,7 @@ fn the_anonymous_operator_ends_with_the_first_administrator() {
             "POST /v1/setup",
             json!({"secret": secret, "name": "root", "password": PASSWORD}),
         )?;
-        ensure!(login["notice"].to_string().contains("orana tokens add"), "{login}");
+        ensure!(login["notice"].to_string().contains("orana token create"), "{login}");
         for (status, line, body) in [
             (401, "PUT /v1/configs/public/G/after", "text"),
             (401, "POST /v1/drains", "{}"),
@@ -123,7 +123,7 @@ fn the_anonymous_operator_ends_with_the_first_administrator() {
                 .is_ok()
         );
 
-        let secret = api.command(&format!("users reset --data {}", server.data().display()))?;
+        let secret = api.command(&format!("user reset --data {}", server.data().display()))?;
         api.expect(
             201,
             "POST /v1/setup",

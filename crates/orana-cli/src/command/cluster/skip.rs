@@ -20,7 +20,7 @@ pub(super) struct SkipCommand {
     data: PathBuf,
     /// A command that takes longer is faulty
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = crate::grammar::parse_duration)]
-    patience: Duration,
+    timeout: Duration,
     /// Skip the command even if it does not stop this member
     #[arg(long, requires = "position")]
     force: bool,
@@ -31,7 +31,7 @@ impl SkipCommand {
         let failure = |error: SkipError| CommandError::new(FailureKind::Failed, error);
         super::super::keep_new_files_private();
         let member = StoppedMember::open(&self.data).map_err(failure)?;
-        let examination = member.examine(self.patience).map_err(failure)?;
+        let examination = member.examine(self.timeout).map_err(failure)?;
         if let Some(position) = self.position {
             let file = member.skip(position, &examination, self.force).map_err(failure)?;
             return print::text(&format!(

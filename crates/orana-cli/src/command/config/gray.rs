@@ -1,4 +1,4 @@
-//! `orana config gray`: gives a text to some Nacos clients first, and then to all or to none.
+//! `orana config canary`: gives a text to some Nacos clients first, and then to all or to none.
 
 use std::path::PathBuf;
 
@@ -24,7 +24,7 @@ pub(in crate::command) enum GrayAction {
     /// Give the text of a file to the Nacos clients with some addresses or a label; replaces an open release
     Start(StartArgs),
     /// Show the clients of the open release, and how its text differs from that of the others
-    Show(NameArgs),
+    Get(NameArgs),
     /// Publish the text of the open release to all clients
     Promote(PromoteArgs),
     /// End the open release; its clients get the text of the others again
@@ -78,7 +78,7 @@ impl GrayAction {
     pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
         match self {
             GrayAction::Start(arguments) => arguments.run(scope),
-            GrayAction::Show(name) => show(scope, &name),
+            GrayAction::Get(name) => show(scope, &name),
             GrayAction::Promote(arguments) => arguments.run(scope),
             GrayAction::Stop(arguments) => arguments.run(scope),
         }
@@ -202,7 +202,7 @@ impl PromoteArgs {
         if open.is_overtaken() {
             let message = format!(
                 "`{}` was published again after the start of its gray release, and the gray text would undo that; \
-                 merge both in the console, or edit the text of `get --gray` and publish it with `put`",
+                 merge both in the console, or edit the text of `get --canary` and publish it with `put`",
                 self.name.key()
             );
             return Err(CommandError::new(FailureKind::Failed, message));

@@ -22,7 +22,7 @@ pub(in crate::command) struct GetArgs {
     version: Option<u64>,
     /// The text of the open gray release
     #[arg(long, conflicts_with = "number")]
-    gray: bool,
+    canary: bool,
 }
 
 #[derive(Args)]
@@ -76,13 +76,16 @@ impl GetArgs {
         let stored = client.send(&GetConfig { config })?;
         match &stored.gray_text {
             _ if client.is_json() => print::json(&stored),
-            Some(text) if self.gray => print_text(&text.as_str().into()),
-            None if self.gray => {
+            Some(text) if self.canary => print_text(&text.as_str().into()),
+            None if self.canary => {
                 let message = format!("`{}` has no gray release", self.name.key());
                 Err(CommandError::new(FailureKind::NotFound, message))
             }
             Some(_) if stored.text.is_empty() => {
-                let message = format!("`{}` has only a gray release; `--gray` shows its text", self.name.key());
+                let message = format!(
+                    "`{}` has only a gray release; `--canary` shows its text",
+                    self.name.key()
+                );
                 Err(CommandError::new(FailureKind::NotFound, message))
             }
             _ => print_text(&stored.text),

@@ -44,7 +44,7 @@ fn describe_follower(follower: &FollowerDrain) -> String {
             format!("{} of {} in site {site}", consumers.told, consumers.total)
         }
         FollowerDrainState::NoAnswer => format!(
-            "site {site} does not answer, and may keep its copy until {} (if that site is gone: `orana sites forget \
+            "site {site} does not answer, and may keep its copy until {} (if that site is gone: `orana site forget \
              {site}`)",
             Time(follower.waits_until).text()
         ),

@@ -1,4 +1,4 @@
-//! `orana instance set`: the weight, the metadata and the switch that an operator gives one instance.
+//! `orana instance update`: the weight, the metadata and the switch that an operator gives one instance.
 
 use clap::{ArgGroup, Args};
 use orana_api::services::ChangeInstance;

@@ -365,6 +365,6 @@ drains-taken-over = Taken over by { $sites }
 drains-remote-address = This instance belongs to the site { $site }, and is hidden only here. Drain it there before you stop it.
 drains-remote-consumer = { $name } ({ $protocol }, site { $site })
 drains-follower-told = Site { $site }: { $told } of { $count } consumers have the new list
-drains-follower-silent = The site { $site } does not answer, and may keep its copy until { $time }. If that site is gone, run <code>orana sites forget { $site }</code>.
+drains-follower-silent = The site { $site } does not answer, and may keep its copy until { $time }. If that site is gone, run <code>orana site forget { $site }</code>.
 drains-follower-expired = The site { $site } has not confirmed this drain, but its copy must have gone.
 drains-follower-emptied = The site { $site } has no instance of { $services } left.

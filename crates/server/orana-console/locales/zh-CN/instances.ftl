@@ -347,6 +347,6 @@ drains-taken-over = 由 { $sites } 接管
 drains-remote-address = 该实例属于站点 { $site }，仅在本站点被隐藏。停止前请在其所属站点摘流。
 drains-remote-consumer = { $name }（{ $protocol }，站点 { $site }）
 drains-follower-told = 站点 { $site }：{ $told } / { $count } 个消费者已获得新列表
-drains-follower-silent = 站点 { $site } 无响应，其副本可能保留到 { $time }。如果该站点已下线，请运行 <code>orana sites forget { $site }</code>。
+drains-follower-silent = 站点 { $site } 无响应，其副本可能保留到 { $time }。如果该站点已下线，请运行 <code>orana site forget { $site }</code>。
 drains-follower-expired = 站点 { $site } 未确认此次摘流，但其副本应已过期。
 drains-follower-emptied = 站点 { $site } 已没有 { $services } 的实例。

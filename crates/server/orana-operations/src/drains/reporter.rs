@@ -282,7 +282,7 @@ impl DrainReporter {
                 site = self.site,
                 error = shorten(&error),
                 "cannot tell another site that a link has ended; its drains wait for this one until it forgets it, \
-                 which `orana sites forget` does at once"
+                 which `orana site forget` does at once"
             );
         }
     }

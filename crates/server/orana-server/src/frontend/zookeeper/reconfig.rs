@@ -158,7 +158,7 @@ impl ReconfigTask {
         let voters: Vec<_> = members.iter().filter(votes).collect();
         if voters.len() < 2 {
             return Err(invalid(
-                "a change must leave two voters; `orana cluster remove` can leave one".to_owned(),
+                "a change must leave two voters; `orana cluster remove-member` can leave one".to_owned(),
             ));
         }
         let is_ready =
